@@ -1,7 +1,6 @@
 //! Values that a run met, each with a number of its own.
 
-use std::collections::BTreeMap;
-
+use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 
 use crate::canonical::canonical;
@@ -16,7 +15,7 @@ pub type Element = u32;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Elements {
     texts: Vec<String>,
-    numbers: BTreeMap<String, Element>,
+    numbers: FxHashMap<String, Element>,
     /// Small non-negative integers, the usual case, by value; `u32::MAX` for unseen.
     integers: Vec<Element>,
 }
@@ -69,15 +68,17 @@ impl Elements {
     /// If an entry is nested deeper than a parser follows.
     pub fn list(&mut self, json: &str) -> serde_json::Result<Vec<Element>> {
         let mut list = Vec::new();
-        let mut inside = json[1..].trim_ascii_start();
-        while !inside.starts_with(']') {
-            let (element, length) = self.entry(inside)?;
-            list.push(element);
-            inside = inside[length..].trim_ascii_start();
-            inside = inside
-                .strip_prefix(',')
-                .unwrap_or(inside)
-                .trim_ascii_start();
+        let mut at = 1;
+        while let Some(byte) = json.as_bytes().get(at) {
+            match byte {
+                b']' => break,
+                b',' | b' ' | b'\t' | b'\n' | b'\r' => at += 1,
+                _ => {
+                    let (element, length) = self.entry(&json[at..])?;
+                    list.push(element);
+                    at += length;
+                }
+            }
         }
         Ok(list)
     }
@@ -104,15 +105,19 @@ impl Elements {
     /// Lists of a hundred thousand integers are usual: one costs no allocation.
     fn entry(&mut self, inside: &str) -> serde_json::Result<(Element, usize)> {
         const PLAIN: usize = 16;
-        let digits = inside
-            .bytes()
-            .take(PLAIN)
-            .take_while(u8::is_ascii_digit)
-            .count();
-        let ends = matches!(inside.as_bytes().get(digits), Some(b',' | b']'));
-        if ends && (1..PLAIN).contains(&digits) {
-            let value = inside[..digits].parse().expect("fewer than 16 digits");
-            return Ok((self.intern_int(value), digits));
+        let mut value = 0;
+        for (digits, byte) in inside.bytes().take(PLAIN).enumerate() {
+            match byte {
+                b'0'..=b'9' => value = value * 10 + u64::from(byte - b'0'),
+                b',' | b']' => {
+                    let known = usize::try_from(value)
+                        .ok()
+                        .and_then(|at| self.integers.get(at));
+                    let known = known.copied().filter(|&element| element != Self::UNSEEN);
+                    return Ok((known.unwrap_or_else(|| self.intern_int(value)), digits));
+                }
+                _ => break,
+            }
         }
         let mut texts = serde_json::Deserializer::from_str(inside).into_iter::<&RawValue>();
         let text = texts

@@ -27,8 +27,10 @@ mod reading;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::{FxHashMap, FxHashSet};
+use swelkie_text::Arrange as _;
 use swelkie_text::short;
 use swelkie_text::units::moment;
 
@@ -40,7 +42,7 @@ use crate::{silence, stats};
 
 use order::Order;
 pub use reading::Shown;
-use reading::{Entry, Key, Reader};
+use reading::{Key, LogEntry, PollReader};
 
 /// Most telling first.
 const KINDS: [&str; 11] = [
@@ -69,8 +71,10 @@ pub fn check(history: &History) -> Verdict {
 /// Each acknowledged send, as an index into the operations, and how much later a poll had shown its
 /// message, if one did.
 #[must_use]
-pub fn lags(history: &History) -> BTreeMap<usize, Option<Nanos>> {
-    Check::of(history).lags().collect()
+pub fn lags(history: &History) -> Vec<(usize, Option<Nanos>)> {
+    let mut lags: Vec<_> = Check::of(history).lags().collect();
+    lags.arrange_by(Ord::cmp);
+    lags
 }
 
 /// The figures that [`check`] sets.
@@ -100,18 +104,18 @@ struct Consumer {
     /// By key it has assigned to itself: the offset it reads next.
     next: BTreeMap<Key, i64>,
     /// By key: the message it saw last, and the operation that showed it.
-    last: BTreeMap<Key, (Element, usize)>,
+    last: FxHashMap<Key, (Element, usize)>,
 }
 
 struct Check<'a> {
     history: &'a History,
-    reader: Reader,
+    reader: PollReader,
     sends: BTreeMap<Message, Sent>,
     /// By key and offset: how many operations had completed when the last poll from there
     /// began that showed nothing of the key.
     empty: BTreeMap<(Key, i64), usize>,
     /// Messages of a key that were shown one after the other and are no neighbours.
-    pairs: BTreeSet<(&'static str, Key, Element, Element)>,
+    pairs: FxHashSet<(&'static str, Key, Element, Element)>,
     findings: BTreeMap<&'static str, Findings<Anomaly>>,
     unreadable: Findings<(usize, String)>,
 }
@@ -120,10 +124,10 @@ impl<'a> Check<'a> {
     fn of(history: &'a History) -> Check<'a> {
         let mut check = Check {
             history,
-            reader: Reader::default(),
+            reader: PollReader::default(),
             sends: BTreeMap::new(),
             empty: BTreeMap::new(),
-            pairs: BTreeSet::new(),
+            pairs: FxHashSet::default(),
             findings: BTreeMap::new(),
             unreadable: Findings::default(),
         };
@@ -235,8 +239,8 @@ impl<'a> Check<'a> {
     /// What each process saw, and in what order its messages stand.
     fn consumed(&mut self, order: &Order) {
         let history = self.history;
-        let mut consumers: BTreeMap<u64, Consumer> = BTreeMap::new();
-        let mut sent: BTreeMap<(u64, Key), (Element, usize)> = BTreeMap::new();
+        let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
+        let mut sent: FxHashMap<(u64, Key), (Element, usize)> = FxHashMap::default();
         for (index, operation) in history.completed() {
             if operation.outcome != Outcome::Ok {
                 continue;
@@ -278,9 +282,9 @@ impl<'a> Check<'a> {
     fn polled(&mut self, order: &Order, consumer: &mut Consumer, index: usize) {
         let operation = &self.history.operations[index];
         let entries = self.reader.entries_of(index);
-        let mut shown: BTreeSet<Key> = BTreeSet::new();
+        let mut shown: FxHashSet<Key> = FxHashSet::default();
         for place in entries.clone() {
-            let Entry {
+            let LogEntry {
                 key,
                 offset,
                 message,
@@ -351,7 +355,7 @@ impl<'a> Check<'a> {
 
     /// What was shown of what was sent.
     fn shown(&mut self, order: &Order) {
-        let mut highest: BTreeMap<Key, Entry> = BTreeMap::new();
+        let mut highest: BTreeMap<Key, LogEntry> = BTreeMap::new();
         for place in 0..self.reader.entries.len() {
             let entry = self.reader.entries[place];
             let operation = &self.history.operations[entry.operation as usize];
@@ -398,7 +402,7 @@ impl<'a> Check<'a> {
         self.sends = sends;
     }
 
-    fn never_shown(&mut self, message: Message, send: &Sent, highest: Option<&Entry>) {
+    fn never_shown(&mut self, message: Message, send: &Sent, highest: Option<&LogEntry>) {
         let acknowledged = format!(
             "{} was acknowledged at offset {} by {}",
             self.message(message),

@@ -39,13 +39,14 @@ mod evidence;
 mod ledger;
 mod walk;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::History;
 use crate::verdict::{Findings, Validity, Verdict};
 use crate::{seen, set_full, silence, stats};
+use rustc_hash::FxHashSet;
 use walk::Walk;
 
 pub use audience::Audiences;
@@ -103,7 +104,7 @@ impl Rules {
 
 /// Everything that is wrong, by kind.
 #[derive(Default)]
-struct Wrong {
+struct Violations {
     lost: Findings<Element>,
     partial: Findings<Element>,
     /// The first [`MISSING`] of both, with their kind.
@@ -210,8 +211,8 @@ fn finals_meant(finals: &[usize], audiences: &Audiences, element: Element) -> us
     }
 }
 
-fn find(history: &History, rules: &Rules, ledger: &Ledger, reads: &Reads) -> Wrong {
-    let mut wrong = Wrong::default();
+fn find(history: &History, rules: &Rules, ledger: &Ledger, reads: &Reads) -> Violations {
+    let mut wrong = Violations::default();
     // Per element: how many final reads of judged nodes lack it.
     let mut lacking = vec![0_u32; ledger.len()];
     let mut finals = vec![0; history.nodes.len()];
@@ -269,7 +270,7 @@ fn find_leaks(
     reads: &Reads,
     leaked: &mut Findings<(Element, u32)>,
 ) {
-    let mut found = BTreeSet::new();
+    let mut found = FxHashSet::default();
     for node in 0..history.nodes.len() {
         found.clear();
         for read in reads.of_node(history, node) {

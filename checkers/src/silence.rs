@@ -22,7 +22,7 @@ const TIMEOUTS: Nanos = 2;
 
 /// What a node did with its last requests.
 #[derive(Clone, Default)]
-struct Last {
+struct LastRequests {
     /// Those it left unanswered though nothing had a hand in it.
     unanswered: Vec<usize>,
     /// Its last final request.
@@ -64,8 +64,8 @@ pub fn is_open(history: &History) -> bool {
     suspects.any(|(node, suspect)| suspect && history.nodes[node].judged && unknown(node))
 }
 
-fn last_requests(history: &History) -> Vec<Last> {
-    let mut nodes = vec![Last::default(); history.nodes.len()];
+fn last_requests(history: &History) -> Vec<LastRequests> {
+    let mut nodes = vec![LastRequests::default(); history.nodes.len()];
     for (index, operation) in history.operations.iter().enumerate() {
         let last = &mut nodes[operation.node];
         if operation.phase == Phase::Final {
@@ -122,7 +122,7 @@ fn is_silent(history: &History, unanswered: &[usize]) -> bool {
     unanswered.len() >= REQUESTS && end - begin >= TIMEOUTS * timeout
 }
 
-fn silent(history: &History, last: &Last) -> Anomaly {
+fn silent(history: &History, last: &LastRequests) -> Anomaly {
     let since = history.operations[last.unanswered[0]].invoked;
     let name = &history.nodes[history.operations[last.unanswered[0]].node].name;
     let count = match last.unanswered.len() {
@@ -142,7 +142,7 @@ fn silent(history: &History, last: &Last) -> Anomaly {
     Anomaly::new("silent", story).when(since).shown_by(shown_by)
 }
 
-fn no_final_read(history: &History, node: usize, last: &Last) -> Anomaly {
+fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let how = last.asked.map_or("it was not asked".to_owned(), |index| {
         let operation = &history.operations[index];
         let cause = match operation.cause.as_deref() {

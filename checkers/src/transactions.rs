@@ -29,7 +29,7 @@ mod versions;
 mod visibility;
 
 use swelkie_text::units::moment;
-use swelkie_text::{counted, excerpt};
+use swelkie_text::{Arrange as _, counted, excerpt};
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
@@ -92,7 +92,7 @@ pub fn check(history: &History, data: Data, models: &[Model]) -> Verdict {
     let mut verdict = Verdict::valid();
     // What single reads show is easier to follow than a cycle.
     let mut found: Vec<_> = analysis.found.0.iter().collect();
-    found.sort_by_key(|(kind, _)| cycles::rank(kind));
+    found.arrange_by_key(|(kind, _)| cycles::rank(kind));
     for (&kind, findings) in found {
         let figure = format!("txn.anomalies.{kind}");
         verdict.figures.count(&figure, findings.count);

@@ -57,6 +57,7 @@ impl Time {
 
 impl Add<Duration> for Time {
     type Output = Time;
+    #[inline]
     fn add(self, span: Duration) -> Time {
         let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
         Time(self.0.saturating_add(nanos))
@@ -91,6 +92,7 @@ pub enum Clocks {
 impl Clocks {
     /// How far the clock of node number `node` is ahead of the run: up to 18 minutes, far
     /// above any interval, so that no phase is likelier than another.
+    #[inline]
     #[must_use]
     pub fn ahead(self, node: u32) -> Duration {
         match self {
@@ -189,6 +191,7 @@ impl Context {
     }
 
     /// Sends an encoded body; encode once to send to many.
+    #[inline]
     pub fn send_body(&mut self, dest: &NodeId, body: Body) {
         let body = body.on_one_line();
         let dest = dest.clone();

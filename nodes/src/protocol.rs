@@ -13,12 +13,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 /// The name of a node, client or service: `n0`, `c3`, `lin-kv`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[expect(clippy::derived_hash_with_manual_eq, reason = "equal as texts are")]
 #[serde(transparent)]
 pub struct NodeId(CompactString);
 
 impl NodeId {
     /// The name as text.
+    #[inline]
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -40,6 +42,15 @@ impl NodeId {
     }
 }
 
+impl PartialEq for NodeId {
+    /// From the end and without a call: names are short, and most begin alike.
+    #[inline]
+    fn eq(&self, other: &NodeId) -> bool {
+        let (one, other) = (self.0.as_bytes(), other.0.as_bytes());
+        one.len() == other.len() && (0..one.len()).rev().all(|at| one[at] == other[at])
+    }
+}
+
 impl From<&str> for NodeId {
     fn from(name: &str) -> Self {
         NodeId(name.into())
@@ -53,6 +64,7 @@ impl From<String> for NodeId {
 }
 
 impl std::borrow::Borrow<str> for NodeId {
+    #[inline]
     fn borrow(&self) -> &str {
         &self.0
     }
@@ -110,6 +122,7 @@ impl Body {
 
     /// The same object without line ends: a message is one line. In JSON they stand
     /// only where a space may.
+    #[inline]
     #[must_use]
     pub fn on_one_line(self) -> Body {
         if memchr::memchr2(b'\n', b'\r', &self.0).is_none() {
@@ -126,12 +139,14 @@ impl Body {
     }
 
     /// The JSON text.
+    #[inline]
     #[must_use]
     pub fn as_bytes(&self) -> &Bytes {
         &self.0
     }
 
     /// Length of the JSON text in bytes.
+    #[inline]
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
@@ -148,7 +163,13 @@ impl Body {
     /// # Errors
     /// If the text does not have the shape of a `T`.
     pub fn parse<'a, T: Deserialize<'a>>(&'a self) -> serde_json::Result<T> {
-        serde_json::from_slice(&self.0)
+        serde_json::from_str(self.text())
+    }
+
+    /// The JSON text; empty if it is no UTF-8. To see that once is faster than for each string in it.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        std::str::from_utf8(&self.0).unwrap_or_default()
     }
 
     /// The fields every body shares.

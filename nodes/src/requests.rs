@@ -66,7 +66,9 @@ impl<'a> Request<'a> {
         if let Some((msg_id, topology)) = known {
             return Ok(Request {
                 kind: "topology".into(),
-                msg_id: Some(serde_json::from_slice(&text[msg_id])?),
+                msg_id: Some(serde_json::from_str(
+                    str::from_utf8(&text[msg_id]).unwrap_or_default(),
+                )?),
                 message: None,
                 element: None,
                 topology: Some(topology),

@@ -13,6 +13,7 @@ pub struct Seed(pub u64);
 impl Seed {
     /// The seed of a component: the same name always gives the same seed,
     /// different names unrelated ones.
+    #[inline]
     #[must_use]
     pub fn child(self, name: &str) -> Seed {
         // FNV-1a over the name, then the SplitMix64 finalizer (Steele, Lea,

@@ -4,8 +4,9 @@
 //! ten thousand nodes would hold ten thousand names.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
 
 use crate::protocol::NodeId;
 
@@ -13,7 +14,7 @@ use crate::protocol::NodeId;
 #[derive(Debug, Default)]
 pub struct Roster {
     names: Vec<NodeId>,
-    places: BTreeMap<NodeId, u32>,
+    places: FxHashMap<NodeId, u32>,
 }
 
 impl From<Vec<NodeId>> for Roster {
@@ -53,8 +54,8 @@ impl Roster {
     pub fn place(&self, id: &NodeId) -> Option<u32> {
         // Nodes are mostly called n0, n1, … in order.
         let digits = id.as_str().get(1..).unwrap_or_default();
-        match digits.parse::<u32>() {
-            Ok(at) if self.names.get(at as usize) == Some(id) => Some(at),
+        match crate::values::small_integer(digits.as_bytes()) {
+            Some(at) if self.names.get(at) == Some(id) => Some(at as u32),
             _ => self.places.get(id).copied(),
         }
     }

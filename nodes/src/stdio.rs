@@ -54,7 +54,7 @@ use crate::protocol::{Body, Message, NodeId};
 use crate::rng::Seed;
 use lines::Lines;
 use store::Store;
-use trace::Tracer;
+use trace::SpanRecorder;
 
 /// The store, in a directory named after the node.
 const STORE: &str = "store.jsonl";
@@ -72,7 +72,7 @@ pub fn run(node: Box<dyn Node>) -> io::Result<()> {
     let seed = seed()?;
     let input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let tracer = Tracer::from_environment()?;
+    let tracer = SpanRecorder::from_environment()?;
     let data = std::env::var_os(DATA).filter(|name| !name.is_empty());
     let host = Host::new(node, seed, Vec::new());
     let process = Process::new(host, data.map(PathBuf::from));
@@ -97,7 +97,7 @@ fn seed() -> io::Result<Seed> {
 /// Runs a node on any input that can be waited for and any output.
 fn serve(
     mut process: Process,
-    tracer: Option<Tracer>,
+    tracer: Option<SpanRecorder>,
     mut input: impl Read + AsFd,
     mut output: impl Write,
 ) -> io::Result<()> {
@@ -140,7 +140,7 @@ fn serve(
 fn wait(
     input: BorrowedFd,
     patience: Option<Duration>,
-    tracer: Option<&Tracer>,
+    tracer: Option<&SpanRecorder>,
 ) -> io::Result<bool> {
     let Some(tracer) = tracer else {
         return readable(input, patience);

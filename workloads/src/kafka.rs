@@ -16,6 +16,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rand::RngExt;
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
@@ -60,31 +61,32 @@ type Sent<'a, T> = ((&'a str, &'a str, T),);
 pub(crate) struct Kafka {
     keys: Keys,
     /// By process. One that is not here has nothing assigned.
-    clients: BTreeMap<u64, Offsets>,
+    clients: FxHashMap<u64, Offsets>,
     /// By key: acknowledged offsets that no poll has shown since.
     unseen: BTreeMap<String, BTreeSet<i64>>,
     /// Every key with an acknowledged message.
     known: BTreeSet<String>,
     acknowledged: usize,
     /// By node: the process that reads it in the end, and whether its last poll showed anything.
-    readers: BTreeMap<usize, (u64, bool)>,
+    readers: FxHashMap<usize, (u64, bool)>,
 }
 
 impl Kafka {
     pub fn new(range: KeyRange) -> Kafka {
         Kafka {
             keys: Keys::new(range),
-            clients: BTreeMap::new(),
+            clients: FxHashMap::default(),
             unseen: BTreeMap::new(),
             known: BTreeSet::new(),
             acknowledged: 0,
-            readers: BTreeMap::new(),
+            readers: FxHashMap::default(),
         }
     }
 
     /// Some key, and now and then all that hold what nobody has seen.
     fn assignment(&self, turn: &mut Turn) -> Invocation {
-        let mut keys = BTreeSet::from([self.keys.pick(turn.rng).to_string()]);
+        let mut keys = BTreeSet::new();
+        keys.insert(self.keys.pick(turn.rng).to_string());
         if turn.rng.random_bool(0.5) {
             keys.extend(self.unseen.keys().cloned());
         }
@@ -97,6 +99,12 @@ fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
     Invocation { f, input }
 }
 
+fn object(offsets: impl Iterator<Item = (String, i64)>) -> serde_json::Value {
+    let mut object = json!({});
+    offsets.for_each(|(key, offset)| object[key] = offset.into());
+    object
+}
+
 /// A value that this workload wrote itself.
 fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T> {
     match value {
@@ -106,7 +114,7 @@ fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T> {
 }
 
 /// By key: the offsets that a poll showed.
-fn shown(output: &Value) -> BTreeMap<String, Vec<i64>> {
+fn shown(output: &Value) -> Vec<(String, Vec<i64>)> {
     let polled: Option<((&str, Option<Shown>),)> = parse(output);
     let shown = polled.and_then(|((_, shown),)| shown).unwrap_or_default();
     let offsets = |entries: Vec<(i64, &RawValue)>| entries.iter().map(|entry| entry.0).collect();
@@ -143,8 +151,8 @@ impl Workload for Kafka {
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
         if step == 0 {
-            let start: BTreeMap<_, _> = self.known.iter().map(|key| (key, 0)).collect();
-            return Some(invocation("assign", &json!(start)));
+            let start = object(self.known.iter().map(|key| (key.clone(), 0)));
+            return Some(invocation("assign", &start));
         }
         let &(process, progress) = self.readers.get(&node)?;
         let next = self.clients.get(&process)?;
@@ -185,9 +193,9 @@ impl Workload for Kafka {
         let shown = (invocation.f == "poll").then(|| shown(&output.value))?;
         let highest = shown
             .iter()
-            .filter_map(|(key, offsets)| Some((key, offsets.iter().max()?)));
-        let offsets: BTreeMap<_, _> = highest.collect();
-        (!offsets.is_empty())
+            .filter_map(|(key, offsets)| Some((key.clone(), *offsets.iter().max()?)));
+        let offsets = object(highest);
+        (!shown.is_empty())
             .then(|| Body::encode(&json!({"type": "commit_offsets", "offsets": offsets})))
     }
 
@@ -204,7 +212,7 @@ impl Workload for Kafka {
                 format!(r#"[["poll",{text}]]"#)
             }
             _ => {
-                let (_, offsets): (_, Option<BTreeMap<String, Option<i64>>>) =
+                let (_, offsets): (_, Option<FxHashMap<String, Option<i64>>>) =
                     COMMITTED.parsed(reply.body)?;
                 let offsets = offsets.unwrap_or_default();
                 let keys: Vec<String> = parse(&reply.invocation.input).expect("keys");
@@ -214,8 +222,7 @@ impl Workload for Kafka {
                     let next = committed.map_or(0, |last| last.saturating_add(1));
                     (key, next)
                 });
-                let next: Offsets = next.collect();
-                json!(next).to_string()
+                object(next).to_string()
             }
         };
         let value = Value::Json(json.as_str().into());

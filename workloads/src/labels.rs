@@ -25,6 +25,7 @@ use swelkie_checkers::set::Audiences;
 use swelkie_nodes::NodeId;
 use swelkie_nodes::strategies::hierarchy::{Organisation, Shape, Unit};
 use swelkie_nodes::strategy::{Peer, Priority, Sensitivity};
+use swelkie_text::Arrange as _;
 
 use crate::workload::Turn;
 
@@ -68,7 +69,7 @@ impl Labels {
             .iter()
             .map(|priority| priority.word())
             .collect();
-        words.sort_unstable();
+        words.arrange_by(Ord::cmp);
         words.dedup();
         words
     }

@@ -15,11 +15,11 @@
 //! keys stay, and a cas starts from the value that was seen last.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rand::RngExt;
+use rustc_hash::FxHashSet;
 use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::{Elements, History, Operation, Outcome, Value, Verdict, stats};
@@ -57,7 +57,7 @@ const FEW: u64 = 5;
 struct Group {
     key: u64,
     /// Who has used it.
-    processes: BTreeSet<u64>,
+    processes: FxHashSet<u64>,
     /// The value that was seen last.
     seen: Option<String>,
 }
@@ -113,7 +113,7 @@ fn next(keys: &mut u64) -> Group {
     *keys += 1;
     Group {
         key: *keys - 1,
-        processes: BTreeSet::new(),
+        processes: FxHashSet::default(),
         seen: None,
     }
 }

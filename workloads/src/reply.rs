@@ -110,7 +110,7 @@ impl Form {
     }
 
     fn fields<'a>(&self, body: &'a Body) -> Result<Fields<'a>, Malformed> {
-        let mut reader = serde_json::Deserializer::from_slice(body.as_bytes());
+        let mut reader = serde_json::Deserializer::from_str(body.text());
         let wanted = Wanted(self.field.unwrap_or_default());
         let fields = wanted
             .deserialize(&mut reader)
@@ -118,8 +118,10 @@ impl Form {
         let Some(kind) = fields.kind else {
             return Err(self.malformed("`type` is missing".to_owned()));
         };
-        let right =
-            serde_json::from_str::<Cow<str>>(kind.get()).is_ok_and(|kind| kind == self.kind);
+        let plain =
+            matches!(kind.get().as_bytes(), [b'"', name @ .., _] if name == self.kind.as_bytes());
+        let right = plain
+            || serde_json::from_str::<Cow<str>>(kind.get()).is_ok_and(|kind| kind == self.kind);
         if right {
             return Ok(fields);
         }

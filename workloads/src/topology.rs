@@ -9,7 +9,6 @@ mod file;
 mod random;
 mod shape;
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use petgraph::Directed;
@@ -85,9 +84,9 @@ impl Topology {
         while !border.is_empty() {
             border.iter().for_each(|&node| seen[node] = true);
             let next = border.iter().flat_map(|&node| self.neighbours(node));
-            let next: BTreeSet<usize> = next.copied().filter(|&node| !seen[node]).collect();
-            hops += usize::from(!next.is_empty());
-            border = next.into_iter().collect();
+            let new = |&node: &usize| !std::mem::replace(&mut seen[node], true);
+            border = next.copied().filter(new).collect();
+            hops += usize::from(!border.is_empty());
         }
         hops
     }

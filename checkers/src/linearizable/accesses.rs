@@ -18,7 +18,7 @@ pub(super) const NO_KEY: &str = "null";
 
 /// An operation on one key.
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
+pub(super) struct KeyAccess {
     /// Its key.
     pub key: Element,
     /// Its place in [`History::operations`].
@@ -32,7 +32,7 @@ pub(super) struct Entry {
 /// What a history says about its registers.
 pub(super) struct Accesses {
     /// In the order of invocation.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<KeyAccess>,
     /// The names of keys and values.
     pub keys: Elements,
     pub values: Elements,
@@ -58,7 +58,7 @@ impl Accesses {
         for (index, operation) in history.operations.iter().enumerate() {
             match accesses.read(operation) {
                 Some(None) => {}
-                Some(Some((key, access))) => accesses.entries.push(Entry {
+                Some(Some((key, access))) => accesses.entries.push(KeyAccess {
                     key,
                     operation: index as u32,
                     refused: operation.outcome == Outcome::Fail,

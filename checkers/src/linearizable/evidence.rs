@@ -4,10 +4,10 @@
 use std::fmt::Write as _;
 
 use swelkie_text::units::moment;
-use swelkie_text::{counted, either, short};
+use swelkie_text::{Arrange as _, counted, either, short};
 
 use super::Position;
-use super::accesses::{Accesses, Entry, NO_KEY};
+use super::accesses::{Accesses, KeyAccess, NO_KEY};
 use super::chains::{INITIAL, Promise};
 use super::keys::Broken;
 use super::models::{Access, Value};
@@ -28,7 +28,7 @@ const STEP: usize = 3;
 
 pub(super) fn broken(history: &History, accesses: &Accesses, broken: &Broken) -> Anomaly {
     let name = accesses.keys.text(broken.key);
-    let story = Story {
+    let story = Counterexample {
         history,
         accesses,
         entries: of_key(accesses, broken.key),
@@ -107,7 +107,7 @@ pub(super) fn undecided(
     }
 }
 
-fn of_key(accesses: &Accesses, key: Element) -> &[Entry] {
+fn of_key(accesses: &Accesses, key: Element) -> &[KeyAccess] {
     let entries = &accesses.entries;
     let begin = entries.partition_point(|entry| entry.key < key);
     let end = entries.partition_point(|entry| entry.key <= key);
@@ -130,19 +130,19 @@ fn written(access: Access) -> Option<Value> {
     }
 }
 
-struct Story<'a> {
+struct Counterexample<'a> {
     history: &'a History,
     accesses: &'a Accesses,
     /// Of the key, in the order of invocation.
-    entries: &'a [Entry],
+    entries: &'a [KeyAccess],
 }
 
-impl<'a> Story<'a> {
-    fn operation(&self, entry: &Entry) -> &'a Operation {
+impl<'a> Counterexample<'a> {
+    fn operation(&self, entry: &KeyAccess) -> &'a Operation {
         &self.history.operations[entry.operation as usize]
     }
 
-    fn entry(&self, operation: usize) -> &'a Entry {
+    fn entry(&self, operation: usize) -> &'a KeyAccess {
         let place = (self.entries).partition_point(|entry| (entry.operation as usize) < operation);
         &self.entries[place]
     }
@@ -175,7 +175,7 @@ impl<'a> Story<'a> {
     }
 
     /// What an operation did, in a few words.
-    fn deed(&self, entry: &Entry) -> String {
+    fn deed(&self, entry: &KeyAccess) -> String {
         match entry.call.operation {
             Access::Read(value) => format!("read {}", self.value(value)),
             Access::Write(value) => format!("write {}", self.value(value)),
@@ -184,7 +184,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn said(&self, entry: &Entry) -> String {
+    fn said(&self, entry: &KeyAccess) -> String {
         let operation = self.operation(entry);
         let node = &self.history.nodes[operation.node].name;
         let key = match self.accesses.keys.text(entry.key) {
@@ -216,19 +216,19 @@ impl<'a> Story<'a> {
     }
 
     /// Who may have written a value last, before an operation ended.
-    fn writer(&self, value: Value, before: &Entry) -> Option<&'a Entry> {
+    fn writer(&self, value: Value, before: &KeyAccess) -> Option<&'a KeyAccess> {
         let begun =
             (self.entries).partition_point(|entry| Some(entry.call.begin) < before.call.end);
-        let writes = |entry: &&Entry| written(entry.call.operation) == Some(value);
+        let writes = |entry: &&KeyAccess| written(entry.call.operation) == Some(value);
         let mut writers = self.entries[..begun].iter().rev().filter(writes);
         writers.find(|entry| entry.operation != before.operation)
     }
 
     /// What shows that an operation fits nowhere: who wrote what it saw and what there was, who
     /// saw that last.
-    fn shown(&self, failing: &'a Entry, states: &[Value]) -> Vec<&'a Entry> {
+    fn shown(&self, failing: &'a KeyAccess, states: &[Value]) -> Vec<&'a KeyAccess> {
         let mut shown = vec![failing];
-        let mut add = |entry: &'a Entry| {
+        let mut add = |entry: &'a KeyAccess| {
             let new = shown.iter().all(|one| one.operation != entry.operation);
             if new && shown.len() < DRAWN {
                 shown.push(entry);
@@ -240,7 +240,7 @@ impl<'a> Story<'a> {
             .filter_map(|&value| self.writer(value, failing))
             .for_each(&mut add);
         let begun = (self.entries).partition_point(|entry| entry.call.begin < failing.call.begin);
-        let informs = |entry: &&Entry| {
+        let informs = |entry: &&KeyAccess| {
             let ended = entry.call.end.is_some_and(|end| end < failing.call.begin);
             ended && !matches!(entry.call.operation, Access::Not(_))
         };
@@ -250,12 +250,12 @@ impl<'a> Story<'a> {
             .filter(informs)
             .take(3)
             .for_each(&mut add);
-        shown.sort_by_key(|entry| entry.operation);
+        shown.arrange_by_key(|entry| entry.operation);
         shown
     }
 
     /// Operations as tracks of their clients: a column for each beginning and each end, in order.
-    fn drawn(&self, shown: &[&Entry]) -> String {
+    fn drawn(&self, shown: &[&KeyAccess]) -> String {
         let ends = shown.iter().filter_map(|entry| entry.call.end);
         let mut places: Vec<Position> = shown
             .iter()

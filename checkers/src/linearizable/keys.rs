@@ -11,7 +11,7 @@
 
 use swelkie_text::counted;
 
-use super::accesses::{Accesses, Entry, is_refusal};
+use super::accesses::{Accesses, KeyAccess, is_refusal};
 use super::chains::{Chains, Finding, INITIAL, Remaining};
 use super::models::{Access, Register, Value};
 use super::{Answer, Call, Contradiction, Position, evidence, search};
@@ -221,9 +221,9 @@ impl Numbers {
         *number
     }
 
-    fn judge(&mut self, entries: &[Entry], budget: &mut u64) -> Decision {
+    fn judge(&mut self, entries: &[KeyAccess], budget: &mut u64) -> Decision {
         self.number(INITIAL);
-        let number = |entry: &Entry| {
+        let number = |entry: &KeyAccess| {
             let mut call = entry.call.clone();
             call.operation = match call.operation {
                 Access::Read(value) => Access::Read(self.number(value)),

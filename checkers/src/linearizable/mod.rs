@@ -47,7 +47,7 @@ pub trait Model {
     /// An operation with what it returned.
     type Operation: Clone + Ord;
     /// What the object remembers.
-    type State: Clone + Ord;
+    type State: Clone + Ord + std::hash::Hash;
 
     /// What it remembers at first.
     fn init(&self) -> Self::State;

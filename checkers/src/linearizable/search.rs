@@ -15,6 +15,9 @@
 //! unanswered operations of an invalid history do not multiply.
 
 use std::collections::BTreeMap;
+use std::hash::Hash;
+
+use rustc_hash::FxHashMap;
 
 use super::{Call, Model, Position};
 
@@ -93,7 +96,7 @@ fn search_part<M: Model>(
 }
 
 /// A call begins or ends; it has a slot as long as it is open.
-struct Event {
+struct CallBoundary {
     place: Position,
     begins: bool,
     call: u32,
@@ -101,10 +104,10 @@ struct Event {
 }
 
 /// The events in their order, and how many slots they need.
-fn events<O>(calls: &[Call<O>]) -> (Vec<Event>, usize) {
+fn events<O>(calls: &[Call<O>]) -> (Vec<CallBoundary>, usize) {
     let mut events = Vec::with_capacity(2 * calls.len());
     for (call, one) in (0..).zip(calls) {
-        let event = |place, begins| Event {
+        let event = |place, begins| CallBoundary {
             place,
             begins,
             call,
@@ -133,7 +136,7 @@ fn events<O>(calls: &[Call<O>]) -> (Vec<Event>, usize) {
 }
 
 /// A set of slots.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Slots<const W: usize>([u64; W]);
 
 impl<const W: usize> Slots<W> {
@@ -188,16 +191,16 @@ struct Configuration<S, const W: usize> {
 struct Front<S, const W: usize> {
     all: Vec<Option<Configuration<S, W>>>,
     /// By state and changes yet to happen, as soon as there are many.
-    index: BTreeMap<(S, Slots<W>), Vec<u32>>,
+    index: FxHashMap<(S, Slots<W>), Vec<u32>>,
 }
 
-impl<S: Clone + Ord, const W: usize> Front<S, W> {
+impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
     const FEW: usize = 24;
 
     fn new() -> Self {
         Front {
             all: Vec::new(),
-            index: BTreeMap::new(),
+            index: FxHashMap::default(),
         }
     }
 
@@ -285,7 +288,7 @@ impl<'a, M: Model, const W: usize> Search<'a, M, W> {
         }
     }
 
-    fn run(mut self, events: &[Event]) -> Answer<M::State> {
+    fn run(mut self, events: &[CallBoundary]) -> Answer<M::State> {
         let mut before = Front::new();
         let mut after = Front::new();
         for event in events {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::reading::{Entry, Key};
+use super::reading::{Key, LogEntry};
 use crate::elements::Element;
 
 /// The logs, sorted by key and offset.
 pub(super) struct Order {
     /// One per key, offset and message, with the operation that showed it first.
-    entries: Vec<Entry>,
+    entries: Vec<LogEntry>,
     /// By message of a key: the first and the last of the log's steps that hold it.
     steps: BTreeMap<(Key, Element), (usize, usize)>,
     /// By step, over all keys: the first entry of that offset.
@@ -16,7 +16,7 @@ pub(super) struct Order {
 }
 
 impl Order {
-    pub fn new(entries: &[Entry]) -> Order {
+    pub fn new(entries: &[LogEntry]) -> Order {
         let mut entries = entries.to_vec();
         entries.sort_unstable();
         entries.dedup_by_key(|entry| (entry.key, entry.offset, entry.message));
@@ -45,7 +45,7 @@ impl Order {
     }
 
     /// The first message that stands between two.
-    pub fn between(&self, key: Key, from: Element, to: Element) -> Option<&Entry> {
+    pub fn between(&self, key: Key, from: Element, to: Element) -> Option<&LogEntry> {
         let (from, to) = (
             self.steps.get(&(key, from))?.1,
             self.steps.get(&(key, to))?.1,
@@ -54,7 +54,7 @@ impl Order {
     }
 
     /// Offsets with several messages: two entries of each.
-    pub fn conflicts(&self) -> impl Iterator<Item = (Entry, Entry)> {
+    pub fn conflicts(&self) -> impl Iterator<Item = (LogEntry, LogEntry)> {
         let ends = self.heads[1.min(self.heads.len())..].iter().copied();
         let ends = ends.chain([self.entries.len()]);
         let several = self
@@ -66,7 +66,7 @@ impl Order {
     }
 
     /// Messages with several offsets: the first and the last entry of each.
-    pub fn duplicates(&self) -> impl Iterator<Item = (Entry, Entry)> {
+    pub fn duplicates(&self) -> impl Iterator<Item = (LogEntry, LogEntry)> {
         let several = self.steps.iter().filter(|(_, steps)| steps.0 != steps.1);
         several.map(|(&(_, message), &(first, last))| {
             (self.entry(first, message), self.entry(last, message))
@@ -74,12 +74,12 @@ impl Order {
     }
 
     /// Whether nobody showed this entry, or another offset of its message, earlier in the log.
-    pub fn is_first(&self, entry: &Entry) -> bool {
+    pub fn is_first(&self, entry: &LogEntry) -> bool {
         let steps = self.steps[&(entry.key, entry.message)];
         self.entry(steps.0, entry.message) == *entry
     }
 
-    fn entry(&self, step: usize, message: Element) -> Entry {
+    fn entry(&self, step: usize, message: Element) -> LogEntry {
         let of_offset = &self.entries[self.heads[step]..];
         let found = of_offset.iter().find(|entry| entry.message == message);
         *found.expect("an entry of this step")

@@ -11,6 +11,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny};
 use serde_json::value::RawValue;
@@ -26,7 +27,7 @@ pub type Shown<'a> = BTreeMap<String, Vec<(i64, &'a RawValue)>>;
 
 /// A message at its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Entry {
+pub(super) struct LogEntry {
     pub key: Key,
     pub offset: i64,
     pub message: Element,
@@ -36,11 +37,11 @@ pub(super) struct Entry {
 
 /// Reads values and remembers every entry in them.
 #[derive(Default)]
-pub(super) struct Reader {
+pub(super) struct PollReader {
     pub messages: Elements,
-    pub entries: Vec<Entry>,
+    pub entries: Vec<LogEntry>,
     keys: Vec<String>,
-    numbers: BTreeMap<String, Key>,
+    numbers: FxHashMap<String, Key>,
 }
 
 /// What a client reads from now on.
@@ -51,7 +52,7 @@ pub(super) struct Assignment {
 }
 
 impl Assignment {
-    pub fn apply<T>(self, next: &mut BTreeMap<Key, i64>, last: &mut BTreeMap<Key, T>) {
+    pub fn apply<T>(self, next: &mut BTreeMap<Key, i64>, last: &mut FxHashMap<Key, T>) {
         let before = std::mem::replace(next, self.next);
         if !self.goes_on {
             last.clear();
@@ -64,7 +65,7 @@ impl Assignment {
     }
 }
 
-impl Reader {
+impl PollReader {
     pub fn key(&self, key: Key) -> String {
         swelkie_text::short(&self.keys[key as usize])
     }
@@ -76,10 +77,10 @@ impl Reader {
     }
 
     /// Where it was stored.
-    pub fn acknowledged(&mut self, operation: usize, output: &Value) -> Result<Entry, String> {
+    pub fn acknowledged(&mut self, operation: usize, output: &Value) -> Result<LogEntry, String> {
         let ((_, key, (offset, message)),): ((IgnoredAny, Name, (i64, &RawValue)),) =
             parse(output)?;
-        let entry = Entry {
+        let entry = LogEntry {
             key: self.number(&key.0),
             offset,
             message: self.element(message)?,
@@ -97,7 +98,7 @@ impl Reader {
             for (offset, message) in entries {
                 let message = self.element(message)?;
                 let operation = operation as u32;
-                self.entries.push(Entry {
+                self.entries.push(LogEntry {
                     key,
                     offset,
                     message,

@@ -7,7 +7,7 @@ use swelkie_text::units::moment;
 use swelkie_text::{list, short};
 
 use super::ledger::{Ledger, NONE, Read, Reads};
-use super::{LEAKED, Rules, Vanished, Wrong};
+use super::{LEAKED, Rules, Vanished, Violations};
 use crate::elements::Element;
 use crate::history::{History, Nanos, Operation};
 use crate::verdict::{Anomaly, Findings, Missing, Validity, Verdict};
@@ -17,7 +17,7 @@ const NAMED: usize = 5;
 
 /// What the reads of one node say of one element, as operations.
 #[derive(Clone, Copy)]
-struct Sighting {
+struct Visibility {
     /// The last read that showed it.
     last: u32,
     /// Whether it is on show in the last read so far.
@@ -27,16 +27,20 @@ struct Sighting {
 }
 
 /// Where the elements that evidence speaks of were seen: per element, per node.
-struct Trace(BTreeMap<Element, Vec<Sighting>>);
+struct VisibilityTable(BTreeMap<Element, Vec<Visibility>>);
 
-impl Trace {
-    fn of(history: &History, reads: &Reads, elements: impl Iterator<Item = Element>) -> Trace {
-        let unseen = Sighting {
+impl VisibilityTable {
+    fn of(
+        history: &History,
+        reads: &Reads,
+        elements: impl Iterator<Item = Element>,
+    ) -> VisibilityTable {
+        let unseen = Visibility {
             last: NONE,
             shown: false,
             lacking: NONE,
         };
-        let mut trace = Trace(
+        let mut trace = VisibilityTable(
             elements
                 .map(|element| (element, vec![unseen; history.nodes.len()]))
                 .collect(),
@@ -74,7 +78,7 @@ impl Trace {
             .filter(|&&element| wanted[element as usize])
         {
             let sightings = self.0.get_mut(element).expect("wanted");
-            sightings[node] = Sighting {
+            sightings[node] = Visibility {
                 last: before,
                 shown: false,
                 ..sightings[node]
@@ -99,7 +103,7 @@ impl Trace {
         }
     }
 
-    fn of_element(&self, element: Element) -> &[Sighting] {
+    fn of_element(&self, element: Element) -> &[Visibility] {
         &self.0[&element]
     }
 }
@@ -108,7 +112,7 @@ struct EvidenceWriter<'a> {
     history: &'a History,
     rules: &'a Rules,
     ledger: &'a Ledger<'a>,
-    trace: Trace,
+    trace: VisibilityTable,
 }
 
 /// Puts what is wrong into words, the most telling kind first.
@@ -117,12 +121,12 @@ pub(super) fn blame(
     rules: &Rules,
     ledger: &Ledger,
     reads: &Reads,
-    wrong: &Wrong,
+    wrong: &Violations,
     verdict: &mut Verdict,
 ) {
     let told = wrong.lost.first.iter().chain(&wrong.partial.first).copied();
     let missing = wrong.missing.iter().map(|&(_, element)| element);
-    let trace = Trace::of(history, reads, told.chain(missing));
+    let trace = VisibilityTable::of(history, reads, told.chain(missing));
     let teller = EvidenceWriter {
         history,
         rules,
@@ -326,7 +330,7 @@ impl EvidenceWriter<'_> {
     }
 
     /// The read that showed an element last, of those of some nodes.
-    fn latest<'s>(&self, sightings: impl Iterator<Item = &'s Sighting>) -> Option<u32> {
+    fn latest<'s>(&self, sightings: impl Iterator<Item = &'s Visibility>) -> Option<u32> {
         let shown = sightings
             .map(|sighting| sighting.last)
             .filter(|&last| last != NONE);
@@ -334,7 +338,7 @@ impl EvidenceWriter<'_> {
     }
 
     /// Where an element that some nodes lack was seen last.
-    fn last_seen(&self, sightings: &[Sighting], lacking: &[usize]) -> String {
+    fn last_seen(&self, sightings: &[Visibility], lacking: &[usize]) -> String {
         if let Some(own) = self.latest(lacking.iter().map(|&node| &sightings[node])) {
             let own = self.operation(own);
             return format!(

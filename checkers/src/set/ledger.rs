@@ -9,7 +9,7 @@ pub(crate) const NONE: u32 = u32::MAX;
 
 /// What is known of an element; each field is an index into the operations or [`NONE`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Entry {
+pub(crate) struct ElementRecord {
     /// The first add that did not definitely fail.
     pub sent: u32,
     /// The add that was acknowledged first.
@@ -20,8 +20,8 @@ pub(crate) struct Entry {
     pub shown: u32,
 }
 
-impl Entry {
-    const UNHEARD: Entry = Entry {
+impl ElementRecord {
+    const UNHEARD: ElementRecord = ElementRecord {
         sent: NONE,
         acked: NONE,
         failed: NONE,
@@ -40,7 +40,7 @@ impl Entry {
 }
 
 pub(crate) struct Ledger<'a> {
-    entries: Vec<Entry>,
+    entries: Vec<ElementRecord>,
     /// Who is meant to get which element.
     pub audiences: &'a Audiences,
     /// How many elements are owed to some node.
@@ -54,7 +54,7 @@ pub(crate) struct Ledger<'a> {
 impl<'a> Ledger<'a> {
     pub fn of(history: &History, rules: &Rules, audiences: &'a Audiences) -> Ledger<'a> {
         let mut ledger = Ledger {
-            entries: vec![Entry::UNHEARD; history.elements.len()],
+            entries: vec![ElementRecord::UNHEARD; history.elements.len()],
             audiences,
             owed_total: 0,
             anything_added: false,
@@ -112,7 +112,7 @@ impl<'a> Ledger<'a> {
         self.entries.len()
     }
 
-    pub fn entry(&self, element: Element) -> &Entry {
+    pub fn entry(&self, element: Element) -> &ElementRecord {
         &self.entries[element as usize]
     }
 

@@ -19,12 +19,12 @@ pub(crate) struct Walk<'a> {
     pub owed_shown: usize,
     /// What else it showed that is meant for it.
     pub foreign: BTreeSet<Element>,
-    kept: Kept,
+    kept: Retention,
 }
 
 /// What "keeps showing" needs. Reads of a node are numbered from 1.
 #[derive(Default)]
-struct Kept {
+struct Retention {
     /// The operation of each read.
     reads: Vec<u32>,
     /// The first read of the incarnation that the last read belongs to, and which one that is.
@@ -41,10 +41,10 @@ struct Kept {
 
 impl<'a> Walk<'a> {
     pub fn new(ledger: &'a Ledger<'a>) -> Walk<'a> {
-        let kept = Kept {
+        let kept = Retention {
             since: vec![0; ledger.len()],
             reported: vec![false; ledger.len()],
-            ..Kept::default()
+            ..Retention::default()
         };
         Walk {
             ledger,

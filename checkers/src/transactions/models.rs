@@ -15,7 +15,7 @@ use swelkie_text::{hint, short};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Model(usize);
 
-struct Row {
+struct ModelSpec {
     name: &'static str,
     /// Weaker models that hold wherever this one does.
     implies: &'static [&'static str],
@@ -26,8 +26,8 @@ const fn row(
     name: &'static str,
     implies: &'static [&'static str],
     forbids: &'static [&'static str],
-) -> Row {
-    Row {
+) -> ModelSpec {
+    ModelSpec {
         name,
         implies,
         forbids,
@@ -36,7 +36,7 @@ const fn row(
 
 /// Weakest first: a model implies only what stands above it.
 #[rustfmt::skip]
-const MODELS: [Row; 25] = [
+const MODELS: [ModelSpec; 25] = [
     row("read-uncommitted", &[], &["G0", "duplicate-elements", "cyclic-versions", "phantom"]),
     row("read-committed", &["read-uncommitted"], &["G1a", "G1b", "G1c"]),
     row("monotonic-atomic-view", &["read-committed"], &[]),

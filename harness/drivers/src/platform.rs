@@ -24,6 +24,7 @@ use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{UnshareFlags, current_timer_slack, set_current_timer_slack, unshare_unsafe};
 use rustix::time::{ClockId, clock_gettime};
+use swelkie_text::Arrange as _;
 
 /// How long the machine has been up, asleep or awake. Never goes back.
 pub(crate) fn uptime() -> Duration {
@@ -314,7 +315,7 @@ pub(crate) fn processes() -> io::Result<Vec<ProcessEntry>> {
         // A process may end between the listing and the reading.
         table.extend(pid.and_then(process));
     }
-    table.sort_unstable_by_key(|entry| entry.pid);
+    table.arrange_by_key(|entry| entry.pid);
     Ok(table)
 }
 

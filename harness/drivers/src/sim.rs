@@ -48,7 +48,7 @@ impl Default for Limits {
 
 /// One simulated process.
 #[derive(Default)]
-struct Cell {
+struct SimulatedNode {
     /// How far its clock is ahead of the run's.
     ahead: Duration,
     host: Option<Host>,
@@ -68,7 +68,7 @@ pub struct Simulation<'a> {
     make: &'a mut Make<'a>,
     seed: Seed,
     names: Vec<NodeId>,
-    cells: Vec<Cell>,
+    cells: Vec<SimulatedNode>,
     alarms: BinaryHeap<Alarm>,
     alarms_set: u64,
     limits: Limits,
@@ -87,9 +87,9 @@ impl<'a> Simulation<'a> {
     ) -> Simulation<'a> {
         Simulation {
             cells: (0..names.len() as u32)
-                .map(|node| Cell {
+                .map(|node| SimulatedNode {
                     ahead: Clocks::Apart(seed).ahead(node),
-                    ..Cell::default()
+                    ..SimulatedNode::default()
                 })
                 .collect(),
             names: names.to_vec(),

@@ -22,7 +22,7 @@ use swelkie_engine::{Engine, Exit, Input, Output};
 use swelkie_nodes::Time;
 use swelkie_record::report::{Level, VirtualTime};
 use swelkie_text::{counted, list};
-use swelkie_tracer::{Ran, Random, Start, Tracer};
+use swelkie_tracer::{Halt, Random, Start, Tracer};
 
 use crate::platform;
 use crate::programs::{
@@ -455,11 +455,11 @@ impl Driver<'_> {
         let by_us = process.ended_by_us;
         self.hand_in(node, process, exit, by_us);
         let endless = match ran {
-            Ran::Spins => {
+            Halt::Spins => {
                 "computed for seconds without waiting for anything: a loop that never ends?"
             }
-            Ran::Swells => "has more than 2 GiB of memory: does it keep what it no longer needs?",
-            Ran::Waits | Ran::Interrupted => return Ok(()),
+            Halt::Swells => "has more than 2 GiB of memory: does it keep what it no longer needs?",
+            Halt::Waits | Halt::Interrupted => return Ok(()),
         };
         let story = format!("{} {endless}", self.nodes[node].home.name);
         self.engine.handle(self.now, Input::Endless { story });
@@ -595,7 +595,7 @@ impl Driver<'_> {
                     patience = patience.saturating_sub(1);
                     patience > 0
                 };
-                if self.tracer.run(number, now.0, now.0, &mut watch).0 != Ran::Waits {
+                if self.tracer.run(number, now.0, now.0, &mut watch).0 != Halt::Waits {
                     break;
                 }
                 match self.tracer.next(number) {

@@ -3,8 +3,7 @@
 //! Nodes, services and clients share one number space ([`Endpoint`]); clients
 //! are numbered as they appear and their names are never used twice.
 
-use std::collections::BTreeMap;
-
+use rustc_hash::FxHashMap;
 use swelkie_network::{Endpoint, Layout, Role};
 use swelkie_nodes::NodeId;
 
@@ -14,7 +13,7 @@ pub struct Directory {
     /// By endpoint number.
     names: Vec<NodeId>,
     /// Nodes and services; a client's number is in its name.
-    by_name: BTreeMap<NodeId, Endpoint>,
+    by_name: FxHashMap<NodeId, Endpoint>,
     /// True if node i is called `n{i}`, so that its number is in its name too.
     plain_names: bool,
 }

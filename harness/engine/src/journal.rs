@@ -34,7 +34,7 @@ use serde::Serialize;
 use swelkie_nodes::{Body, NodeId, Time};
 
 use super::config::JournalConfig;
-use super::news::News;
+use super::news::Deliveries;
 
 /// Lines waiting to be written to the run's files.
 pub struct Journal {
@@ -45,7 +45,7 @@ pub struct Journal {
     omitted: u64,
     /// What is left out of the messages by now.
     leaves_out: Option<Omitted>,
-    news: News,
+    news: Deliveries,
 }
 
 /// What is left out of `messages.jsonl` from some moment on; each includes those before it.
@@ -162,7 +162,7 @@ impl Journal {
             messages: Buffer::default(),
             omitted: 0,
             leaves_out: None,
-            news: News::default(),
+            news: Deliveries::default(),
         }
     }
 

@@ -6,19 +6,19 @@
 //! acknowledged has not come yet. What is new for the field that carries elements is then
 //! always found, and beside it perhaps some that matter to nobody.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{BuildHasher as _, Hash};
 
 use foldhash::fast::FixedState;
+use rustc_hash::FxHashMap;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use swelkie_nodes::Body;
 
 /// What came to whom since the journal is full.
 #[derive(Default)]
-pub struct News {
+pub struct Deliveries {
     /// By receiver, and by type and name: a bit for each number.
-    came: BTreeMap<(u32, u64), Vec<u64>>,
+    came: FxHashMap<(u32, u64), Vec<u64>>,
     /// How many words of bits there are.
     words: usize,
 }
@@ -27,7 +27,7 @@ pub struct News {
 const MOST_WORDS: usize = 1 << 25;
 const MOST_FIELDS: usize = 1 << 20;
 
-impl News {
+impl Deliveries {
     /// Whether a message names a number below `elements` that its receiver was not sent
     /// before in the same place. None if there is no more room to know.
     pub fn brings(&mut self, receiver: u32, body: &Body, elements: u64) -> Option<bool> {
@@ -46,7 +46,7 @@ impl News {
             new |= bits[word] >> (number % 64) & 1 == 0;
             bits[word] |= 1 << (number % 64);
         };
-        let mut reader = serde_json::Deserializer::from_slice(body.as_bytes());
+        let mut reader = serde_json::Deserializer::from_str(body.text());
         let numbers = Numbers {
             name: 0,
             found: &mut found,
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn a_number_is_new_once_for_each_receiver_and_place() {
-        let mut news = News::default();
+        let mut news = Deliveries::default();
         let mut brings = |receiver, text: &'static str| {
             let body = Body::from_json(text.as_bytes().into());
             news.brings(receiver, &body, 100).expect("room")

@@ -9,7 +9,7 @@ use swelkie_workloads::Workload;
 
 use super::config::Rate;
 use super::{Conduct, Directory, Engine, Exit, FaultRecord, Stage, Traffic};
-use crate::storm::Sighting;
+use crate::storm::StormEvidence;
 
 /// Why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub enum Ended {
         story: String,
     },
     /// Nodes answer copies of a message with more of them.
-    Storm(Sighting),
+    Storm(StormEvidence),
     /// Somebody ended the process above the nodes, which ends them too.
     Orphaned {
         /// How it ended.

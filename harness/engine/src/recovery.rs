@@ -22,7 +22,7 @@ use swelkie_checkers::{Outcome, Phase, silence};
 use swelkie_nodes::Time;
 
 use super::{Ended, Engine, Stage};
-use crate::storm::Sighting;
+use crate::storm::StormEvidence;
 
 const FIRST_WAIT: Duration = Duration::from_millis(5);
 /// Between rounds while the nodes disagree.
@@ -132,7 +132,7 @@ impl Engine {
 
     /// The storm that goes on, if one does. While any node answers in time there is none: a
     /// node may ask others before it answers, and be handed much gossip meanwhile.
-    pub(super) fn raging_storm(&self) -> Option<&Sighting> {
+    pub(super) fn raging_storm(&self) -> Option<&StormEvidence> {
         let answered = |&op: &usize| self.history.operations[op].outcome == Outcome::Ok;
         if self.recovery.round.iter().any(answered) {
             return None;

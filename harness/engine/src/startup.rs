@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Time};
 use swelkie_text::excerpt;
@@ -30,7 +31,7 @@ pub struct Control {
     pub client: Endpoint,
     /// How many requests each node was sent. They are numbered for each node from 1, so that
     /// all are sent the same topology, to the byte: its text is there once.
-    sent: BTreeMap<usize, u64>,
+    sent: FxHashMap<usize, u64>,
     /// Requests without a reply, by node and `msg_id`.
     asked: BTreeMap<(usize, u64), PendingRequest>,
     /// In the order of deadlines. Those that no request has any more are stale.
@@ -56,7 +57,7 @@ impl Control {
     pub fn new(directory: &mut Directory) -> Control {
         Control {
             client: directory.add_client(),
-            sent: BTreeMap::new(),
+            sent: FxHashMap::default(),
             asked: BTreeMap::new(),
             deadlines: VecDeque::new(),
             topology: None,

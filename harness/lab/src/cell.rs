@@ -348,23 +348,36 @@ impl Cell {
     ///
     /// # Errors
     /// If there is no such strategy, the topology or the faults do not fit, or it is too large.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), Unfit> {
         let known = u64::from(self.nodes) * u64::from(self.broadcasts);
         if known > MOST_KNOWN {
-            return Err(format!(
-                "nodes times broadcasts are {known}: expected at most {MOST_KNOWN}, for the sake of memory"
+            return Err((
+                "broadcasts",
+                format!(
+                    "nodes times broadcasts are {known}: expected at most {MOST_KNOWN}, for the sake of memory"
+                ),
             ));
         }
         let longest = Duration::from_nanos(Moments::LARGEST);
         if self.horizon > longest {
-            return Err(format!(
-                "horizon is {}: expected at most {}h",
-                exact_duration(self.horizon),
-                longest.as_secs() / 3600
+            return Err((
+                "horizon",
+                format!(
+                    "horizon is {}: expected at most {}h",
+                    exact_duration(self.horizon),
+                    longest.as_secs() / 3600
+                ),
             ));
         }
-        let conditions = self.conditions(Seed(0), false)?;
+        let conditions = self
+            .conditions(Seed(0), false)
+            .map_err(|why| ("nodes", why))?;
         let nodes = typed::nodes(&self.strategy, &conditions);
-        nodes.map(drop).map_err(|error| error.to_string())
+        nodes
+            .map(drop)
+            .map_err(|error| ("strategy", error.to_string()))
     }
 }
+
+/// Why a cell cannot be played: the name of a condition, and what is wrong with it.
+pub type Unfit = (&'static str, String);

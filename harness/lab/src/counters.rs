@@ -270,6 +270,7 @@ impl Counters {
         }
     }
 
+    #[inline]
     fn load(&mut self, now: Time, nodes: &[Peer]) {
         let stretch = (now.0 / self.stretch) as u32;
         let peak = &mut self.trial.peak_load;

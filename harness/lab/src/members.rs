@@ -188,6 +188,7 @@ impl Members {
 
     /// Lets these nodes act, up to the first that asks for something: that one. What it
     /// delivers without being told just then it learned from itself.
+    #[inline]
     pub fn handle(&mut self, nodes: Range<u32>, event: Event) -> Option<Peer> {
         let acts = self.nodes.handle(&mut self.shared, nodes, event)?;
         self.count_delivered(acts, acts);
@@ -228,6 +229,7 @@ impl Members {
     }
 
     /// A timer fires.
+    #[inline]
     pub fn fire(&mut self, timer: Timer) {
         self.counters.fired();
         self.handle(timer.node.0..timer.node.0 + 1, Event::Timer(timer.tag));
@@ -245,7 +247,7 @@ impl Members {
     #[inline(always)]
     pub fn finish(&mut self, node: Peer, incarnation: u32) {
         let Members { shared, timers, .. } = self;
-        for (after, tag) in shared.requests.timers.drain(..) {
+        for &(after, tag) in &shared.requests.timers {
             let due = Time(shared.now.0.saturating_add(after));
             let timer = Timer {
                 node,

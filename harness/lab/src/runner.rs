@@ -4,9 +4,9 @@
 //! sums are exact: how many cores there are, and how fast, changes no result.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::{panic, thread};
 
-use rayon::prelude::*;
 use swelkie_nodes::Seed;
 
 use super::Cluster;
@@ -20,9 +20,11 @@ const CLOSELY: u64 = 256;
 /// A cell is not played if the first so many trials are storms.
 const STORMS: u64 = 3;
 
-/// How playing is watched and ended.
+/// How playing is shared out, watched and ended.
 #[derive(Clone, Copy)]
 pub struct Control<'a> {
+    /// So many threads play, one at least.
+    pub jobs: usize,
     /// Ends it once it is set.
     pub stop: &'a AtomicBool,
     /// Hears of so many more trials.
@@ -76,23 +78,39 @@ pub fn trials(
 ) -> Result<Option<Measures>, String> {
     let seed = seed.child(&cell.key());
     let count = trials.end - trials.start;
-    let size = (count / (8 * rayon::current_num_threads() as u64)).clamp(1, 8192);
-    let chunks: Vec<u64> = (trials.start..trials.end).step_by(size as usize).collect();
-    let played = chunks.into_par_iter().map(|first| {
-        if control.stop.load(Ordering::Relaxed) {
-            return Ok(None);
+    let size = (count / 8 / control.jobs as u64).clamp(1, 8192);
+    let next = AtomicU64::new(trials.start);
+    let work = || -> Result<Option<Measures>, String> {
+        let mut sum = Measures::default();
+        while !control.stop.load(Ordering::Relaxed) {
+            let first = next.fetch_add(size, Ordering::Relaxed);
+            if first >= trials.end {
+                return Ok(Some(sum));
+            }
+            let chunk = first..trials.end.min(first + size);
+            (control.progress)(chunk.end - chunk.start);
+            sum.merge(&one_after_the_other(cell, seed, chunk, closely)?);
         }
-        let chunk = first..trials.end.min(first + size);
-        (control.progress)(chunk.end - chunk.start);
-        one_after_the_other(cell, seed, chunk, closely).map(Some)
-    });
-    let played: Result<Vec<Option<Measures>>, String> = played.collect();
-    let sum = |sum: Option<Measures>, more: Option<Measures>| {
-        let mut sum = sum?;
-        sum.merge(&more?);
-        Some(sum)
+        Ok(None)
     };
-    Ok(played?.into_iter().fold(Some(Measures::default()), sum))
+    thread::scope(|scope| {
+        // What a thread that cannot be started would have played, the others do.
+        let start = |_| thread::Builder::new().spawn_scoped(scope, work).ok();
+        let others: Vec<_> = (1..count.min(control.jobs as u64))
+            .map_while(start)
+            .collect();
+        let mut sum = work()?;
+        for other in others {
+            let more = other
+                .join()
+                .unwrap_or_else(|bug| panic::resume_unwind(bug))?;
+            match (&mut sum, more) {
+                (Some(sum), Some(more)) => sum.merge(&more),
+                _ => return Ok(None),
+            }
+        }
+        Ok(sum)
+    })
 }
 
 fn one_after_the_other(

@@ -3,8 +3,6 @@
 use std::fmt;
 use std::io::{self, Write};
 
-use comfy_table::{CellAlignment, ContentArrangement, LineStyle, TableStyle};
-
 use super::estimate::{Agreement, Estimate, number};
 use super::interval::Confidence;
 use super::measure::Figure;
@@ -49,25 +47,10 @@ pub struct Table {
     pub texts: usize,
 }
 
-/// A line under the head and nothing else: what a person or a script can read.
-const STYLE: TableStyle =
-    TableStyle::new().header_separator(LineStyle::none().fill('─').junction('─'));
-
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let mut table = comfy_table::Table::new();
-        table
-            .load_style(STYLE)
-            .set_content_arrangement(ContentArrangement::Disabled)
-            .set_header(&self.heads)
-            .add_rows(&self.rows);
-        for (at, column) in table.column_iter_mut().enumerate() {
-            column.set_cell_alignment(match at < self.texts {
-                true => CellAlignment::Left,
-                false => CellAlignment::Right,
-            });
-        }
-        write!(f, "{table}")
+        let rows = [std::slice::from_ref(&self.heads), &self.rows].concat();
+        f.write_str(&swelkie_text::table::ruled(&rows, &|at| at < self.texts))
     }
 }
 

@@ -80,7 +80,9 @@ impl<S: Strategy> Typed<S> {
     /// Hands over what `from` asked for; its messages stay here under their numbers.
     fn hand_over(&mut self, shared: &mut Shared, from: Peer) {
         let (effects, requests) = (&mut self.effects, &mut shared.requests);
-        for multicast in effects.multicasts.drain(..) {
+        // There is mostly one, for which `drain` costs more than all the rest.
+        effects.multicasts.reverse();
+        while let Some(multicast) = effects.multicasts.pop() {
             let (message, copies) = (multicast.message, multicast.count);
             let carried = message.carried() as u32;
             let mut bytes = 0;
@@ -113,18 +115,30 @@ impl<S: Strategy> Typed<S> {
                 bytes,
             });
         }
-        for record in effects.records.drain(..) {
+        for record in &effects.records {
             let mut text = Vec::new();
-            Writer::write(&record, &shared.names, &mut text);
+            Writer::write(record, &shared.names, &mut text);
             let text = String::from_utf8(text).expect("JSON is UTF-8");
             requests.records.push(text);
         }
-        std::mem::swap(&mut requests.dests, &mut effects.dests);
-        std::mem::swap(&mut requests.delivered, &mut effects.delivered);
-        if !effects.timers.is_empty() {
-            std::mem::swap(&mut requests.timers, &mut effects.timers);
-        }
+        pass(&mut effects.dests, &mut requests.dests);
+        pass(&mut effects.delivered, &mut requests.delivered);
+        pass(&mut effects.timers, &mut requests.timers);
+        effects.records.clear();
         effects.withdrawn.clear();
+    }
+}
+
+/// Moves all of a list into one that is empty.
+#[inline(always)]
+fn pass<T: Copy>(from: &mut Vec<T>, to: &mut Vec<T>) {
+    match from[..] {
+        [] => {}
+        [only] => {
+            to.push(only);
+            from.clear();
+        }
+        _ => std::mem::swap(from, to),
     }
 }
 

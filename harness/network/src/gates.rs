@@ -1,6 +1,6 @@
 //! The faults that act on a message when it would be delivered: holds and cuts.
 
-use std::collections::BTreeSet;
+use rustc_hash::FxHashSet;
 
 use super::{Endpoint, FaultId, Links};
 
@@ -28,7 +28,7 @@ struct Gate {
     links: Links,
     touched: u64,
     /// Messages with a copy of which one was touched, so that the other is not counted.
-    counted: BTreeSet<u64>,
+    counted: FxHashSet<u64>,
 }
 
 impl Gate {
@@ -126,6 +126,6 @@ fn gate(id: FaultId, links: Links) -> Gate {
         id,
         links,
         touched: 0,
-        counted: BTreeSet::new(),
+        counted: FxHashSet::default(),
     }
 }

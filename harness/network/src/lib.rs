@@ -39,9 +39,10 @@ mod sending;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rand::distr::Bernoulli;
+use rustc_hash::FxHashSet;
 use slab::Slab;
 use swelkie_nodes::{Rng, Seed, Time};
 
@@ -152,8 +153,8 @@ pub struct InFlight {
 pub struct Network<P> {
     /// Endpoints from here on are clients.
     clients_from: u32,
-    link: Line,
-    client_link: Line,
+    link: LatencySource,
+    client_link: LatencySource,
     packets: Slab<Underway<P>>,
     bytes: u64,
     queue: Queue<u32>,
@@ -168,7 +169,7 @@ pub struct Network<P> {
 
 /// A kind of link: its latency and the stream that it is drawn from.
 #[derive(Clone, Debug)]
-struct Line {
+struct LatencySource {
     latency: Sampler,
     rng: Rng,
 }
@@ -195,7 +196,7 @@ impl<P: Clone> Network<P> {
     /// An empty network without a fault. All it draws comes from `seed`.
     #[must_use]
     pub fn new(settings: Settings, seed: Seed) -> Network<P> {
-        let line = |latency: Latency, name| Line {
+        let line = |latency: Latency, name| LatencySource {
             latency: latency.sampler(),
             rng: seed.fork(name),
         };
@@ -373,7 +374,7 @@ impl<P: Clone> Network<P> {
 
     /// What is on its way and not held, in no particular order.
     pub fn underway(&self) -> impl Iterator<Item = &Packet<P>> {
-        let held: BTreeSet<usize> = self.held.iter().map(|&(_, slot)| slot as usize).collect();
+        let held: FxHashSet<usize> = self.held.iter().map(|&(_, slot)| slot as usize).collect();
         let moving = self.packets.iter();
         let moving = moving.filter(move |(slot, _)| !held.contains(slot));
         moving.map(|(_, underway)| &underway.packet)
@@ -388,7 +389,7 @@ impl<P: Clone> Network<P> {
         packets.map(|(due, slot)| (due, self.take(slot))).collect()
     }
 
-    #[inline]
+    #[inline(always)]
     fn enqueue(&mut self, due: Time, packet: Packet<P>, copied: bool) {
         self.bytes += u64::from(packet.size);
         let slot = self.packets.insert(Underway { packet, copied });

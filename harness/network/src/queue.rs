@@ -88,7 +88,7 @@ impl<T> Queue<T> {
     }
 
     /// Takes the next item if it is due at `now` or earlier, with its due time.
-    #[inline]
+    #[inline(always)]
     pub fn pop(&mut self, now: Time) -> Option<(Time, T)> {
         let (first, fifo, wheel) = (due(&self.first), due(&self.fifo), self.wheel.next);
         if first.min(fifo).min(wheel) > now.0 {

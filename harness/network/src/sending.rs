@@ -6,9 +6,8 @@
 //! only from the stream of the fault that made it. So a fault that comes or goes
 //! changes no draw of the others, nor of the network's own latency.
 
-use std::collections::BTreeMap;
-
 use rand::distr::{Bernoulli, Distribution};
+use rustc_hash::FxHashMap;
 use swelkie_nodes::{Rng, Time};
 
 use super::latency::Sampler;
@@ -67,7 +66,7 @@ pub struct Sending<'a> {
 pub struct SendFaults {
     active: Vec<Active>,
     /// Until when a link is busy with what was sent over it under a bandwidth.
-    busy: BTreeMap<(Endpoint, Endpoint), Time>,
+    busy: FxHashMap<(Endpoint, Endpoint), Time>,
 }
 
 impl SendFaults {

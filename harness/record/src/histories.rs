@@ -9,24 +9,19 @@
 //! `error` ([word, story]) are taken where they are there. A completion belongs to the last
 //! invocation of its process; the order of events is that of the lines. Other fields, empty
 //! lines and the nemesis are passed over.
-#![allow(
-    clippy::disallowed_types,
-    reason = "maps with a fixed hasher that nobody iterates"
-)]
 
 mod edn;
 mod event;
 
-use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::io::BufRead;
 
-use foldhash::fast::FixedState;
+use rustc_hash::FxHashMap;
 use swelkie_checkers::{Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_text::short;
 use swelkie_workloads::Workload;
 
-use event::Event;
+use event::HistoryEvent;
 
 /// Between two lines of a history without times.
 const LINE: Nanos = 1_000_000;
@@ -53,10 +48,10 @@ impl fmt::Display for Error {
 /// # Errors
 /// If a line is no event, or does not fit those before it.
 pub fn read(input: &mut dyn BufRead, workload: &dyn Workload) -> Result<History, Error> {
-    let mut reader = Reader {
+    let mut reader = HistoryReader {
         workload,
         history: History::default(),
-        nodes: BTreeMap::new(),
+        nodes: FxHashMap::default(),
         nameless: ByProcess::default(),
         waiting: ByProcess::default(),
     };
@@ -69,14 +64,14 @@ pub fn read(input: &mut dyn BufRead, workload: &dyn Workload) -> Result<History,
         let ended = read.map_err(|error| fail(error.to_string()))? == 0;
         let event = text.trim();
         // EDN has comments, which JSON cannot begin with.
-        if (event.is_empty() || event.starts_with(';')) && !ended {
+        if matches!(event.as_bytes(), [] | [b';', ..]) && !ended {
             text.clear();
             continue;
         }
         if event.is_empty() {
             return Ok(reader.history);
         }
-        if event.starts_with('[') {
+        if let [b'[', ..] = event.as_bytes() {
             return Err(fail(
                 "expected one event a line, not a list of them".to_owned(),
             ));
@@ -98,21 +93,21 @@ pub fn read(input: &mut dyn BufRead, workload: &dyn Workload) -> Result<History,
     }
 }
 
-type ByProcess = HashMap<u64, usize, FixedState>;
+type ByProcess = FxHashMap<u64, usize>;
 
-struct Reader<'a> {
+struct HistoryReader<'a> {
     workload: &'a dyn Workload,
     history: History,
-    nodes: BTreeMap<String, usize>,
+    nodes: FxHashMap<String, usize>,
     /// By process.
     nameless: ByProcess,
     /// By process: its operation that has not completed.
     waiting: ByProcess,
 }
 
-impl Reader<'_> {
+impl HistoryReader<'_> {
     fn event(&mut self, text: &str, line: usize) -> Result<(), String> {
-        let event = Event::parse(text).map_err(|error| {
+        let event = HistoryEvent::parse(text).map_err(|error| {
             let why = error.to_string().replace("at line 1 column", "at column");
             format!("this is no event; expected {EXAMPLE} ({why})")
         })?;
@@ -168,7 +163,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn invoke(&mut self, process: u64, time: Nanos, event: &Event) -> Result<(), String> {
+    fn invoke(&mut self, process: u64, time: Nanos, event: &HistoryEvent) -> Result<(), String> {
         let Some(&f) = self.workload.recordable().iter().find(|&&f| f == event.f) else {
             let known = self.workload.recordable().join(", ");
             return Err(format!(
@@ -231,7 +226,7 @@ impl Reader<'_> {
     }
 }
 
-fn value(event: &Event) -> Value {
+fn value(event: &HistoryEvent) -> Value {
     Value::Json(event.value.unwrap_or("null").into())
 }
 

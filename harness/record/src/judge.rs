@@ -6,9 +6,9 @@
 mod copies;
 mod storm;
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use rustc_hash::FxHashSet;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::{self, Availability};
 use swelkie_checkers::{
@@ -279,7 +279,7 @@ pub fn headline(workload: &str, verdict: &Verdict) -> String {
 
 /// Each kind of anomaly once, with how many there were: `lost ×27`.
 fn tally(anomalies: &[Anomaly], figures: &Figures) -> Vec<String> {
-    let mut seen = BTreeSet::new();
+    let mut seen = FxHashSet::default();
     let kinds = anomalies.iter().map(|anomaly| &*anomaly.kind);
     let told = |kind: &str| how_often(kind, count(anomalies, figures, kind));
     kinds.filter(|kind| seen.insert(*kind)).map(told).collect()
@@ -367,7 +367,7 @@ fn times(outcome: &Outcome, figures: &mut Figures) {
         .conduct
         .charges()
         .filter(|charge| charge.kind.is_fatal());
-    let crashed: BTreeSet<usize> = fatal.map(|charge| charge.node).collect();
+    let crashed: FxHashSet<usize> = fatal.map(|charge| charge.node).collect();
     figures.count("nodes.crashed", crashed.len());
 }
 

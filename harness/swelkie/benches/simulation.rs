@@ -71,6 +71,7 @@ fn main() {
         ("circulate", &mut circulate),
         ("flood, total topology, reads included", &mut flood),
     ] {
+        options.report = false;
         options.no_store = true;
         options.journal_messages = false;
         let off = measure(&format!("{name}, journal off"), options);

@@ -59,13 +59,16 @@
 //!
 //! | crate | holds |
 //! |---|---|
-//! | [`network`](swelkie_network) | the virtual network, faults and their schedules, units |
+//! | [`network`](swelkie_network) | the virtual network, faults and their schedules |
 //! | [`engine`](swelkie_engine) | the pure state machine of a run |
 //! | [`record`](swelkie_record) | a run's files, its verdict and report |
 //! | [`drivers`](swelkie_drivers) | child processes by the clock, or virtual time |
 //! | [`views`](swelkie_views) | how a run looks |
 //! | [`lab`](swelkie_lab) | thousands of simulated clusters; knows only `network` |
 
+// Here and not in the program, which is compiled only when all else is done.
+#[doc(hidden)]
+pub mod cli;
 pub mod hunt;
 mod labels;
 mod netlog;
@@ -73,6 +76,7 @@ pub mod options;
 pub mod plan;
 pub mod replay;
 pub mod run;
+mod serve;
 pub mod shrink;
 pub mod suite;
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! The program: `swelkie test`, `swelkie replay`, `swelkie node`, …
 
-mod cli;
-
 use std::panic;
 use std::process::ExitCode;
+
+use swelkie::cli;
 
 /// A panic is our failure, and has its exit status.
 fn main() -> ExitCode {

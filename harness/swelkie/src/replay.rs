@@ -53,7 +53,7 @@ struct Incoming {
 /// # Errors
 /// If the file cannot be read or a line before the last is no record.
 pub fn read(messages: impl BufRead, node: &str, life: u32) -> io::Result<Recording> {
-    let mut reader = Reader {
+    let mut reader = InputReader {
         node,
         life,
         in_flight: InFlight::default(),
@@ -75,14 +75,14 @@ pub fn read(messages: impl BufRead, node: &str, life: u32) -> io::Result<Recordi
     Ok(reader.recording)
 }
 
-struct Reader<'a> {
+struct InputReader<'a> {
     node: &'a str,
     life: u32,
     in_flight: InFlight<Incoming>,
     recording: Recording,
 }
 
-impl Reader<'_> {
+impl InputReader<'_> {
     fn record(&mut self, record: &Record) {
         match &record.event {
             Event::Send(message) => self.sent(record.id, message),

@@ -142,9 +142,8 @@ impl Plan {
         let mut recorder = Recorder::new(store, watcher, &options);
         let mut engine = Engine::new(self.config);
         let driven = match self.nodes {
-            Nodes::InProcess(spec) => {
-                simulate(&mut engine, &options, &spec, &mut recorder).map(|()| Driven::default())
-            }
+            Nodes::InProcess(spec) => simulate(&mut engine, &options, &spec, &mut recorder)
+                .map(|()| DriverReport::default()),
             Nodes::Processes(nodes) => {
                 let mut faults = self.resolution.schedule.faults.iter();
                 let power_fails = faults.any(|fault| fault.action.cuts_power());
@@ -299,7 +298,7 @@ fn simulate(
 
 /// What a driver knows of a run, and the engine does not.
 #[derive(Default)]
-struct Driven {
+struct DriverReport {
     trace: Option<Trace>,
     time: Option<VirtualTime>,
     warnings: Vec<String>,
@@ -312,7 +311,7 @@ fn live(
     nodes: Vec<NodeSettings>,
     power_fails: bool,
     recorder: &mut Recorder,
-) -> io::Result<Driven> {
+) -> io::Result<DriverReport> {
     let (directory, scratch) = match recorder.store.directory() {
         Some(directory) => (directory.to_owned(), None),
         // Nodes need a place to work in even if nothing is to be kept.
@@ -353,14 +352,14 @@ fn live(
     };
     if options.sim {
         let report = traced::run(engine, &settings, hooks).map_err(io::Error::other)?;
-        return Ok(Driven {
+        return Ok(DriverReport {
             trace: None,
             time: Some(report.time),
             warnings: report.warnings,
         });
     }
     let report = live::run(engine, &settings, hooks).map_err(io::Error::other)?;
-    Ok(Driven {
+    Ok(DriverReport {
         trace,
         time: None,
         warnings: report.unlogged.into_iter().collect(),

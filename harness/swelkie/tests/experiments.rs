@@ -17,6 +17,7 @@ fn experiment(name: &str) -> Experiment {
 fn agrees(name: &str, trials: u64, chosen: impl Fn(&Cell) -> bool, cells: usize) {
     let experiment = experiment(name);
     let control = Control {
+        jobs: 2,
         stop: &AtomicBool::new(false),
         progress: &|_| {},
     };
@@ -41,6 +42,7 @@ fn agrees(name: &str, trials: u64, chosen: impl Fn(&Cell) -> bool, cells: usize)
 fn the_least_counts_that_reach_everybody_are_those_of_the_table() {
     let experiment = experiment("threshold");
     let control = Control {
+        jobs: 2,
         stop: &AtomicBool::new(false),
         progress: &|_| {},
     };

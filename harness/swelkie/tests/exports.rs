@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use regex_lite::Regex;
 use serde_json::Value;
-use swelkie_record::archive::{Archive, Fate};
+use swelkie_record::archive::{Archive, MessageOutcome};
 use swelkie_views::export::csv::{self, Series};
 use swelkie_views::export::{Source, dot, perfetto};
 
@@ -93,7 +93,10 @@ fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
     let (begins, arrows) = (ends("s"), ends("f"));
     assert!(begins.keys().eq(arrows.keys()), "each arrow has two ends");
     let rows = &source.messages.rows;
-    let ended = rows.iter().filter(|row| row.fate != Fate::InFlight).count();
+    let ended = rows
+        .iter()
+        .filter(|row| row.fate != MessageOutcome::InFlight)
+        .count();
     assert_eq!(arrows.len(), ended);
     for (id, end) in &arrows {
         let (row, begin) = (&rows[*id as usize], begins[id]);
@@ -106,7 +109,7 @@ fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
         );
         assert_eq!(came["args"]["id"], row.id);
         assert_eq!(came["args"]["at_ns"], row.ended.unwrap());
-        let category = if row.fate == Fate::Delivered {
+        let category = if row.fate == MessageOutcome::Delivered {
             "receive"
         } else {
             "drop"
@@ -207,7 +210,7 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
     let mut starts: BTreeMap<String, usize> = BTreeMap::new();
     let messages = &source.messages;
     for row in &messages.rows {
-        if messages.kinds[row.kind as usize] == "init" && row.fate == Fate::Delivered {
+        if messages.kinds[row.kind as usize] == "init" && row.fate == MessageOutcome::Delivered {
             *starts.entry(messages.end(row.dest).to_owned()).or_default() += 1;
         }
     }
@@ -260,7 +263,7 @@ fn a_run_without_messages_has_the_links_of_its_report() {
     let operations = events.iter().filter(|event| event["cat"] == "operation");
     assert_eq!(operations.count(), source.operations.all.len());
     for series in Series::ALL {
-        csv::write(&source, series, Vec::new()).unwrap();
+        csv::write(&source, series, &mut Vec::new()).unwrap();
     }
 }
 
@@ -369,7 +372,9 @@ fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_num
     let begins = events.iter().filter(|event| event["ph"] == "s").count();
     assert_eq!(
         begins,
-        rows.iter().filter(|row| row.fate != Fate::InFlight).count()
+        rows.iter()
+            .filter(|row| row.fate != MessageOutcome::InFlight)
+            .count()
     );
     assert_eq!(table(&source, Series::Messages).len(), rows.len());
 }

@@ -239,21 +239,15 @@ fn what_cannot_be_played_or_kept_is_answered_in_one_message() {
     // Editors go to a place that stands at the beginning, once.
     fs::write(path.join("wrong.toml"), "trials = 5\ntrails = 5\n").expect("a file");
     let output = lab(path, &["wrong.toml"]);
-    let place = "wrong.toml:2:1: error: unknown field `trails`\n";
+    let place = "wrong.toml:2:1: error: unknown key `trails` in the file\n";
     assert!(said(&output).starts_with(place), "{}", said(&output));
     for (condition, expected) in [
-        (
-            "nodes = 4_000_000_000",
-            "large.toml: [[cells]] number 1: nodes is `4000000000`",
-        ),
+        ("nodes = 4_000_000_000", ": error: nodes is `4000000000`"),
         (
             "nodes = 10_000, broadcasts = 1_000_000",
             "expected at most 1000000000",
         ),
-        (
-            "horizon = \"100h\"",
-            "horizon is 100h: expected at most 78h",
-        ),
+        ("horizon = \"100h\"", "^^^^^^ expected at most 78h"),
     ] {
         let text = format!("all = {{ strategy = \"flood\", {condition} }}");
         fs::write(path.join("large.toml"), text).expect("a file");

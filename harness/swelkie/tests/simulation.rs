@@ -158,7 +158,9 @@ fn every_built_in_node_is_valid_at_its_own_workloads_unless_it_leaves_that_to_ch
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
                 options.rate = Rate::PerSecond(50.0);
-                options.time_limit = Duration::from_secs(8);
+                // What circulates is the same in every second, and much.
+                let seconds = if entry.name == "circulate" { 1 } else { 8 };
+                options.time_limit = Duration::from_secs(seconds);
                 // Without latency what circulates would never let time pass.
                 options.latency = Latency::constant(Duration::from_millis(20));
             });
@@ -189,8 +191,6 @@ fn every_planted_bug_is_caught() {
                     options.latency = Latency::constant(Duration::from_millis(20));
                     options.nemesis = vec!["kill".to_owned()];
                     options.nemesis_interval = Duration::from_secs(3);
-                    // Updates get lost when they overlap.
-                    options.latency = Latency::constant(Duration::from_millis(20));
                     if entry.name == "broken-raft-stale-reads" {
                         // What is killed forgets that it was the leader.
                         options.nemesis = vec!["partition".to_owned()];

@@ -356,19 +356,19 @@ fn each_mistake_in_a_suite_has_its_place_and_says_what_to_do() {
         ),
         (
             "[[rung]]\nname = \"a\"\nexpect = { validity = \"invalid\", knd = \"lost\" }\n",
-            "ci.toml:8:10: error: unknown field `knd`\n",
+            "ci.toml:8:34: error: unknown key `knd` in `expect`\n",
         ),
         (
             "[[rung]]\nname = \"a\"\nexpect = \"valdi\"\n",
-            "ci.toml:8:10: error: there is no such verdict\n",
+            "ci.toml:8:10: error: \"valdi\" is not a verdict\n",
         ),
         (
             "[rung]\nname = \"a\"\n",
-            "expected [[rung]] with two pairs of brackets\n",
+            "[[rung]] needs two pairs of brackets\n",
         ),
         (
             "[[rungs]]\nname = \"a\"\n",
-            "ci.toml:6:3: error: unknown field `rungs`\n",
+            "ci.toml:6:3: error: unknown key `rungs` in the file\n",
         ),
     ] {
         let directory = suite(&format!("{base}{rung}"));
@@ -576,21 +576,23 @@ fn the_schema_knows_every_key_of_the_example() {
     assert_eq!(status, 0);
     let schema = json(&out);
     let text = include_str!("suites/builtin.toml");
-    let file: toml::Table = toml::from_str(text).expect("TOML");
+    let (file, mistakes) = swelkie::suite::file::parse("", text);
+    assert!(mistakes.is_empty());
     let properties = &schema["properties"];
     let rung = &properties["rung"]["items"]["properties"];
-    for (place, table) in [("suite", &file["suite"]), ("defaults", &file["defaults"])] {
-        for key in table.as_table().expect("a table").keys() {
-            assert!(
-                properties[place]["properties"][key].is_object(),
-                "{place} {key}"
-            );
-        }
+    assert!(properties["suite"]["properties"]["name"].is_object());
+    for key in file.defaults.options.keys() {
+        assert!(
+            properties["defaults"]["properties"][key.to_string()].is_object(),
+            "{key}"
+        );
     }
-    for table in file["rung"].as_array().expect("rungs") {
-        for key in table.as_table().expect("a table").keys() {
-            assert!(rung[key]["description"].is_string(), "{key}");
-        }
+    let options = file.rungs.iter().flat_map(|block| block.options.keys());
+    for key in options
+        .map(|key| key.get_ref().as_ref())
+        .chain(["name", "seeds", "expect", "needs"])
+    {
+        assert!(rung[key]["description"].is_string(), "{key}");
     }
     assert!(rung["json"].is_null() && rung["test-count"].is_null());
 }

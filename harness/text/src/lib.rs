@@ -2,20 +2,30 @@
 //!
 //! One grammar and one formatter for quantities ([`units`]), one way to count, to list and to
 //! guess what was meant, one way to show what a node wrote ([`excerpt`], [`printable`]): on a
-//! terminal, and in the log of a CI system, which takes some lines for commands. Pure, and below
-//! everything else.
+//! terminal, and in the log of a CI system, which takes some lines for commands. One reader of
+//! the files that people write ([`toml`]), one [`table`]. Pure, and below everything else.
 
+pub mod mistake;
+mod order;
+pub mod table;
+pub mod toml;
 pub mod units;
 
 use std::borrow::Borrow;
 use std::fmt::{Display, Write as _};
+
+pub use order::Arrange;
 
 /// At most `max` characters of what a node wrote, on one line, with everything
 /// escaped that could act on a terminal (control characters, escapes, bidi marks) or
 /// on the log of a CI system; says how long it was when it was cut.
 #[must_use]
 pub fn excerpt(text: impl AsRef<[u8]>, max: usize) -> String {
-    let bytes = text.as_ref();
+    excerpt_of(text.as_ref(), max)
+}
+
+// Here and below: not generic, so that it is compiled once and not for every caller.
+fn excerpt_of(bytes: &[u8], max: usize) -> String {
     let window = &bytes[..bytes.len().min(max * 4)];
     let text = String::from_utf8_lossy(window);
     let shown = text
@@ -157,9 +167,11 @@ pub fn list<S: Borrow<str> + Display>(names: &[S], most: usize) -> String {
 /// Words in quotation marks for a message: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
 #[must_use]
 pub fn either<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -> String {
-    let words = words
-        .into_iter()
-        .map(|word| format!("{quote}{word}{quote}"));
+    either_of(&mut words.into_iter(), quote)
+}
+
+fn either_of(words: &mut dyn Iterator<Item = &str>, quote: &str) -> String {
+    let words = words.map(|word| format!("{quote}{word}{quote}"));
     let mut words: Vec<String> = words.collect();
     match words.pop() {
         None => "nothing".to_owned(),
@@ -171,13 +183,17 @@ pub fn either<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -> Stri
 /// The candidate that a mistyped word most likely means, if one is close enough.
 #[must_use]
 pub fn closest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    closest_of(word, &mut candidates.into_iter())
+}
+
+fn closest_of<'a>(word: &str, candidates: &mut dyn Iterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
     let most = word.chars().count().div_ceil(3);
     // `n7` is not a mistyped `n3`.
     let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
     let numbered =
         |candidate: &&str| letters(candidate) == letters(&word) && *candidate != letters(&word);
-    let candidates = candidates.into_iter().filter(|one| !numbered(one));
+    let candidates = candidates.filter(|one| !numbered(one));
     let slips = |one: &str| strsim::damerau_levenshtein(&word, &one.to_lowercase());
     let close = candidates.map(|one| (slips(one), one));
     let close = close.filter(|&(slips, _)| slips <= most);
@@ -203,6 +219,14 @@ pub fn unknown<'a>(
 pub fn hint<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
     let closest = closest(word, candidates);
     closest.map_or_else(String::new, |one| format!("; did you mean `{one}`?"))
+}
+
+/// What a panic said.
+#[must_use]
+pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied())
+        .unwrap_or("it panicked")
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::process::Command;
 
-use crate::{Exit, Ran, Start};
+use crate::{Exit, Halt, Start};
 
 /// Nothing waits at a gate here.
 pub fn gate(_: &mut Command, _: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static) {}
@@ -59,7 +59,7 @@ impl Tracer {
     pub fn lose_power(&mut self, _: usize) -> io::Result<()> {
         match self.0 {}
     }
-    pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> (Ran, u64) {
+    pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> (Halt, u64) {
         match self.0 {}
     }
     pub fn next(&self, _: usize) -> Option<u64> {

@@ -52,7 +52,7 @@ pub struct Start {
 
 /// Why a node does not go on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ran {
+pub enum Halt {
     /// It waits, or has ended.
     Waits,
     /// It has computed for seconds without waiting or looking at the clock.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
-use swelkie_tracer::{Exit, MACHINES_NUMBERS, Ran, Start, Tracer};
+use swelkie_tracer::{Exit, Halt, MACHINES_NUMBERS, Start, Tracer};
 
 /// Compiles a program of `tests/programs`.
 fn compile(name: &str, to: &Path) -> PathBuf {
@@ -72,7 +72,7 @@ fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
     let node = tracer.attach(start(program)).unwrap();
     let (mut now, mut written) = (0, Vec::new());
     loop {
-        assert_eq!(tracer.run(node, now, now, &mut || true).0, Ran::Waits);
+        assert_eq!(tracer.run(node, now, now, &mut || true).0, Halt::Waits);
         let errors = tracer.take_errors(node);
         assert!(errors.is_empty(), "{}", String::from_utf8_lossy(&errors));
         let output = tracer.take_output(node);

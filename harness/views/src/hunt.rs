@@ -20,11 +20,11 @@ pub struct Overview {
     /// The seed of its first runs.
     pub seed: u64,
     /// What was found.
-    pub causes: Vec<Caught>,
+    pub causes: Vec<HuntFinding>,
 }
 
 /// A cause that was found.
-pub struct Caught {
+pub struct HuntFinding {
     /// Its [key](Cause::key).
     pub key: String,
     /// When.
@@ -39,7 +39,7 @@ pub struct Caught {
 
 const COLUMNS: [&str; 3] = ["cause", "found after", "runs"];
 
-impl Caught {
+impl HuntFinding {
     fn row(&self) -> [String; 3] {
         [
             safe(&self.key),
@@ -100,7 +100,7 @@ impl Overview {
     /// A page that stands as deep in the `store` as those of runs, and leads to them.
     #[must_use]
     pub fn html(&self, store: &Path) -> String {
-        let link = |one: &Caught| {
+        let link = |one: &HuntFinding| {
             let file = one.report.run.report.as_ref()?.strip_prefix(store).ok()?;
             Some(format!("../../{}", file.display()))
         };
@@ -111,7 +111,7 @@ impl Overview {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (self.headline) }
-                    style { (PreEscaped(include_str!("serve/style.css"))) }
+                    style { (PreEscaped(crate::LIST_STYLE)) }
                 }
                 body { main {
                     h1 { (self.headline) }

@@ -11,6 +11,8 @@ pub mod layout;
 pub mod listing;
 pub mod page;
 pub mod render;
-pub mod serve;
 pub mod show;
 pub mod summary;
+
+/// The style sheet of pages that list runs.
+pub const LIST_STYLE: &str = include_str!("lists.css");

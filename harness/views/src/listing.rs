@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use comfy_table::{CellAlignment, ContentArrangement, LineStyle, Table, TableStyle};
 use serde::Serialize;
 use swelkie_record::archive::{State, StoredRun};
 use swelkie_text::units::short_duration;
@@ -249,33 +248,11 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
 }
 
 fn draw(runs: &[RunRow], columns: &[&Column]) -> String {
-    let heads: Vec<&str> = columns.iter().map(|column| column.0).collect();
-    let rows = runs
-        .iter()
-        .map(|run| columns.iter().map(|column| column.2(run)).collect());
-    lines(&heads, rows, &["seed", "ok", "msgs/op", "took"])
-}
-
-/// A line under the head and nothing else.
-const STYLE: TableStyle =
-    TableStyle::new().header_separator(LineStyle::none().fill('─').junction('─'));
-
-/// A table of texts; the columns of numbers to the right.
-fn lines(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>, numbers: &[&str]) -> String {
-    let mut table = Table::new();
-    table
-        .load_style(STYLE)
-        .set_content_arrangement(ContentArrangement::Disabled);
-    table.set_header(heads.iter().copied());
-    for row in rows {
-        table.add_row(row);
-    }
-    for (head, column) in heads.iter().zip(table.column_iter_mut()) {
-        if numbers.contains(head) {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-    }
-    table.to_string()
+    let mut rows = vec![columns.iter().map(|column| column.0.to_owned()).collect()];
+    let row = |run| columns.iter().map(|column| column.2(run)).collect();
+    rows.extend(runs.iter().map(row));
+    let numbers = ["seed", "ok", "msgs/op", "took"];
+    swelkie_text::table::ruled(&rows, &|at| !numbers.contains(&columns[at].0))
 }
 
 fn style(state: State) -> anstyle::Style {

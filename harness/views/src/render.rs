@@ -1,7 +1,6 @@
 //! What is drawn of a run when it is over. The verdict stands before any of this begins,
 //! and nothing here can change it: what fails, or panics, is told and that is all.
 
-use std::any::Any;
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -48,18 +47,14 @@ fn render(renderings: &[Rendering], archive: &Archive) -> Vec<String> {
         let why = match catch_unwind(AssertUnwindSafe(|| draw(archive))) {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => error.to_string(),
-            Err(panic) => format!("Swelkie failed at it: {}", message(&*panic)),
+            Err(panic) => format!(
+                "Swelkie failed at it: {}",
+                swelkie_text::panic_message(&*panic)
+            ),
         };
         failures.push(format!("there is no {name}: {why}"));
     }
     failures
-}
-
-/// What a panic said.
-fn message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("it panicked")
 }
 
 #[cfg(test)]

@@ -197,7 +197,7 @@ impl Node for Counter {
     fn init(&mut self, members: &[NodeId], cx: &mut Context) {
         let stored: Vec<Counts> = cx
             .stored()
-            .filter_map(|record| serde_json::from_slice(record).ok())
+            .filter_map(|record| serde_json::from_str(std::str::from_utf8(record).ok()?).ok())
             .collect();
         for record in &stored {
             merge(&mut self.counts, record);

@@ -17,6 +17,7 @@
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -30,10 +31,10 @@ pub struct Kafka {
     /// Writes without comparing: two nodes may then put their messages at one offset.
     careless: bool,
     /// What clients wait for, by number.
-    tasks: BTreeMap<u64, Task>,
+    tasks: FxHashMap<u64, Task>,
     last: u64,
     /// By `msg_id` of a request to the service: the task it is for, and the log.
-    calls: BTreeMap<u64, (u64, String)>,
+    calls: FxHashMap<u64, (u64, String)>,
 }
 
 #[derive(Debug)]
@@ -89,7 +90,20 @@ impl Kafka {
     }
 
     fn read(&mut self, task: u64, key: &str, place: &str, cx: &mut Context) {
-        self.call(task, key, &json!({"type": "read", "key": place}), cx);
+        #[derive(Serialize)]
+        struct Read<'a> {
+            key: &'a str,
+            r#type: &'a str,
+        }
+        self.call(
+            task,
+            key,
+            &Read {
+                key: place,
+                r#type: "read",
+            },
+            cx,
+        );
     }
 
     fn begin(&mut self, request: &Message, asked: Request, cx: &mut Context) {
@@ -157,13 +171,16 @@ impl Kafka {
                 let mut after = before.as_array().cloned().unwrap_or_default();
                 task.found.insert(key.clone(), after.len().into());
                 after.push(msg.clone());
-                let change = match self.careless {
-                    true => json!({"type": "write", "key": place, "value": after}),
-                    false => json!({
-                        "type": "cas", "key": place, "from": before, "to": after,
-                        "create_if_not_exists": true,
-                    }),
-                };
+                // Moved in: `json!` would copy the log.
+                let mut change = json!({"type": "write", "key": place});
+                if self.careless {
+                    change["value"] = after.into();
+                } else {
+                    change["type"] = "cas".into();
+                    change["from"] = before;
+                    change["to"] = after.into();
+                    change["create_if_not_exists"] = true.into();
+                }
                 self.call(number, &key, &change, cx);
                 return;
             }
@@ -188,13 +205,15 @@ impl Kafka {
         let body = match asked {
             Request::Send { key, .. } => json!({"type": "send_ok", "offset": found[&key]}),
             Request::Poll { offsets } => {
-                let from = |key: &String, log: &Value| -> Vec<(usize, Value)> {
-                    let log = log.as_array().into_iter().flatten().cloned();
-                    log.enumerate().skip(offsets[key]).collect()
-                };
-                let shown = found.iter().map(|(key, log)| (key, from(key, log)));
-                let shown = shown.filter(|(_, messages)| !messages.is_empty());
-                json!({"type": "poll_ok", "msgs": shown.collect::<BTreeMap<_, _>>()})
+                let mut shown = json!({"type": "poll_ok", "msgs": {}});
+                for (key, log) in found {
+                    let log = log.as_array().map_or(&[][..], Vec::as_slice);
+                    let from: Vec<_> = log.iter().enumerate().skip(offsets[&key]).collect();
+                    if !from.is_empty() {
+                        shown["msgs"][key] = json!(from);
+                    }
+                }
+                shown
             }
             Request::CommitOffsets { .. } => json!({"type": "commit_offsets_ok"}),
             Request::ListCommittedOffsets { .. } => {
@@ -209,7 +228,9 @@ impl Node for Kafka {
     fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        if let Ok(reply) = message.body.parse::<Reply>() {
+        if message.src.as_str() == "lin-kv"
+            && let Ok(reply) = message.body.parse::<Reply>()
+        {
             return self.hear(reply, cx);
         }
         match message.body.parse::<Request>() {

@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 
 use crate::node::{Context, Node};
@@ -25,7 +26,7 @@ const SERVICE: &str = "lin-kv";
 #[derive(Debug, Default)]
 pub struct Proxy {
     /// What clients asked, by the `msg_id` with which the service was asked the same.
-    asked: BTreeMap<u64, Message>,
+    asked: FxHashMap<u64, Message>,
 }
 
 impl Node for Proxy {

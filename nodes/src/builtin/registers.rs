@@ -1,7 +1,6 @@
 //! A map from keys to values that is read, written, compared and set: what `lin-kv` asks for.
 
-use std::collections::BTreeMap;
-
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -11,7 +10,7 @@ use crate::values::canonical;
 
 /// Values by key, both as canonical JSON texts: equal values are equal texts.
 #[derive(Clone, Debug, Default)]
-pub struct Registers(BTreeMap<String, String>);
+pub struct Registers(FxHashMap<String, String>);
 
 #[derive(Deserialize)]
 struct Request<'a> {

@@ -19,8 +19,9 @@
 //! - Parameters: `isolation` (serializable) or read-committed.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -44,7 +45,7 @@ pub enum Isolation {
 pub struct Transactions {
     isolation: Isolation,
     /// What waits for an answer of the service, by the number of the request.
-    running: BTreeMap<u64, Running>,
+    running: FxHashMap<u64, Running>,
 }
 
 /// A step: name, key, value.
@@ -75,7 +76,7 @@ struct Body<'a> {
 
 /// A request to the service.
 #[derive(Serialize)]
-struct Ask<'a> {
+struct ServiceRequest<'a> {
     r#type: &'static str,
     key: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,7 +88,7 @@ struct Ask<'a> {
     create_if_not_exists: bool,
 }
 
-const READ: Ask = Ask {
+const READ: ServiceRequest = ServiceRequest {
     r#type: "read",
     key: "root",
     value: None,
@@ -97,7 +98,7 @@ const READ: Ask = Ask {
 };
 
 #[derive(Serialize)]
-struct Done<'a> {
+struct TransactionResult<'a> {
     r#type: &'static str,
     txn: &'a [Step],
 }
@@ -108,11 +109,11 @@ impl Transactions {
     pub fn new(isolation: Isolation) -> Transactions {
         Transactions {
             isolation,
-            running: BTreeMap::new(),
+            running: FxHashMap::default(),
         }
     }
 
-    fn ask(&mut self, ask: &Ask, running: Running, cx: &mut Context) {
+    fn ask(&mut self, ask: &ServiceRequest, running: Running, cx: &mut Context) {
         let number = cx.request(&"lin-kv".into(), ask);
         self.running.insert(number, running);
     }
@@ -125,7 +126,7 @@ impl Transactions {
             Some(Err(_)) => return cx.error(&running.request, ErrorCode::Abort, "no database"),
         };
         let keeps = running.again && self.isolation == Isolation::ReadCommitted;
-        let mut written = BTreeSet::new();
+        let mut written = FxHashSet::default();
         for (name, key, value) in &mut running.steps {
             let key = key.get().to_owned();
             let held = database.get(&key);
@@ -150,12 +151,12 @@ impl Transactions {
             return answer(&running, cx);
         }
         let ask = match self.isolation {
-            Isolation::None => Ask {
+            Isolation::None => ServiceRequest {
                 r#type: "write",
                 value: Some(&database),
                 ..READ
             },
-            _ => Ask {
+            _ => ServiceRequest {
                 r#type: "cas",
                 from: root,
                 to: Some(&database),
@@ -172,7 +173,7 @@ fn raw(json: String) -> Box<RawValue> {
 }
 
 fn answer(running: &Running, cx: &mut Context) {
-    let done = Done {
+    let done = TransactionResult {
         r#type: "txn_ok",
         txn: &running.steps,
     };

@@ -13,7 +13,8 @@ pub fn read(line: &[u8]) -> Result<Message, String> {
     if let Some(message) = read_plain(line) {
         return Ok(message);
     }
-    let envelope: Envelope = serde_json::from_slice(line).map_err(|error| error.to_string())?;
+    let text = std::str::from_utf8(line).map_err(|error| error.to_string())?;
+    let envelope: Envelope = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let body = envelope.body.get().as_bytes();
     if body.first() != Some(&b'{') {
         return Err("the body is not an object".to_owned());

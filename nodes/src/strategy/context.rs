@@ -88,6 +88,7 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// How many members the cluster has, this node among them: peers are `0..size`.
+    #[inline]
     #[must_use]
     pub fn size(&self) -> u32 {
         self.at.size
@@ -160,6 +161,7 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// How many rumors this node knows.
+    #[inline]
     #[must_use]
     pub fn known_count(&self) -> u32 {
         self.at.known.count(self.at.row)
@@ -167,18 +169,21 @@ impl<'a, S: Strategy> Context<'a, S> {
 
     /// A number that is the same on every node for equal rumors, and for no two others but
     /// by chance.
+    #[inline]
     #[must_use]
     pub fn key(&self, rumor: Rumor) -> u64 {
         self.at.names.key(rumor)
     }
 
     /// The rumor of this key, if this node heard of it.
+    #[inline]
     #[must_use]
     pub fn find(&self, key: u64) -> Option<Rumor> {
         self.at.names.find(key)
     }
 
     /// What can be known of a rumor without asking.
+    #[inline]
     #[must_use]
     pub fn attributes(&self, rumor: Rumor) -> Attributes {
         self.at.names.attributes(rumor)
@@ -187,14 +192,18 @@ impl<'a, S: Strategy> Context<'a, S> {
     /// Sends a message to one peer.
     #[inline]
     pub fn send(&mut self, dest: Peer, message: S::Message) {
-        self.send_to([dest], message);
+        let effects = &mut self.at.effects;
+        effects.dests.push(dest);
+        effects.close(effects.dests.len() - 1, message);
     }
 
     /// Sends a message to these peers.
     #[inline]
     pub fn send_to(&mut self, dests: impl IntoIterator<Item = Peer>, message: S::Message) {
         let first = self.at.effects.dests.len();
-        self.at.effects.dests.extend(dests);
+        for dest in dests {
+            self.at.effects.dests.push(dest);
+        }
         self.at.effects.close(first, message);
     }
 
@@ -266,12 +275,14 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Asks for a call of [`Strategy::on_timer`] with `tag` after this time.
+    #[inline]
     pub fn set_timer(&mut self, after: Duration, tag: Tag) {
         self.at.effects.timers.push((nanos(after), tag));
     }
 
     /// Which cycle of this length it is: the time by the node's own clock divided by
     /// `interval`. Cycles of different nodes are in step only where their [`Clocks`] are.
+    #[inline]
     #[must_use]
     pub fn cycle(&self, interval: Duration) -> u64 {
         self.now().nanos() / nanos(interval).max(1)
@@ -280,6 +291,7 @@ impl<'a, S: Strategy> Context<'a, S> {
     /// Asks for a call of [`Strategy::on_timer`] with `tag` at the start of the next
     /// [cycle](Context::cycle) of this length: the timer for everything that a node does
     /// every so often.
+    #[inline]
     pub fn set_cycle_timer(&mut self, interval: Duration, tag: Tag) {
         let nanos = nanos(interval).max(1);
         let left = nanos - self.now().nanos() % nanos;
@@ -293,6 +305,7 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 }
 
+#[inline]
 fn nanos(span: Duration) -> u64 {
     u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -44,7 +44,7 @@ impl<S: Strategy> Default for Effects<S> {
 
 impl<S: Strategy> Effects<S> {
     /// Sends `message` to the destinations that were listed from position `first` on.
-    #[inline]
+    #[inline(always)]
     pub(super) fn close(&mut self, first: usize, message: S::Message) {
         let count = (self.dests.len() - first) as u32;
         if count > 0 {

@@ -28,6 +28,7 @@ impl<'a> Neighbours<'a> {
     }
 
     /// Whether there are none.
+    #[inline]
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.len() == 0
@@ -47,6 +48,7 @@ impl<'a> Neighbours<'a> {
     }
 
     /// All of them, in order of position.
+    #[inline]
     pub fn iter(self) -> impl Iterator<Item = Peer> + use<'a> {
         (0..self.len()).map(move |at| self.get(at))
     }
@@ -67,6 +69,7 @@ impl<'a> Neighbours<'a> {
     }
 
     /// Whether a peer is among them.
+    #[inline]
     #[must_use]
     pub fn contains(self, peer: Peer) -> bool {
         match self {

@@ -5,9 +5,9 @@
 //! escaped names) is parsed once, in full, and then looked up by name.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
-use data_encoding::BASE64;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 
 use super::{Names, Peer, Rumor};
@@ -18,7 +18,7 @@ pub struct Reader<'a> {
     /// Where the next field should begin, if it is as a `Writer` writes.
     at: usize,
     /// All fields, once one was not where it should be.
-    fields: Option<BTreeMap<Cow<'a, str>, &'a RawValue>>,
+    fields: Option<FxHashMap<Cow<'a, str>, &'a RawValue>>,
     names: &'a mut dyn Names,
 }
 
@@ -37,7 +37,7 @@ impl<'a> Reader<'a> {
 
     /// The message's `type`; none if it has none.
     pub fn kind(&mut self) -> Option<Cow<'a, str>> {
-        let plain = self.text.strip_prefix(KIND).and_then(|rest| {
+        let plain = after(self.text, KIND).and_then(|rest| {
             let end = memchr::memchr2(b'"', b'\\', rest.as_bytes())?;
             (rest.as_bytes()[end] == b'"').then(|| &rest[..end])
         });
@@ -106,7 +106,7 @@ impl<'a> Reader<'a> {
     pub fn bytes(&mut self, name: &str) -> Option<Vec<u8>> {
         let json = self.field(name)?;
         let text: Cow<str> = serde_json::from_str(json).ok()?;
-        BASE64.decode(text.as_bytes()).ok()
+        BASE64_STANDARD.decode(text.as_bytes()).ok()
     }
 
     /// Keys or hashes of 64 bits.
@@ -120,10 +120,10 @@ impl<'a> Reader<'a> {
     /// The JSON of a field.
     fn field(&mut self, name: &str) -> Option<&'a str> {
         if self.fields.is_none() {
-            let rest = self.text[self.at..].strip_prefix(",\"");
+            let rest = after(&self.text[self.at..], ",\"");
             let value = rest
-                .and_then(|rest| rest.strip_prefix(name))
-                .and_then(|rest| rest.strip_prefix("\":"));
+                .and_then(|rest| after(rest, name))
+                .and_then(|rest| after(rest, "\":"));
             if let Some(json) = value.and_then(first_value) {
                 let skipped = self.at + name.len() + 4;
                 self.at = skipped + json.len();
@@ -142,18 +142,25 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// `str::strip_prefix` that is always inlined: a known prefix then takes an instruction, not a call.
+#[inline(always)]
+fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
+    let (head, rest) = text.split_at_checked(prefix.len())?;
+    (head == prefix).then_some(rest)
+}
+
 /// The items of a list of nothing but whole numbers written without white space, the
 /// usual case.
 fn integers(list: &str) -> Option<impl Iterator<Item = &str>> {
-    let items = list.strip_prefix('[')?.strip_suffix(']')?;
+    let items = list.get(1..plain_list_len(list)? - 1)?;
     let plain = |item: &str| matches!(item.as_bytes(), [b'0'] | [b'1'..=b'9', ..]);
-    let listed = plain_list_len(list)? == list.len() && items.split(',').all(plain);
+    let listed = items.len() + 2 == list.len() && items.split(',').all(plain);
     listed.then(|| items.split(','))
 }
 
 /// How long the list of digits and commas is that `text` begins with.
 fn plain_list_len(text: &str) -> Option<usize> {
-    let inside = text.strip_prefix('[')?.as_bytes();
+    let inside = after(text, "[")?.as_bytes();
     let len = inside
         .iter()
         .position(|byte| !byte.is_ascii_digit() && *byte != b',')?;

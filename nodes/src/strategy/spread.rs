@@ -21,11 +21,11 @@
 mod heard;
 mod typed;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -33,7 +33,7 @@ use super::{Known, Names, Peer, Rumor, Scratch, Strategy, Tag};
 use crate::node::{Context, Node, Timer};
 use crate::protocol::{Body, Message, NodeId};
 use crate::{requests, values::Values};
-use heard::Heard;
+use heard::RumorTable;
 use typed::{Event, Handlers, Typed};
 
 /// A protocol node that runs a strategy. See the module.
@@ -44,11 +44,11 @@ pub struct StrategyNode<S: Strategy> {
 
 /// Everything of a node but its strategy.
 struct Shared {
-    heard: Heard,
+    heard: RumorTable,
     known: Known,
     me: Peer,
     topology: Topology,
-    timers: BTreeMap<Timer, Tag>,
+    timers: FxHashMap<Timer, Tag>,
     requests: Requests,
     scratch: Scratch,
     /// Whether what is delivered is stored.
@@ -109,11 +109,11 @@ impl<S: Strategy> StrategyNode<S> {
     #[must_use]
     pub fn new(config: S::Config) -> StrategyNode<S> {
         let shared = Shared {
-            heard: Heard::default(),
+            heard: RumorTable::default(),
             known: Known::new(1, 64),
             me: Peer(0),
             topology: Topology::Unknown,
-            timers: BTreeMap::new(),
+            timers: FxHashMap::default(),
             requests: Requests::default(),
             scratch: Scratch::default(),
             stores: S::STORES,
@@ -161,6 +161,10 @@ impl Shared {
     fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: Event) {
         let now = cx.now();
         strategy.handle(self, now, cx.rng(), event);
+        let asked = &self.requests;
+        if asked.delivered.is_empty() && asked.withdrawn.is_empty() && asked.records.is_empty() {
+            return;
+        }
         for rumor in self.requests.delivered.drain(..) {
             self.heard.show(rumor);
             if self.stores {
@@ -178,6 +182,9 @@ impl Shared {
 
     /// Sends what is to be sent and sets the timers.
     fn send(&mut self, cx: &mut Context) {
+        if self.requests.messages.is_empty() && self.requests.timers.is_empty() {
+            return;
+        }
         let mut dests = self.requests.dests.drain(..);
         for (text, count) in self.requests.messages.drain(..) {
             let body = Body::from_json(text.into());

@@ -7,7 +7,7 @@
 
 use std::convert::Infallible;
 
-use data_encoding::BASE64;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use super::{Names, Peer, Reader, Rumor};
 
@@ -106,19 +106,17 @@ impl<'a> Writer<'a> {
     /// Bytes, as a base64 string.
     pub fn bytes(&mut self, name: &str, bytes: &[u8]) {
         self.name(name);
-        let start = self.text.len() + 1;
-        let len = BASE64.encode_len(bytes.len());
         self.text.push(b'"');
-        self.text.resize(start + len, 0);
-        BASE64.encode_mut(bytes, &mut self.text[start..]);
+        self.text
+            .extend_from_slice(BASE64_STANDARD.encode(bytes).as_bytes());
         self.text.push(b'"');
     }
 
     /// Keys or hashes of 64 bits, as bytes: numbers of that size do not survive every JSON
     /// library.
     pub fn keys(&mut self, name: &str, keys: &[u64]) {
-        let bytes: Vec<u8> = keys.iter().flat_map(|key| key.to_le_bytes()).collect();
-        self.bytes(name, &bytes);
+        let bytes: Vec<_> = keys.iter().map(|key| key.to_le_bytes()).collect();
+        self.bytes(name, bytes.as_flattened());
     }
 
     fn name(&mut self, name: &str) {

@@ -1,8 +1,8 @@
 //! Topologies written by hand: `{"n0": ["n1", "n2"], "n1": ["n0"], "n2": []}`.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use swelkie_nodes::NodeId;
@@ -48,7 +48,7 @@ pub(super) fn edges(json: &str, members: &[NodeId]) -> Result<Vec<(usize, usize)
 
 /// The members' indices by name.
 struct Names<'a> {
-    indices: BTreeMap<&'a str, usize>,
+    indices: FxHashMap<&'a str, usize>,
     members: &'a [NodeId],
 }
 

@@ -8,7 +8,7 @@
 //!   process 2   read b   read a        b before a: a circle, there is no order
 //! ```
 
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
 
 use super::{Call, Chains, INITIAL, NONE, Value};
 use crate::linearizable::models::Access;
@@ -56,7 +56,7 @@ impl Promise {
         constrain: &mut dyn FnMut(Step, Step) -> bool,
     ) -> bool {
         // The last read and the last write of each process.
-        let mut last: BTreeMap<u64, [Option<Step>; 2]> = BTreeMap::new();
+        let mut last: FxHashMap<u64, [Option<Step>; 2]> = FxHashMap::default();
         let counted = chains.calls.iter().zip(processes);
         for (call, &process) in counted.filter(|(call, _)| chains.counts(call)) {
             let (value, writes) = match call.operation {

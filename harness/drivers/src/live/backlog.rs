@@ -11,7 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use rustc_hash::FxHashMap;
 use swelkie_nodes::NodeId;
+use swelkie_text::Arrange as _;
 
 /// The bytes that wait for nodes.
 pub(super) struct Backlog {
@@ -19,7 +21,7 @@ pub(super) struct Backlog {
     total: u64,
     nodes: Vec<Waiting>,
     names: Vec<NodeId>,
-    index: BTreeMap<NodeId, usize>,
+    index: FxHashMap<NodeId, usize>,
 }
 
 #[derive(Default)]
@@ -84,7 +86,7 @@ impl Backlog {
     /// Who does not read, who wrote, how much. For an overload.
     pub(super) fn story(&self, in_network: u64, limit: u64) -> String {
         let mut slowest: Vec<usize> = (0..self.nodes.len()).collect();
-        slowest.sort_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
+        slowest.arrange_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
         let mut text = format!(
             "{} wait to be delivered, more than the queue limit of {}",
             size(self.total + in_network),
@@ -116,7 +118,7 @@ impl Waiting {
     /// `n1 (3.0 GiB) and n2 (1.0 MiB)`, the three who wrote most since the backlog began.
     fn top_writers(&self) -> String {
         let mut writers: Vec<_> = self.writers.iter().collect();
-        writers.sort_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
+        writers.arrange_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
         let named = writers
             .iter()
             .take(3)

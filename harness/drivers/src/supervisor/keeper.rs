@@ -18,6 +18,7 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
+use rustc_hash::FxHashMap;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitOptions, kill_process, kill_process_group, wait};
@@ -40,7 +41,7 @@ pub(super) struct Keeper {
     traced: Option<Traced>,
     child_signals: UnixStream,
     /// The nodes' main processes by number, kept until their tree is gone.
-    mains: BTreeMap<i32, Life>,
+    mains: FxHashMap<i32, Life>,
     /// Main processes that have not been reaped: their numbers are surely theirs.
     running: BTreeSet<i32>,
     names: BTreeMap<Life, String>,
@@ -60,7 +61,7 @@ impl Keeper {
             channel,
             traced,
             child_signals: platform::signal_stream(signal_hook::consts::SIGCHLD)?,
-            mains: BTreeMap::new(),
+            mains: FxHashMap::default(),
             running: BTreeSet::new(),
             names: BTreeMap::new(),
             dying: BTreeSet::new(),

@@ -89,7 +89,6 @@ pub enum Event {
         /// Whose.
         life: Life,
         /// How.
-        #[serde(with = "exit")]
         exit: Exit,
     },
 }
@@ -172,35 +171,6 @@ mod pairs {
         let texts = Vec::<(Text, Text)>::deserialize(from)?;
         let pair = |(name, value): (Text, Text)| (name.into(), value.into());
         Ok(texts.into_iter().map(pair).collect())
-    }
-}
-
-/// `{"code":0}` or `{"signal":9}`.
-mod exit {
-    use serde::{Deserializer, Serializer};
-
-    use super::*;
-
-    #[derive(Serialize, Deserialize)]
-    #[serde(rename_all = "lowercase")]
-    enum Ending {
-        Code(i32),
-        Signal(i32),
-    }
-
-    pub(super) fn serialize<S: Serializer>(exit: &Exit, to: S) -> Result<S::Ok, S::Error> {
-        let ending = match *exit {
-            Exit::Code(code) => Ending::Code(code),
-            Exit::Signal(signal) => Ending::Signal(signal),
-        };
-        ending.serialize(to)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Exit, D::Error> {
-        Ok(match Ending::deserialize(from)? {
-            Ending::Code(code) => Exit::Code(code),
-            Ending::Signal(signal) => Exit::Signal(signal),
-        })
     }
 }
 

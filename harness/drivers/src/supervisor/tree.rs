@@ -9,11 +9,11 @@
 //! Descendants whose parent ended are handed to the supervisor (it is the
 //! sub-reaper); all that a node started therefore stays below the supervisor.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
 
@@ -39,10 +39,10 @@ pub(super) struct Descendant {
 pub(super) fn descendants(
     table: &[ProcessEntry],
     root: i32,
-    mains: &BTreeMap<i32, Life>,
+    mains: &FxHashMap<i32, Life>,
     marker: impl Fn(i32) -> Option<Life>,
 ) -> Vec<Descendant> {
-    let mut children: BTreeMap<i32, Vec<ProcessEntry>> = BTreeMap::new();
+    let mut children: FxHashMap<i32, Vec<ProcessEntry>> = FxHashMap::default();
     for &entry in table {
         children.entry(entry.parent).or_default().push(entry);
     }
@@ -70,7 +70,7 @@ pub(super) fn become_root() -> io::Result<()> {
 
 fn below(root: i32) -> io::Result<Vec<Descendant>> {
     let table = platform::processes()?;
-    Ok(descendants(&table, root, &BTreeMap::new(), |_| None))
+    Ok(descendants(&table, root, &FxHashMap::default(), |_| None))
 }
 
 /// Kills whoever is below a process now.
@@ -142,7 +142,7 @@ mod tests {
             entry(50, 10, 50), // orphan without one
             entry(99, 1, 99),  // not ours
         ];
-        let mains = BTreeMap::from([(20, n0), (31, n1)]);
+        let mains = FxHashMap::from_iter([(20, n0), (31, n1)]);
         let marker = |pid| (pid == 40).then_some(n0);
         let mut owners: Vec<_> = descendants(&table, 10, &mains, marker)
             .into_iter()

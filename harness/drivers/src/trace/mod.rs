@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 
 use swelkie_nodes::NodeId;
 use swelkie_record::report::Traced;
+use swelkie_text::Arrange as _;
 
 /// What is made of the nodes' spans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,7 +126,7 @@ impl Trace {
             text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
             recordings.push(Recording { node, life, text });
         }
-        recordings.sort_unstable_by_key(|recording| (recording.node, recording.life));
+        recordings.arrange_by_key(|recording| (recording.node, recording.life));
         Ok(recordings)
     }
 

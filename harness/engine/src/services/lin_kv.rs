@@ -1,7 +1,6 @@
 //! `lin-kv`: one linearizable map. Requests take effect in the order they arrive.
 
-use std::collections::BTreeMap;
-
+use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Rng};
 
@@ -13,7 +12,7 @@ use super::request::respond;
 #[derive(Default)]
 pub struct LinKv {
     /// Values as their authors wrote them, by canonical key.
-    values: BTreeMap<String, Box<str>>,
+    values: FxHashMap<String, Box<str>>,
 }
 
 impl Service for LinKv {

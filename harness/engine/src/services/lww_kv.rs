@@ -11,9 +11,10 @@
 //! Each replica has a Lamport clock: one tick per write, and a merge takes the
 //! later of the two. "Later" is by these clocks, not by the order of requests.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use rand::RngExt;
+use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Rng};
 
@@ -30,7 +31,7 @@ pub struct LwwKv {
 #[derive(Default)]
 struct Replica {
     clock: u64,
-    values: BTreeMap<String, Stamped>,
+    values: FxHashMap<String, Stamped>,
     /// The keys that changed since the other replica last took over what is here.
     news: BTreeSet<String>,
 }

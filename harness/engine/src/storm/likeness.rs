@@ -10,7 +10,7 @@ use swelkie_nodes::Header;
 /// A number that is the same for bodies that say the same; none for answers and errors.
 #[must_use]
 pub fn likeness(body: &[u8]) -> Option<u64> {
-    let header: Header = serde_json::from_slice(body).ok()?;
+    let header: Header = serde_json::from_str(std::str::from_utf8(body).ok()?).ok()?;
     if header.in_reply_to.is_some() || header.kind == "error" {
         return None;
     }

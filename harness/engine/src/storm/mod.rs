@@ -42,7 +42,7 @@ pub const LIMIT: u64 = 5_000;
 
 /// Copies of one message that were on their way from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sighting {
+pub struct StormEvidence {
     /// One of them.
     pub body: Body,
     /// Who sent them.

@@ -6,7 +6,7 @@ use serde_json::json;
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Time};
 
-use super::{LIMIT, Sighting, Watch};
+use super::{LIMIT, StormEvidence, Watch};
 
 const NODE: Endpoint = Endpoint(0);
 const OTHER: Endpoint = Endpoint(1);
@@ -29,7 +29,7 @@ impl Bench {
 
     /// A client asks the node, which reads so many copies and is handed as many others, sends
     /// `answers` for each of them, and then answers.
-    fn ask(&mut self, copies: u64, answers: u64) -> Option<Sighting> {
+    fn ask(&mut self, copies: u64, answers: u64) -> Option<StormEvidence> {
         let copy = |number| json!({"type": "tell", "message": 7, "msg_id": number});
         self.ask_with(copies, answers, copy)
     }
@@ -39,7 +39,7 @@ impl Bench {
         copies: u64,
         answers: u64,
         body: impl Fn(u64) -> serde_json::Value,
-    ) -> Option<Sighting> {
+    ) -> Option<StormEvidence> {
         self.watch.asked(self.now, NODE, CLIENT);
         for number in 0..copies {
             self.now = self.now + self.pace;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Time};
 
-use super::Sighting;
+use super::StormEvidence;
 use super::likeness::likeness;
 
 /// So many messages come in while a client waits before any is looked at.
@@ -47,10 +47,10 @@ struct Wait {
     said: u64,
     /// Copies, by sender and likeness.
     copies: BTreeMap<(Endpoint, u64), u64>,
-    most: Option<Sighting>,
+    most: Option<StormEvidence>,
     /// The most copies of the last request that was answered, and how many it were at most
     /// before.
-    last: Option<Sighting>,
+    last: Option<StormEvidence>,
     before: u64,
 }
 
@@ -97,7 +97,7 @@ impl Watch {
         now: Time,
         (src, dest): (Endpoint, Endpoint),
         body: &Body,
-    ) -> Option<Sighting> {
+    ) -> Option<StormEvidence> {
         let wait = &mut self.waits[dest.index()];
         if wait.clients.is_empty() {
             return None;
@@ -122,7 +122,7 @@ impl Watch {
         now: Time,
         all: u64,
         messages: impl Iterator<Item = (Endpoint, Endpoint, &'a Body)>,
-    ) -> Option<Sighting> {
+    ) -> Option<StormEvidence> {
         let mut links: BTreeMap<(u64, Endpoint, Endpoint), (u64, &Body)> = BTreeMap::new();
         for (src, dest, body) in messages {
             if let Some(alike) = likeness(body.as_bytes()) {
@@ -140,7 +140,7 @@ impl Watch {
         })?;
         let busiest = storm.iter().max_by_key(|(_, (copies, _))| copies)?;
         let &((_, src, dest), (copies, body)) = busiest;
-        Some(Sighting {
+        Some(StormEvidence {
             body: body.clone(),
             src,
             dest,
@@ -152,7 +152,7 @@ impl Watch {
 
     /// The storm that goes on, if one does: a node has more copies to read than ever before,
     /// and some node answers its clients behind copies.
-    pub fn rages(&self) -> Option<&Sighting> {
+    pub fn rages(&self) -> Option<&StormEvidence> {
         let busy = |wait: &Wait| wait.before.max(copies(wait.last.as_ref())) >= BUSY;
         if !self.waits.iter().any(busy) {
             return None;
@@ -178,7 +178,7 @@ impl Wait {
         now: Time,
         (src, dest): (Endpoint, Endpoint),
         body: &Body,
-    ) -> Option<&Sighting> {
+    ) -> Option<&StormEvidence> {
         let alike = likeness(body.as_bytes())?;
         if self.copies.len() >= MANY {
             self.copies.retain(|_, copies| {
@@ -192,7 +192,7 @@ impl Wait {
         if *copies <= self::copies(self.most.as_ref()) || *copies > self.said {
             return None;
         }
-        self.most = Some(Sighting {
+        self.most = Some(StormEvidence {
             body: body.clone(),
             src,
             dest,
@@ -204,6 +204,6 @@ impl Wait {
     }
 }
 
-fn copies(sighting: Option<&Sighting>) -> u64 {
+fn copies(sighting: Option<&StormEvidence>) -> u64 {
     sighting.map_or(0, |sighting| sighting.copies)
 }

@@ -4,49 +4,31 @@
 //! replaces what stands above for the cells of that block.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::Path;
-use std::str::FromStr;
-use std::sync::Arc;
-use std::time::Duration;
 
-use serde::Deserialize;
-use swelkie_network::faults::from_toml;
-use swelkie_network::faults::mistake::Source;
-use swelkie_network::{Latency, faults};
 use swelkie_nodes::Seed;
-use swelkie_nodes::strategy::Peer;
-use swelkie_text::units::{
-    Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
-};
-use swelkie_text::unknown;
-use swelkie_workloads::topology::{self, Topology, TopologyError};
+use swelkie_text::mistake::{Mistake, Source};
+use swelkie_text::toml::{Item, Spanned, TomlReader};
 
 use super::Experiment;
-use super::matrix::{Combination, Values, combinations, filled};
+use super::matrix::{Combination, Values, combinations};
 use super::search::SearchBlock;
-use crate::cell::{Cell, Expectation, Graph, names};
+use super::values::cell;
+use crate::cell::{Cell, Expectation, Unfit};
 use crate::estimate::Target;
 use crate::threshold::Search;
-use crate::{Neighbourhoods, Origin};
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct File {
-    title: Option<String>,
-    #[serde(default)]
-    about: String,
-    #[serde(default)]
-    source: String,
-    #[serde(default)]
-    seed: u64,
-    trials: Option<u64>,
-    #[serde(default)]
-    all: Block,
-    #[serde(default)]
-    cells: Vec<Block>,
-    #[serde(default)]
-    threshold: Vec<SearchBlock>,
-}
+const KEYS: [&str; 8] = [
+    "title",
+    "about",
+    "source",
+    "seed",
+    "trials",
+    "all",
+    "cells",
+    "threshold",
+];
 
 /// Trials of each cell if nothing is said.
 const TRIALS: u64 = 10_000;
@@ -75,83 +57,146 @@ const CONDITIONS: [&str; 19] = [
 ];
 
 /// Conditions, each one value or several.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub struct Block {
+    /// Where it begins.
+    pub(super) span: Range<usize>,
     /// Only for those with time.
-    #[serde(default)]
     pub full: bool,
-    #[serde(default)]
     vary: BTreeMap<String, Values>,
-    #[serde(default)]
     expect: BTreeMap<String, Values>,
     /// By name.
-    #[serde(flatten)]
     pub conditions: BTreeMap<String, Values>,
 }
 
+/// What is wrong, at the value that it is about.
+pub type Refusal = Spanned<String>;
+
 impl Block {
-    /// The conditions by name. What varies is named by its own name in `strategy`.
-    pub(crate) fn axes(&self, all: &Block) -> Result<Vec<(String, Vec<String>)>, String> {
-        for name in self.conditions.keys().chain(all.conditions.keys()) {
-            if !CONDITIONS.contains(&name.as_str()) {
-                return Err(unknown("condition", name, CONDITIONS));
+    pub(super) fn read(toml: &mut TomlReader, table: &Item, what: &str) -> Block {
+        let mut block = Block {
+            span: table.span(),
+            ..Block::default()
+        };
+        let keys = [&CONDITIONS[..], &["vary", "expect", "full"]].concat();
+        for (key, value) in toml.table(table, what, &keys).into_iter().flatten() {
+            match key.get_ref().as_ref() {
+                "full" => block.full = toml.flag(value, "full") == Some(true),
+                "vary" => block.vary = by_name(toml, value, "`vary`"),
+                "expect" => block.expect = by_name(toml, value, "`expect`"),
+                key if CONDITIONS.contains(&key) => {
+                    block
+                        .conditions
+                        .insert(key.to_owned(), toml.scalars(value, key));
+                }
+                _ => {}
             }
         }
+        block
+    }
+
+    /// The conditions by name. What varies is named by its own name in `strategy`.
+    pub(super) fn axes(&self, all: &Block) -> Vec<(String, Values)> {
         let value = |name: &str| self.conditions.get(name).or(all.conditions.get(name));
         let conditions = CONDITIONS
             .iter()
-            .filter_map(|&name| Some((name.to_owned(), value(name)?.0.clone())));
+            .filter_map(|&name| Some((name.to_owned(), value(name)?.clone())));
         let mut vary = all.vary.clone();
         vary.extend(self.vary.clone());
-        let varied = vary.into_iter().map(|(name, values)| (name, values.0));
-        Ok(conditions.chain(varied).collect())
+        conditions.chain(vary).collect()
     }
+
+    /// Gives a complaint its place: the value of its condition, or this block if it has none.
+    pub(super) fn refuse(&self, values: &Combination, (name, why): Unfit) -> Refusal {
+        Refusal::new(
+            values.get(name).map_or(self.span.clone(), Spanned::span),
+            why,
+        )
+    }
+}
+
+fn by_name(toml: &mut TomlReader, table: &Item, what: &str) -> BTreeMap<String, Values> {
+    let mut all = BTreeMap::new();
+    for (key, value) in toml.entries(table, what).into_iter().flatten() {
+        all.insert(key.to_string(), toml.scalars(value, key.get_ref()));
+    }
+    all
 }
 
 /// Reads an experiment.
 pub fn parse(path: &Path, text: &str) -> Result<Experiment, String> {
-    let shown = path.display();
-    let wrong = |what: String| format!("{shown}: {what}");
-    let name = path.file_stem().unwrap_or_default().to_string_lossy();
-    let directory = path.parent().unwrap_or(Path::new(""));
-    let source = Source {
-        name: shown.to_string(),
-        text: text.to_owned(),
+    let mut toml = TomlReader::default();
+    let experiment = read(&mut toml, path, text);
+    let source = Source::new(&path.to_string_lossy(), text);
+    source.judge(toml.mistakes).map_err(|all| all.to_string())?;
+    Ok(experiment.expect("nothing is wrong with it"))
+}
+
+fn read(toml: &mut TomlReader, path: &Path, text: &str) -> Option<Experiment> {
+    let root = toml.document(text)?;
+    let top = toml.table(&root, "the file", &KEYS)?;
+    let mut prose = |key| Some(toml.text(top.get(key)?, key)?.into_inner());
+    let (title, about, source) = (prose("title"), prose("about"), prose("source"));
+    let mut whole = |key, least| toml.whole(top.get(key)?, key, least);
+    let (seed, trials) = (whole("seed", 0), whole("trials", 1));
+    let all = top
+        .get("all")
+        .map_or_else(Block::default, |all| Block::read(toml, all, "[all]"));
+    let mut tables = |key| {
+        top.get(key)
+            .map_or(&[][..], |all| toml.tables(all, &format!("[[{key}]]")))
     };
-    let file: File = from_toml(text).map_err(|mistake| source.show(&mistake))?;
-    if file.trials == Some(0) {
-        return Err(wrong("trials is 0: expected at least 1".to_owned()));
+    let (blocks, searches) = (tables("cells"), tables("threshold"));
+    let mut blocks: Vec<_> = blocks
+        .iter()
+        .map(|table| Block::read(toml, table, "[[cells]]"))
+        .collect();
+    let searches: Vec<_> = searches
+        .iter()
+        .filter_map(|table| SearchBlock::read(toml, table))
+        .collect();
+    // What is missing may be behind a key that is wrong.
+    if !toml.mistakes.is_empty() {
+        return None;
     }
     // What stands under [all] is an experiment by itself if there is nothing else.
-    let bare = file.cells.is_empty() && file.threshold.is_empty();
-    let blocks = if bare {
-        vec![Block::default()]
-    } else {
-        file.cells
-    };
-    let mut cells = Vec::new();
-    for (number, block) in (1..).zip(&blocks) {
-        let made = block_cells(block, &file.all, directory);
-        let place = |what| wrong(format!("[[cells]] number {number}: {what}"));
-        cells.extend(made.map_err(place)?);
+    if blocks.is_empty() && searches.is_empty() {
+        blocks.push(all.clone());
+    }
+    let directory = path.parent().unwrap_or(Path::new(""));
+    let (mut cells, mut asked, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+    for block in &blocks {
+        match block_cells(block, &all, directory) {
+            Ok(more) => cells.extend(more),
+            Err(why) => refused.push((why, block)),
+        }
+    }
+    for block in &searches {
+        match block.searches(&all, directory) {
+            Ok(more) => asked.extend(more),
+            Err(why) => refused.push((why, &block.of)),
+        }
+    }
+    // A value of [all] is wrong once, and perhaps only beside those of some block.
+    refused.dedup_by_key(|(why, _)| (why.span(), why.to_string()));
+    for (why, block) in refused {
+        let line = text[..block.span.start].matches('\n').count() + 1;
+        let shared = why.span().start < block.span.start || block.span.start < all.span.start;
+        let help = shared.then(|| format!("with the values of the block at line {line}"));
+        toml.wrong(Mistake::of(why.span(), why.get_ref()).maybe_help(help));
     }
     // A strategy without the varied parameter is the same for all its values.
     let mut seen = BTreeSet::new();
-    cells.retain(|(cell, _)| seen.insert((cell.key(), format!("{:?}", cell.expect))));
+    cells.retain(|(cell, _)| seen.insert(format!("{} {:?}", cell.key(), cell.expect)));
     label(&mut cells);
-    let mut asked = Vec::new();
-    for (number, block) in (1..).zip(&file.threshold) {
-        let made = block.searches(&file.all, directory);
-        let place = |what| wrong(format!("[[threshold]] number {number}: {what}"));
-        asked.extend(made.map_err(place)?);
-    }
-    Ok(Experiment {
-        title: file.title.unwrap_or_else(|| name.to_string()),
+    let name = path.file_stem().unwrap_or_default().to_string_lossy();
+    Some(Experiment {
+        title: title.unwrap_or_else(|| name.to_string()),
         name: name.into_owned(),
-        about: file.about,
-        source: file.source,
-        trials: file.trials.unwrap_or(TRIALS),
-        seed: Seed(file.seed),
+        about: about.unwrap_or_default(),
+        source: source.unwrap_or_default(),
+        trials: trials.unwrap_or(TRIALS),
+        seed: Seed(seed.unwrap_or(0)),
         cells: cells.into_iter().map(|(cell, _)| cell).collect(),
         searches: labelled(asked),
     })
@@ -172,22 +217,29 @@ pub fn labelled(asked: Vec<(Search, Combination)>) -> Vec<Search> {
 }
 
 /// What is expected of number `at` of so many: there is one value for all, or one for each.
-pub fn expected<'a>(
+pub fn expected(
     name: &str,
-    values: &'a Values,
+    values: &Values,
     at: usize,
     count: usize,
-) -> Result<Option<&'a str>, String> {
-    let value = match values.0.len() {
-        1 => &values.0[0],
-        len if len == count => &values.0[at],
+) -> Result<Option<Target>, Refusal> {
+    let value = match values.len() {
+        1 => &values[0],
+        len if len == count => &values[at],
         len => {
-            return Err(format!(
+            let why = format!(
                 "{name} has {len} values for {count} combinations: expected one, or one for each"
+            );
+            return Err(Refusal::new(
+                values[0].span().start..values[len - 1].span().end,
+                why,
             ));
         }
     };
-    Ok(Some(value.as_str()).filter(|value| *value != "-"))
+    let target = (value.get_ref() != "-").then(|| value.get_ref().parse());
+    target
+        .transpose()
+        .map_err(|error| Refusal::new(value.span(), format!("{name}: {error}")))
 }
 
 /// The cells of a block, each with all its values by name.
@@ -195,160 +247,34 @@ fn block_cells(
     block: &Block,
     all: &Block,
     directory: &Path,
-) -> Result<Vec<(Cell, Combination)>, String> {
+) -> Result<Vec<(Cell, Combination)>, Refusal> {
     let expect = if block.expect.is_empty() {
         &all.expect
     } else {
         &block.expect
     };
     let mut cells = Vec::new();
-    let combinations = combinations(&block.axes(all)?);
+    let combinations = combinations(&block.axes(all));
     for (at, values) in combinations.iter().enumerate() {
-        let mut cell = cell(values, directory)?;
+        let refuse = |why| block.refuse(values, why);
+        let mut cell = cell(values, directory).map_err(refuse)?;
         for (name, targets) in expect {
             let name = format!("expect.{name}");
             let Some(target) = expected(&name, targets, at, combinations.len())? else {
                 continue;
             };
             cell.expect.push(Expectation {
-                figure: name["expect.".len()..].parse()?,
-                target: Target::from_str(target).map_err(|error| format!("{name}: {error}"))?,
+                figure: name["expect.".len()..]
+                    .parse()
+                    .map_err(|why| Refusal::new(targets[0].span(), why))?,
+                target,
             });
         }
         cell.full = block.full || all.full;
-        cell.check()?;
+        cell.check().map_err(refuse)?;
         cells.push((cell, values.clone()));
     }
     Ok(cells)
-}
-
-/// A trial has no more nodes, and no more broadcasts.
-const MOST: u32 = 10_000_000;
-
-/// The cell of these values.
-pub(crate) fn cell(values: &Combination, directory: &Path) -> Result<Cell, String> {
-    let get = |name: &str| values.get(name).map(String::as_str);
-    let number = |name: &str, usual: u32| match get(name) {
-        None => Ok(usual),
-        Some(text) => match text.parse::<u32>() {
-            Ok(number) if (1..=MOST).contains(&number) => Ok(number),
-            _ => Err(format!(
-                "{name} is `{text}`: expected a whole number from 1 to {MOST}"
-            )),
-        },
-    };
-    let span = |name: &str, usual: Duration| match get(name) {
-        None => Ok(usual),
-        Some(text) => {
-            parse_duration(text, Some(Unit::Millis)).map_err(|error| format!("{name}: {error}"))
-        }
-    };
-    let strategy =
-        get("strategy").ok_or("there is no `strategy`: expected one such as \"flood\"")?;
-    let strategy = filled(strategy, values)?;
-    let latency = get("latency").unwrap_or("1ms");
-    let latency =
-        Latency::parse(latency, Some(Unit::Millis)).map_err(|error| format!("latency: {error}"))?;
-    let in_step = match get("clocks").unwrap_or("apart") {
-        "apart" => false,
-        "in-step" => true,
-        text => return Err(format!("clocks is `{text}`: expected `apart` or `in-step`")),
-    };
-    let share = |name: &str| {
-        let share = parse_fraction(get(name).unwrap_or("0"), true);
-        share.map_err(|error| format!("{name}: {error}"))
-    };
-    let quantity = |name: &str, parse: fn(&str) -> Result<f64, UnitError>| {
-        let quantity = get(name).map(parse).transpose();
-        quantity.map_err(|error| format!("{name}: {error}"))
-    };
-    let nodes = number("nodes", 25)?;
-    let topology = graph(get("topology").unwrap_or("total"), nodes, directory)?;
-    let origin = match get("origin").unwrap_or("n0") {
-        "random" => Origin::Random,
-        text => match text.strip_prefix('n').unwrap_or(text).parse() {
-            Ok(node) if node < nodes => Origin::Node(Peer(node)),
-            _ => {
-                return Err(format!(
-                    "origin is `{text}`: expected `random`, or a node from n0 to n{}",
-                    nodes - 1
-                ));
-            }
-        },
-    };
-    let until_everybody = match get("until").unwrap_or("quiet") {
-        "quiet" => false,
-        "everybody" => true,
-        text => {
-            return Err(format!(
-                "until is `{text}`: expected `quiet` or `everybody`"
-            ));
-        }
-    };
-    let faults = match get("faults") {
-        None | Some("none") => None,
-        Some(name) => Some((name.to_owned(), Arc::new(schedule(&directory.join(name))?))),
-    };
-    Ok(Cell {
-        strategy,
-        nodes,
-        topology,
-        round: span("round", unit(latency))?,
-        latency,
-        in_step,
-        loss: share("loss")?,
-        immune: share("immune")?,
-        immune_hubs: share("immune-hubs")?,
-        uplink: quantity("uplink", parse_rate)?,
-        payload: quantity("payload", parse_size)?.unwrap_or(0.0) as u32,
-        faults,
-        origin,
-        broadcasts: number("broadcasts", 1)?,
-        every: span("every", Duration::from_millis(10))?,
-        start: span("start", Duration::ZERO)?,
-        until_everybody,
-        idle: get("idle")
-            .map(|_| span("idle", Duration::ZERO))
-            .transpose()?,
-        horizon: span("horizon", Duration::from_secs(600))?,
-        full: false,
-        labels: Vec::new(),
-        expect: Vec::new(),
-    })
-}
-
-/// A shape, or the graph of a file, which `swelkie test --topology` reads as well.
-fn graph(name: &str, nodes: u32, directory: &Path) -> Result<Graph, String> {
-    if !topology::is_file(name) {
-        let shape = name.parse().map(Graph::Shape);
-        return shape.map_err(|error: TopologyError| format!("topology: {error}"));
-    }
-    let path = directory.join(name);
-    let shown = path.display();
-    let text = std::fs::read_to_string(&path)
-        .map_err(|error| format!("the topology {shown} cannot be read: {error}"))?;
-    let graph = Topology::from_lists(&text, &names(nodes))
-        .map_err(|error| format!("the topology {shown} does not fit {nodes} nodes: {error}"))?;
-    Ok(Graph::File {
-        name: name.to_owned(),
-        digest: Seed(0).child(&text).0,
-        neighbours: Arc::new(Neighbourhoods::from(&graph)),
-    })
-}
-
-/// What a round is if nothing is said: one hop.
-fn unit(latency: Latency) -> Duration {
-    match latency.mean {
-        Duration::ZERO => Duration::from_millis(1),
-        mean => mean,
-    }
-}
-
-fn schedule(path: &Path) -> Result<faults::File, String> {
-    let shown = path.display();
-    let text = std::fs::read_to_string(path)
-        .map_err(|error| format!("the fault schedule {shown} cannot be read: {error}"))?;
-    faults::parse(&shown.to_string(), &text).map_err(|mistakes| mistakes.to_string())
 }
 
 /// Gives each cell the values by which it differs from others.
@@ -368,7 +294,7 @@ fn label(cells: &mut [(Cell, Combination)]) {
         let shown = |name: &String| {
             let value = match name.as_str() {
                 "strategy" => Some(cell.strategy.clone()),
-                _ => values.get(name).cloned(),
+                _ => values.get(name).map(ToString::to_string),
             };
             Some((name.clone(), value?))
         };

@@ -1,64 +1,17 @@
 //! A matrix of conditions: lists of values, and every combination of them.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-use serde::Deserialize;
-use serde::de::{Deserializer, SeqAccess, Visitor};
+use swelkie_text::toml::Spanned;
 
-/// Values as text, however they are written in the file: one or a list, quoted or not.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Values(pub Vec<String>);
-
-impl<'de> Deserialize<'de> for Values {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(ValuesVisitor)
-    }
-}
-
-struct ValuesVisitor;
-
-impl<'de> Visitor<'de> for ValuesVisitor {
-    type Value = Values;
-
-    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str("a value or a list of values")
-    }
-
-    fn visit_str<E>(self, text: &str) -> Result<Values, E> {
-        Ok(Values(vec![text.to_owned()]))
-    }
-
-    fn visit_i64<E>(self, number: i64) -> Result<Values, E> {
-        Ok(Values(vec![number.to_string()]))
-    }
-
-    fn visit_u64<E>(self, number: u64) -> Result<Values, E> {
-        Ok(Values(vec![number.to_string()]))
-    }
-
-    fn visit_f64<E>(self, number: f64) -> Result<Values, E> {
-        Ok(Values(vec![number.to_string()]))
-    }
-
-    fn visit_bool<E>(self, flag: bool) -> Result<Values, E> {
-        Ok(Values(vec![if flag { "yes" } else { "no" }.to_owned()]))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Values, A::Error> {
-        let mut all = Vec::new();
-        while let Some(Values(values)) = list.next_element()? {
-            all.extend(values);
-        }
-        Ok(Values(all))
-    }
-}
+/// One value or several, as text, each with its place in a file.
+pub type Values = Vec<Spanned<String>>;
 
 /// One value for each name.
-pub type Combination = BTreeMap<String, String>;
+pub type Combination = BTreeMap<String, Spanned<String>>;
 
 /// Every combination of these values, the last name changing fastest.
-pub fn combinations(axes: &[(String, Vec<String>)]) -> Vec<Combination> {
+pub fn combinations(axes: &[(String, Values)]) -> Vec<Combination> {
     let mut all = vec![Combination::new()];
     for (name, values) in axes {
         all = all
@@ -90,7 +43,7 @@ pub fn filled(text: &str, values: &Combination) -> Result<String, String> {
             return Err(format!("`{text}`: there is no `{name}` under `vary`"));
         };
         out.push_str(before);
-        out.push_str(value);
+        out.push_str(value.get_ref());
         rest = after;
     }
     out.push_str(rest);

@@ -13,6 +13,7 @@ mod matrix;
 mod search;
 #[cfg(test)]
 mod tests;
+mod values;
 
 use std::path::Path;
 
@@ -76,7 +77,7 @@ impl Experiment {
             trials: 0,
             seed: Seed(0),
             cells: Vec::new(),
-            searches: file::labelled(searches?),
+            searches: file::labelled(searches.map_err(file::Refusal::into_inner)?),
         })
     }
 

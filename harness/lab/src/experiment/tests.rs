@@ -77,7 +77,7 @@ fn a_mistake_is_answered_with_where_it_is_and_what_was_expected() {
     let unknown = message("all = { strategy = \"flood\", node = 5 }");
     assert!(unknown.contains("did you mean `nodes`?"), "{unknown}");
     for (text, expected) in [
-        ("", "[[cells]] number 1: there is no `strategy`"),
+        ("", "test:1:1: error: there is no `strategy`"),
         ("all = { strategy = \"flod\" }", "did you mean `flood`?"),
         (
             "all = { strategy = \"echo\" }",
@@ -85,7 +85,7 @@ fn a_mistake_is_answered_with_where_it_is_and_what_was_expected() {
         ),
         (
             "all = { strategy = \"flood\", nodes = 0 }",
-            "nodes is `0`: expected a whole number from 1",
+            "test:1:37: error: nodes is `0`",
         ),
         (
             "all = { strategy = \"flood\", origin = \"n25\" }",
@@ -112,7 +112,10 @@ fn a_mistake_is_answered_with_where_it_is_and_what_was_expected() {
             "all = { strategy = \"flood\", nodes = [3, 4, 5], expect = { residue = [\"1\", \"2\"] } }",
             "2 values for 3 combinations",
         ),
-        ("trials = 0\nall = { strategy = \"flood\" }", "trials is 0"),
+        (
+            "trials = 0\nall = { strategy = \"flood\" }",
+            "expected a whole number from 1",
+        ),
         (
             "all = { strategy = \"flood\", faults = \"nowhere.toml\" }",
             "nowhere.toml cannot be read",
@@ -128,4 +131,22 @@ fn a_strategy_without_the_varied_parameter_is_one_cell_and_not_one_for_each_valu
     let text = r#"all = { strategy = ["sample:fanout={f}", "flood"], vary = { f = [4, 6, 8] } }"#;
     let keys = keys(text);
     assert_eq!(keys.len(), 4, "{keys:#?}");
+}
+
+#[test]
+fn mistakes_of_all_blocks_are_told_together_each_once_and_at_its_value() {
+    let told = message(
+        "[all]\nstrategy = \"flood\"\nloss = [0, \"much\"]\n[[cells]]\n[[cells]]\n[[cells]]\nclocks = \"near\"",
+    );
+    let places: Vec<_> = told
+        .lines()
+        .filter_map(|line| Some(line.split_once(": error")?.0))
+        .collect();
+    assert_eq!(places, ["test:3:12", "test:7:10"], "{told}");
+    assert_eq!(told.matches("of the block at line 4").count(), 1, "{told}");
+    assert_eq!(
+        keys("all = { strategy = 'flood', nodes = [[3, 4], [5]] }").len(),
+        3
+    );
+    assert!(message("all = { strategy = [] }").contains("`strategy` is empty"));
 }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use swelkie_text::Arrange as _;
+
 use crate::result::CellResult;
 
 /// The number that was varied most, and the cells by the rest.
@@ -61,7 +63,7 @@ pub fn varied(cells: &[CellResult]) -> Option<Varied<'_>> {
         }
     }
     for (_, cells) in &mut lines {
-        cells.sort_by(|a, b| a.0.total_cmp(&b.0));
+        cells.arrange_by(|a, b| a.0.total_cmp(&b.0));
     }
     Some(Varied { name, lines })
 }

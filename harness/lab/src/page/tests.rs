@@ -24,6 +24,7 @@ const MIXED: &str = r#"
 fn played() -> (Experiment, Vec<CellResult>) {
     let experiment = Experiment::parse("test", MIXED).expect("an experiment");
     let control = Control {
+        jobs: 2,
         stop: &AtomicBool::new(false),
         progress: &|_| {},
     };

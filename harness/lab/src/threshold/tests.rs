@@ -22,6 +22,7 @@ fn search(seek: &str, nodes: u32, target: &str, more: &str) -> Search {
 
 fn threshold(search: &Search) -> Threshold {
     let control = Control {
+        jobs: 2,
         stop: &AtomicBool::new(false),
         progress: &|_| {},
     };
@@ -124,7 +125,7 @@ fn a_mistake_in_a_question_is_answered_with_what_was_expected() {
     for (text, expected) in [
         (fanout("target = 1.5"), "target is `1.5`"),
         (fanout("target = 0"), "between 0 and 1"),
-        (fanout(""), "missing field `target`"),
+        (fanout(""), "lacks `seek` or `target`"),
         (
             asks("share", "sample", "target = 0.9"),
             "has no {share} in it",
@@ -137,10 +138,7 @@ fn a_mistake_in_a_question_is_answered_with_what_was_expected() {
             asks("k", "smple:k={k}", "target = 0.9"),
             "did you mean `sample`?",
         ),
-        (
-            fanout("target = 0.9\ntrials = 50"),
-            "trials is 50: expected at least",
-        ),
+        (fanout("target = 0.9\ntrials = 50"), "trials is 50"),
         (
             fanout("target = 0.9\nresolution = 0.1"),
             "a resolution is for shares",
@@ -151,7 +149,7 @@ fn a_mistake_in_a_question_is_answered_with_what_was_expected() {
             "expect has 3 values for 2 combinations",
         ),
         (share("target = 0.9\nexpect = \"x\""), "expect: "),
-        (share("target = 0.9\nwidth = 3"), "unknown field `width`"),
+        (share("target = 0.9\nwidth = 3"), "unknown key `width`"),
     ] {
         let message = message(&text);
         assert!(message.contains(expected), "{text}\n{message}");

@@ -96,13 +96,17 @@ impl Transport for Rounds {
                 self.writing.dests.extend_from_slice(own);
             } else {
                 let before = self.writing.dests.len();
-                let loss = &mut self.loss;
-                let kept = own.iter().filter(|_| !loss.loses());
-                self.writing.dests.extend(kept);
+                for &dest in own {
+                    if !self.loss.loses() {
+                        self.writing.dests.push(dest);
+                    }
+                }
                 let lost = count - (self.writing.dests.len() - before) as u32;
                 count -= lost;
                 members.counters.trial.traffic.dropped += u64::from(lost);
-                members.nodes.copies(message, -lost.cast_signed());
+                if lost > 0 {
+                    members.nodes.copies(message, -lost.cast_signed());
+                }
             }
             self.writing.messages.push(InFlight {
                 due,

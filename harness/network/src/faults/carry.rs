@@ -1,9 +1,9 @@
 //! Carries a plan over to another cluster, one with fewer nodes: who is gone is in no set.
 
-use std::collections::BTreeSet;
+use rustc_hash::FxHashSet;
 
 use super::resolve::acts;
-use super::{Action, Cluster, Fault, Plan, Schedule, Scope, Standing, describe, sides_of};
+use super::{Action, Cluster, Fault, PermanentFault, Plan, Schedule, Scope, describe, sides_of};
 use crate::{Endpoint, EndpointSet, Links};
 
 impl Plan {
@@ -21,9 +21,9 @@ impl Plan {
                 ..fault.clone()
             })
         };
-        let standing = |standing: &Standing| {
+        let standing = |standing: &PermanentFault| {
             let links = carrier.links(&standing.links);
-            acts(&links, to).then(|| Standing {
+            acts(&links, to).then(|| PermanentFault {
                 summary: describe::link_fault(&standing.fault, &links, to),
                 links,
                 fault: standing.fault.clone(),
@@ -65,7 +65,7 @@ impl Carrier<'_> {
                 fault,
                 forever,
             } => {
-                let hit: BTreeSet<usize> = nodes.iter().copied().collect();
+                let hit: FxHashSet<usize> = nodes.iter().copied().collect();
                 let nodes = self.ends().enumerate();
                 let nodes = nodes.filter(|(_, old)| old.is_some_and(|old| hit.contains(&old)));
                 let nodes: Vec<usize> = nodes.map(|(new, _)| new).collect();

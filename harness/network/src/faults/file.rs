@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use swelkie_text::toml::Spanned;
 use swelkie_text::{closest, either};
-use toml::Spanned;
 
 use super::kinds::{Effect, Kind};
-use super::mistake::Source;
 use crate::{Latency, LinkFault};
+use swelkie_text::mistake::Source;
 
 /// What is to go wrong: a schedule file, the command line's sugar, or both.
 #[derive(Clone, Debug, Default)]
@@ -16,7 +16,7 @@ pub struct File {
     pub(super) source: Source,
     pub(super) network: Network,
     pub(super) groups: Vec<Group>,
-    pub(super) faults: Vec<Entry>,
+    pub(super) faults: Vec<FaultEntry>,
     pub(super) random: Vec<RandomFaults>,
 }
 
@@ -104,7 +104,7 @@ pub(super) struct Group {
 
 /// `[[fault]]`
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
+pub(super) struct FaultEntry {
     pub(super) kind: Spanned<Kind>,
     pub(super) name: Option<Spanned<String>>,
     pub(super) at: Spanned<Duration>,

@@ -14,7 +14,7 @@ use super::spec::{Key, Value, key, required};
 use crate::{Latency, LinkFault};
 
 /// A kind of fault, as the file names it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// A two-way cut.
     Partition,
@@ -100,7 +100,7 @@ pub(super) enum Quantity<'a> {
 }
 
 /// A line of the table.
-struct Row {
+struct KindSpec {
     name: &'static str,
     doc: &'static str,
     /// The keys that may say where.
@@ -157,10 +157,10 @@ impl Kind {
         Kind::Clock,
     ];
 
-    fn row(self) -> Row {
+    fn row(self) -> KindSpec {
         use Word::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
         let ms = |count| Latency::constant(Duration::from_millis(count));
-        let link = |name, doc, keys, fault| Row {
+        let link = |name, doc, keys, fault| KindSpec {
             name,
             doc,
             places: LINKS,
@@ -168,7 +168,7 @@ impl Kind {
             usual: Effect::Link(fault),
             words: &[All],
         };
-        let process = |name, doc, fault| Row {
+        let process = |name, doc, fault| KindSpec {
             name,
             doc,
             places: NODES,
@@ -177,7 +177,7 @@ impl Kind {
             words: &[Random, One, MinorityThird, Minority, Majority, All],
         };
         match self {
-            Kind::Partition => Row {
+            Kind::Partition => KindSpec {
                 places: SEPARATED,
                 words: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
@@ -187,7 +187,7 @@ impl Kind {
                     LinkFault::Cut,
                 )
             },
-            Kind::OneWay => Row {
+            Kind::OneWay => KindSpec {
                 places: DIRECTED,
                 words: &[One, MinorityThird, Minority, Majority],
                 ..link(
@@ -197,7 +197,7 @@ impl Kind {
                     LinkFault::Cut,
                 )
             },
-            Kind::Hold => Row {
+            Kind::Hold => KindSpec {
                 words: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
                     "hold",
@@ -233,7 +233,7 @@ impl Kind {
                 &[LATENCY],
                 LinkFault::Latency(Latency::exponential(Duration::from_millis(500))),
             ),
-            Kind::Slow => Row {
+            Kind::Slow => KindSpec {
                 words: &[One, MinorityThird, Minority, Random],
                 ..link(
                     "slow",
@@ -273,7 +273,7 @@ impl Kind {
                 "As kill, and files are as they were synced; programs in virtual time only.",
                 ProcessFault::Power,
             ),
-            Kind::Clock => Row {
+            Kind::Clock => KindSpec {
                 keys: &[AHEAD, DRIFT],
                 ..process(
                     "clock",

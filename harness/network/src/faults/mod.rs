@@ -23,7 +23,6 @@ mod choice;
 mod describe;
 mod file;
 mod kinds;
-pub mod mistake;
 mod names;
 mod places;
 mod random;
@@ -41,14 +40,14 @@ mod write;
 use std::time::Duration;
 
 use swelkie_nodes::NodeId;
+use swelkie_text::Arrange as _;
 
 use crate::{Latency, Layout, LinkFault, Links};
 use kinds::Effect;
 
 pub use file::{DEFAULT_INTERVAL, File};
 pub use kinds::{Kind, ProcessFault};
-pub use mistake::Mistakes;
-pub use read::{from_toml, misfit, parse};
+pub use read::parse;
 pub use resolve::resolve;
 pub use schema::schema;
 pub use scope::Scope;
@@ -108,12 +107,12 @@ pub struct NetworkPlan {
     pub client_latency: Option<Latency>,
     /// What holds from before time zero until the end of the run, the final heal
     /// notwithstanding, to be applied in this order.
-    pub standing: Vec<Standing>,
+    pub standing: Vec<PermanentFault>,
 }
 
 /// A property of some links that never ends: any [`LinkFault`] but a cut or a hold.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Standing {
+pub struct PermanentFault {
     /// Which links.
     pub links: Links,
     /// What they are like.
@@ -162,7 +161,7 @@ impl Schedule {
                 steps.push((nanos(fault.at + lasts), Edge::End, index));
             }
         }
-        steps.sort_unstable();
+        steps.arrange_by(Ord::cmp);
         steps
     }
 }

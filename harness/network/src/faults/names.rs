@@ -5,16 +5,16 @@
 //! and `clients`.
 
 use swelkie_nodes::Rng;
+use swelkie_text::toml::Spanned;
 use swelkie_text::{closest, either};
-use toml::Spanned;
 
 use super::choice::{choose, choose_side};
 use super::file::{Names, Word};
 use super::kinds::Kind;
-use super::mistake::Mistake;
 use super::resolve::Resolver;
 use super::spec::SETS;
 use crate::{Endpoint, EndpointSet};
+use swelkie_text::mistake::Mistake;
 
 impl Resolver<'_> {
     /// Whether a lone string is a word for a random choice. In a list a name is a name.

@@ -1,15 +1,15 @@
 //! Where a fault acts: from names and words to links.
 
 use swelkie_nodes::Rng;
-use toml::Spanned;
+use swelkie_text::toml::Spanned;
 
 use super::Cluster;
 use super::choice::{choose_side, majorities_ring};
 use super::file::{Names, Place, Word};
 use super::kinds::Kind;
-use super::mistake::Mistake;
 use super::resolve::Resolver;
 use crate::{Endpoint, EndpointSet, Links};
+use swelkie_text::mistake::Mistake;
 
 /// Every link between nodes.
 pub(super) fn between_nodes(cluster: &Cluster) -> Links {

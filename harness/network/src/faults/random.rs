@@ -8,27 +8,27 @@
 //! The kinds run side by side and know nothing of each other. Times and targets come
 //! from streams of their own, so that a kind more or less changes no other.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use rustc_hash::FxHashSet;
 use swelkie_nodes::{Rng, Seed};
 use swelkie_text::units::exact_duration;
 
 use super::file::{RandomFaults, Word};
 use super::kinds::{Effect, Kind};
-use super::mistake::Mistake;
 use super::places::between_nodes;
 use super::resolve::{MOST_FAULTS, Resolver, fresh};
 use super::{Action, Fault, Scope, describe};
 use crate::{EndpointSet, LinkFault, Links};
+use swelkie_text::mistake::Mistake;
 
 /// Adds the faults of a section up to its end or the time limit.
 pub(super) fn expand(
     section: &RandomFaults,
     resolver: &mut Resolver,
     seed: Seed,
-    names: &mut BTreeSet<String>,
+    names: &mut FxHashSet<String>,
     faults: &mut Vec<Fault>,
 ) {
     let limit = resolver.cluster.time_limit;

@@ -1,20 +1,16 @@
 //! Reads a schedule file: TOML with places, then table by table against the
 //! vocabulary. Everything wrong is collected, not only the first thing.
 
-use std::collections::BTreeSet;
-use std::ops::Range;
-
-use serde::de::DeserializeOwned;
+use rustc_hash::FxHashSet;
 use swelkie_text::either;
-use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use swelkie_text::toml::{DeValue, Item, Spanned};
 
-use super::file::{Entry, File, Group, Link, Network, Place, Word};
+use super::file::{FaultEntry, File, Group, Link, Network, Place, Word};
 use super::kinds::{Effect, Kind};
-use super::mistake::{Mistake, Mistakes, Source};
 use super::spec::{self, Key, Value, fault_keys};
-use super::value::{Node, Reader, Table};
+use super::value::{ScheduleReader, Table};
 use crate::LinkFault;
+use swelkie_text::mistake::{Mistake, Mistakes, Source};
 
 /// Reads a schedule file. `name` is what messages call it.
 ///
@@ -54,70 +50,26 @@ use crate::LinkFault;
 /// let plan = resolve(&file, &cluster, Seed(7))?;
 /// assert_eq!(plan.schedule.faults[1].summary, "cut n0 n1 | n2");
 /// assert_eq!(plan.schedule.faults[2].name, "kill-1.2");
-/// # Ok::<(), swelkie_network::faults::Mistakes>(())
+/// # Ok::<(), swelkie_text::mistake::Mistakes>(())
 /// ```
 ///
 /// # Errors
 /// Everything that can be seen to be wrong without knowing the nodes.
 pub fn parse(name: &str, text: &str) -> Result<File, Mistakes> {
     let mut file = File {
-        source: Source {
-            name: name.to_owned(),
-            text: text.to_owned(),
-        },
+        source: Source::new(name, text),
         ..File::default()
     };
-    let mut reader = Reader::default();
-    match DeTable::parse(text) {
-        Ok(document) => {
-            let place = document.span();
-            let root = Spanned::new(place, DeValue::Table(document.into_inner()));
-            reader.file(&root, &mut file);
-        }
-        Err(error) => reader.wrong(syntax(&error, text)),
+    let mut reader = ScheduleReader::default();
+    if let Some(root) = reader.toml.document(text) {
+        reader.file(&root, &mut file);
     }
-    file.source.judge(reader.mistakes)?;
+    file.source.judge(reader.toml.mistakes)?;
     Ok(file)
 }
 
-/// Reads any file that a user wrote in TOML.
-///
-/// # Errors
-/// The first thing that is wrong, at its place.
-pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
-    let document = DeTable::parse(text).map_err(|error| syntax(&error, text))?;
-    let read = T::deserialize(toml::de::Deserializer::from(document));
-    read.map_err(|error| misfit(&error, 0..0))
-}
-
-/// What serde says about a value, which begins with what it is and ends with what was
-/// `, expected …`. `place` is where the value stands if the error does not know.
-pub fn misfit(error: &toml::de::Error, place: Range<usize>) -> Mistake {
-    let message = error.message();
-    let split = message.find("expected ").unwrap_or(message.len());
-    let title = message[..split].trim_end_matches([',', ';', ' ']);
-    Mistake::at(error.span().unwrap_or(place), title).label(&message[split..])
-}
-
-/// What the TOML parser says, with a word on the slip everyone makes: `at = 5s`.
-fn syntax(error: &toml::de::Error, text: &str) -> Mistake {
-    let span = error.span().unwrap_or(0..0);
-    let message = error.message();
-    let value: String = text[span.start.min(text.len())..]
-        .chars()
-        .take_while(|c| c.is_ascii_alphanumeric() || ".%/-_".contains(*c))
-        .collect();
-    let mistake = Mistake::at(span, "this is not TOML").label(message);
-    if message.contains("must be quoted") && !value.is_empty() {
-        return mistake.help(format!(
-            "write \"{value}\": values with a unit, names and words stand in quotation marks"
-        ));
-    }
-    mistake
-}
-
-impl Reader {
-    fn file(&mut self, root: &Node, file: &mut File) {
+impl ScheduleReader {
+    fn file(&mut self, root: &Item, file: &mut File) {
         let Some(table) = self.table(root, "the file", spec::FILE) else {
             return;
         };
@@ -128,7 +80,7 @@ impl Reader {
             file.groups = self.groups(groups);
         }
         if let Some(faults) = table.get("fault") {
-            let tables = self.tables(faults, "[[fault]]");
+            let tables = self.toml.tables(faults, "[[fault]]");
             file.faults = tables
                 .iter()
                 .filter_map(|fault| self.fault(fault))
@@ -140,29 +92,14 @@ impl Reader {
         }
     }
 
-    /// An array of tables.
-    fn tables<'v>(&mut self, value: &'v Node<'v>, header: &str) -> &'v [Node<'v>] {
-        if let DeValue::Array(array) = value.get_ref() {
-            return array;
-        }
-        let title = format!("{header} needs two pairs of brackets");
-        let label = "there can be many of them";
-        self.wrong(
-            Mistake::at(value.span(), title)
-                .label(label)
-                .help(format!("write {header}")),
-        );
-        &[]
-    }
-
-    fn network(&mut self, value: &Node) -> Option<Network> {
+    fn network(&mut self, value: &Item) -> Option<Network> {
         let table = self.table(value, "[network]", &spec::network_keys())?;
         let mut latency = |key: &str| table.get(key).and_then(|value| self.latency(value, key));
         let (latency, client_latency) = (latency("latency"), latency("client-latency"));
         let everywhere = self.settings(&table, spec::network_settings());
         let links = table
             .get("link")
-            .map_or(&[][..], |v| self.tables(v, "[[network.link]]"));
+            .map_or(&[][..], |v| self.toml.tables(v, "[[network.link]]"));
         Some(Network {
             latency,
             client_latency,
@@ -181,17 +118,18 @@ impl Reader {
         faults.flatten().collect()
     }
 
-    fn link(&mut self, value: &Node) -> Option<Link> {
+    fn link(&mut self, value: &Item) -> Option<Link> {
         let keys = spec::link_keys();
         let table = self.table(value, "[[network.link]]", &keys)?;
-        let before = self.mistakes.len();
+        let before = self.toml.mistakes.len();
         let faults = self.settings(&table, spec::link_settings());
         let place = self.place(&table, &keys);
-        if faults.is_empty() && self.mistakes.len() == before {
+        if faults.is_empty() && self.toml.mistakes.len() == before {
             let settings = spec::link_settings().map(Kind::name);
             let label = format!("expected {}", either(settings, "`"));
             let title = "[[network.link]] does not say what these links are like";
-            self.wrong(Mistake::at(value.span(), title).label(label));
+            self.toml
+                .wrong(Mistake::at(value.span(), title).label(label));
         }
         Some(Link {
             place: place?,
@@ -200,11 +138,11 @@ impl Reader {
         })
     }
 
-    fn groups(&mut self, value: &Node) -> Vec<Group> {
+    fn groups(&mut self, value: &Item) -> Vec<Group> {
         let DeValue::Table(table) = value.get_ref() else {
             let mistake = Mistake::at(value.span(), "`groups` is a table of names")
                 .label("expected [groups], and lines such as left = [\"n0\", \"n1\"]");
-            self.wrong(mistake);
+            self.toml.wrong(mistake);
             return Vec::new();
         };
         let mut groups = Vec::new();
@@ -213,7 +151,8 @@ impl Reader {
             if Word::parse(text).is_some() || spec::SETS.contains(&text) {
                 let title = format!("a group cannot be called `{text}`");
                 let label = "this word has a meaning of its own";
-                self.wrong(Mistake::at(name.span(), title).label(label));
+                self.toml
+                    .wrong(Mistake::at(name.span(), title).label(label));
             }
             if let Some(members) = self.names_list(members, text) {
                 let name = Spanned::new(name.span(), text.to_owned());
@@ -223,13 +162,13 @@ impl Reader {
         groups
     }
 
-    fn fault(&mut self, value: &Node) -> Option<Entry> {
+    fn fault(&mut self, value: &Item) -> Option<FaultEntry> {
         let kind = self.fault_kind(value)?;
         let keys = fault_keys(*kind.get_ref());
         let what = format!("a fault of kind {:?}", kind.get_ref().name());
-        let before = self.mistakes.len();
+        let before = self.toml.mistakes.len();
         let table = self.table(value, &what, &keys)?;
-        let keys_are_right = self.mistakes.len() == before;
+        let keys_are_right = self.toml.mistakes.len() == before;
         let optional = |key: &str| {
             keys.iter()
                 .any(|known| known.name == key)
@@ -242,13 +181,14 @@ impl Reader {
         let every = optional("every")
             .and_then(|value| Some(Spanned::new(value.span(), self.duration(value, "every")?)));
         let lasts = optional("for").and_then(|value| self.duration(value, "for"));
-        let forever = optional("forever").and_then(|value| self.flag(value, "forever"));
+        let forever = optional("forever").and_then(|value| self.toml.flag(value, "forever"));
         self.times(&kind, &table, lasts, forever == Some(true));
         if let Some(zero) = every.as_ref().filter(|every| every.get_ref().is_zero()) {
             let title = "`every` is zero: it would begin all the time";
-            self.wrong(Mistake::at(zero.span(), title).label("expected a duration above zero"));
+            self.toml
+                .wrong(Mistake::at(zero.span(), title).label("expected a duration above zero"));
         }
-        let power = optional("power").and_then(|value| self.flag(value, "power"));
+        let power = optional("power").and_then(|value| self.toml.flag(value, "power"));
         let does = if power == Some(true) {
             Kind::Power
         } else {
@@ -261,7 +201,7 @@ impl Reader {
             Place::Anywhere if !keys_are_right => None,
             place => self.placed(&kind, place),
         });
-        Some(Entry {
+        Some(FaultEntry {
             name,
             at: at?,
             lasts,
@@ -274,7 +214,7 @@ impl Reader {
     }
 
     /// The kind; without one, or if it is unknown, nothing else can be judged.
-    fn fault_kind(&mut self, value: &Node) -> Option<Spanned<Kind>> {
+    fn fault_kind(&mut self, value: &Item) -> Option<Spanned<Kind>> {
         let DeValue::Table(table) = value.get_ref() else {
             self.table(value, "[[fault]]", &[]);
             return None;
@@ -282,7 +222,7 @@ impl Reader {
         let Some(kind) = table.get("kind") else {
             // Unknown keys are named, too: one of them may be a mistyped `kind`.
             let mut keys: Vec<Key> = Kind::ALL.into_iter().flat_map(fault_keys).collect();
-            let mut seen = BTreeSet::new();
+            let mut seen = FxHashSet::default();
             keys.retain(|key| seen.insert(key.name));
             for key in &mut keys {
                 key.required = key.name == "kind";
@@ -294,13 +234,14 @@ impl Reader {
         Some(Spanned::new(kind.span(), found))
     }
 
-    fn name(&mut self, value: &Node) -> Option<Spanned<String>> {
-        let name = self.text(value, "name")?;
+    fn name(&mut self, value: &Item) -> Option<Spanned<String>> {
+        let name = self.toml.text(value, "name")?;
         let plain =
             !name.get_ref().trim().is_empty() && !name.get_ref().chars().any(char::is_control);
         if !plain {
             let title = "`name` must be printable and not empty";
-            self.wrong(Mistake::at(value.span(), title).label("it stands in reports"));
+            self.toml
+                .wrong(Mistake::at(value.span(), title).label("it stands in reports"));
         }
         plain.then_some(name)
     }
@@ -319,12 +260,12 @@ impl Reader {
             let mistake = Mistake::at(place, "`for` is zero: the fault would end as it begins")
                 .label("expected a duration above zero")
                 .help("leave `for` away to keep it until the final heal");
-            self.wrong(mistake);
+            self.toml.wrong(mistake);
         }
         if let (Some(place), true) = (span("for"), forever) {
             let mistake = Mistake::at(place, "`for` and `forever = true` contradict each other")
                 .label("forever means that it never ends");
-            self.wrong(mistake);
+            self.toml.wrong(mistake);
         }
         if let (Some(place), true) = (span("every"), timed && span("for").is_none()) {
             let mistake = Mistake::at(
@@ -333,7 +274,7 @@ impl Reader {
             )
             .label("expected `for` beside it")
             .help(r#"add for = "5s""#);
-            self.wrong(mistake);
+            self.toml.wrong(mistake);
         }
     }
 
@@ -354,7 +295,7 @@ impl Reader {
                 either(forms.iter().copied(), "`").replace(" or ", " and ")
             );
             let label = "expected one of them";
-            self.wrong(Mistake::maybe_at(span, title).label(label));
+            self.toml.wrong(Mistake::maybe_at(span, title).label(label));
             return None;
         }
         match forms.first().copied() {
@@ -374,25 +315,27 @@ impl Reader {
         }
     }
 
-    fn between(&mut self, value: &Node) -> Option<Place> {
+    fn between(&mut self, value: &Item) -> Option<Place> {
         let list = self.list(value, "between", Value::Pair, false)?;
         let [a, b] = list else {
             let title = format!("`between` has two ends, not {}", list.len());
             let label = r#"expected these and those, such as ["n0", ["n1", "n2"]]"#;
-            self.wrong(Mistake::at(value.span(), title).label(label));
+            self.toml
+                .wrong(Mistake::at(value.span(), title).label(label));
             return None;
         };
         let (a, b) = (self.names(a, "between"), self.names(b, "between"));
         Some(Place::Between(a?, b?))
     }
 
-    fn sides(&mut self, value: &Node) -> Option<Place> {
+    fn sides(&mut self, value: &Item) -> Option<Place> {
         let list = self.list(value, "sides", Value::Sides, false)?;
         if list.len() < 2 {
             let title = "`sides` needs two sides or more";
             let label = r#"expected lists such as [["n0"], ["n1", "n2"]]"#;
             let help = r#"targets = ["n0"] sets them against all other nodes"#;
-            self.wrong(Mistake::at(value.span(), title).label(label).help(help));
+            self.toml
+                .wrong(Mistake::at(value.span(), title).label(label).help(help));
             return None;
         }
         let sides: Vec<_> = list
@@ -402,12 +345,12 @@ impl Reader {
         sides.into_iter().collect::<Option<_>>().map(Place::Sides)
     }
 
-    fn deaf(&mut self, value: &Node) -> Option<Place> {
+    fn deaf(&mut self, value: &Item) -> Option<Place> {
         let DeValue::Table(table) = value.get_ref() else {
             let mistake = Mistake::at(value.span(), "`deaf` is a table").label(
                 r#"expected for each receiver whom it does not hear, such as { n0 = ["n1"] }"#,
             );
-            self.wrong(mistake);
+            self.toml.wrong(mistake);
             return None;
         };
         let mut deaf = Vec::new();
@@ -434,16 +377,18 @@ impl Reader {
             (kind, Place::Anywhere) if kind.on_processes() => return None,
             _ => return Some(place),
         };
-        self.wrong(Mistake::at(kind.span(), title).label(label).help(help));
+        self.toml
+            .wrong(Mistake::at(kind.span(), title).label(label).help(help));
         None
     }
 
-    fn names_differ(&mut self, faults: &[Entry]) {
-        let mut seen = BTreeSet::new();
+    fn names_differ(&mut self, faults: &[FaultEntry]) {
+        let mut seen = FxHashSet::default();
         for name in faults.iter().filter_map(|fault| fault.name.as_ref()) {
             if !seen.insert(name.get_ref()) {
                 let title = format!("two faults are called {:?}", name.get_ref());
-                self.wrong(Mistake::at(name.span(), title).label("expected a name of its own"));
+                self.toml
+                    .wrong(Mistake::at(name.span(), title).label("expected a name of its own"));
             }
         }
     }

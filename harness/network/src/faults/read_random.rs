@@ -1,15 +1,16 @@
 //! Reads `[random]`.
 
 use swelkie_text::either;
+use swelkie_text::toml::Item;
 
 use super::file::{RandomFaults, Word};
 use super::kinds::Kind;
-use super::mistake::Mistake;
 use super::spec::{self, Value};
-use super::value::{Node, Reader, Table};
+use super::value::{ScheduleReader, Table};
+use swelkie_text::mistake::Mistake;
 
-impl Reader {
-    pub(super) fn random(&mut self, value: &Node) -> Option<RandomFaults> {
+impl ScheduleReader {
+    pub(super) fn random(&mut self, value: &Item) -> Option<RandomFaults> {
         let table = self.table(value, "[random]", &spec::random_keys())?;
         let kinds = self.kinds(table.get("kinds")?)?;
         let mut random = RandomFaults::new("random", kinds);
@@ -20,14 +21,16 @@ impl Reader {
         random.interval = duration("interval").unwrap_or(random.interval);
         if let (true, Some(span)) = (random.interval.is_zero(), table.key_span("interval")) {
             let title = "`interval` is zero: faults need time between them";
-            self.wrong(Mistake::at(span, title).label("expected a duration above zero"));
+            self.toml
+                .wrong(Mistake::at(span, title).label("expected a duration above zero"));
         }
         if let (true, Some(span)) = (
             random.until.is_some_and(|u| u <= random.at),
             table.key_span("until"),
         ) {
             let title = "`until` is not after `at`: there would be no random fault";
-            self.wrong(Mistake::at(span, title).label("expected a later time"));
+            self.toml
+                .wrong(Mistake::at(span, title).label("expected a later time"));
         }
         self.random_settings(&table, &mut random);
         if let Some(targets) = table.get("targets") {
@@ -36,21 +39,23 @@ impl Reader {
         Some(random)
     }
 
-    fn kinds(&mut self, value: &Node) -> Option<Vec<Kind>> {
+    fn kinds(&mut self, value: &Item) -> Option<Vec<Kind>> {
         let list = self.list(value, "kinds", Value::Kinds, true)?;
         let mut kinds = Vec::new();
         for element in list {
             let kind = self.kind(element)?;
             if kinds.contains(&kind) {
                 let title = format!("{kind} is named twice");
-                self.wrong(Mistake::at(element.span(), title).label("expected each kind once"));
+                self.toml
+                    .wrong(Mistake::at(element.span(), title).label("expected each kind once"));
             } else {
                 kinds.push(kind);
             }
         }
         if kinds.is_empty() {
             let label = r#"expected kinds such as "partition""#;
-            self.wrong(Mistake::at(value.span(), "`kinds` is empty").label(label));
+            self.toml
+                .wrong(Mistake::at(value.span(), "`kinds` is empty").label(label));
         }
         Some(kinds)
     }
@@ -64,7 +69,7 @@ impl Reader {
             };
             let title = format!("`{key}` is set, but `kinds` does not have {key:?}");
             let help = format!("add {key:?} to `kinds`, or leave `{key}` away");
-            self.wrong(
+            self.toml.wrong(
                 Mistake::at(place, title)
                     .label("it would do nothing")
                     .help(help),
@@ -74,7 +79,7 @@ impl Reader {
         random.effects = said.collect();
     }
 
-    fn random_targets(&mut self, value: &Node, kinds: &[Kind]) -> Option<Vec<Word>> {
+    fn random_targets(&mut self, value: &Item, kinds: &[Kind]) -> Option<Vec<Word>> {
         let list = self.list(value, "targets", Value::Words, true)?;
         let words: Vec<_> = list.iter().map(|word| self.random_word(word)).collect();
         let words = words.into_iter().collect::<Option<Vec<Word>>>()?;
@@ -83,7 +88,8 @@ impl Reader {
                 let title = format!("none of these targets suits {:?}", kind.name());
                 let suiting = Word::ALL.into_iter().filter(|word| word.suits(*kind));
                 let label = format!("expected {}", either(suiting.map(Word::name), "\""));
-                self.wrong(Mistake::at(value.span(), title).label(label));
+                self.toml
+                    .wrong(Mistake::at(value.span(), title).label(label));
             }
         }
         Some(words)

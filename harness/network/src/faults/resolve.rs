@@ -5,21 +5,23 @@
 //! gives it, so that adding a fault at the end, or one of another kind anywhere,
 //! leaves all others as they were. A name pins a fault's choices for good.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_nodes::{Rng, Seed};
+use swelkie_text::Arrange as _;
+use swelkie_text::toml::Spanned;
 use swelkie_text::units::exact_duration;
-use toml::Spanned;
 
-use super::file::{Entry, File, Names, Place};
+use super::file::{FaultEntry, File, Names, Place};
 use super::kinds::{Effect, Kind};
-use super::mistake::{Mistake, Mistakes};
 use super::places::between_nodes;
 use super::{
-    Action, Cluster, Fault, NetworkPlan, Plan, Schedule, Scope, Standing, describe, random,
+    Action, Cluster, Fault, NetworkPlan, PermanentFault, Plan, Schedule, Scope, describe, random,
 };
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
+use swelkie_text::mistake::{Mistake, Mistakes};
 
 /// No schedule has more faults: it would be a mistake in a unit.
 pub(super) const MOST_FAULTS: usize = 100_000;
@@ -34,13 +36,13 @@ pub fn resolve(file: &File, cluster: &Cluster, seed: Seed) -> Result<Plan, Mista
     resolver.groups(file);
     let network = resolver.network(file, seed.child("network"));
     let mut faults = Vec::new();
-    let mut names: BTreeSet<String> = BTreeSet::new();
+    let mut names: FxHashSet<String> = FxHashSet::default();
     names.extend(
         file.faults
             .iter()
             .filter_map(|e| e.name.as_ref().map(|n| n.get_ref().clone())),
     );
-    let mut unnamed = BTreeMap::new();
+    let mut unnamed = FxHashMap::default();
     for entry in &file.faults {
         let name = match &entry.name {
             Some(name) => name.get_ref().clone(),
@@ -65,7 +67,7 @@ pub fn resolve(file: &File, cluster: &Cluster, seed: Seed) -> Result<Plan, Mista
         );
     }
     // Stable: faults of the same moment begin in the order of the file.
-    faults.sort_by_key(|fault| fault.at);
+    faults.arrange_by_key(|fault| fault.at);
     let warnings = file.source.judge(resolver.mistakes)?;
     Ok(Plan {
         schedule: Schedule { faults },
@@ -75,7 +77,7 @@ pub fn resolve(file: &File, cluster: &Cluster, seed: Seed) -> Result<Plan, Mista
 }
 
 /// The next name with this prefix that nobody has: `kill-1`, `kill-2`.
-pub(super) fn fresh(prefix: &str, number: &mut usize, names: &mut BTreeSet<String>) -> String {
+pub(super) fn fresh(prefix: &str, number: &mut usize, names: &mut FxHashSet<String>) -> String {
     loop {
         *number += 1;
         let name = format!("{prefix}{number}");
@@ -130,7 +132,7 @@ impl<'a> Resolver<'a> {
     fn network(&mut self, file: &File, seed: Seed) -> NetworkPlan {
         let mut standing = Vec::new();
         let mut stand = |links: Links, fault: &LinkFault| {
-            standing.push(Standing {
+            standing.push(PermanentFault {
                 summary: describe::link_fault(fault, &links, self.cluster),
                 links,
                 fault: fault.clone(),
@@ -149,7 +151,7 @@ impl<'a> Resolver<'a> {
         for (links, faults, span) in found {
             self.warn_if_nowhere(&links, span);
             for fault in faults {
-                standing.push(Standing {
+                standing.push(PermanentFault {
                     summary: describe::link_fault(fault, &links, self.cluster),
                     links: links.clone(),
                     fault: fault.clone(),
@@ -166,10 +168,10 @@ impl<'a> Resolver<'a> {
     /// One `[[fault]]`, as often as `every` says.
     fn entry(
         &mut self,
-        entry: &Entry,
+        entry: &FaultEntry,
         name: &str,
         seed: Seed,
-        names: &mut BTreeSet<String>,
+        names: &mut FxHashSet<String>,
         faults: &mut Vec<Fault>,
     ) {
         let first = *entry.at.get_ref();
@@ -206,7 +208,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// How often a fault begins before the time limit.
-    fn occurrences(&mut self, entry: &Entry, name: &str) -> u32 {
+    fn occurrences(&mut self, entry: &FaultEntry, name: &str) -> u32 {
         let limit = self.cluster.time_limit;
         let Some(left) = limit
             .checked_sub(*entry.at.get_ref())
@@ -228,7 +230,7 @@ impl<'a> Resolver<'a> {
         wanted as u32
     }
 
-    fn action(&mut self, entry: &Entry, rng: &mut Rng) -> Option<Action> {
+    fn action(&mut self, entry: &FaultEntry, rng: &mut Rng) -> Option<Action> {
         let kind = *entry.kind.get_ref();
         Some(match (&entry.effect, &entry.place) {
             (Effect::Process(fault), Place::Targets(names)) => Action::Process {

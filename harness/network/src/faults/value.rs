@@ -3,19 +3,15 @@
 
 use std::time::Duration;
 
-use swelkie_text::units::{UnitError, parse_duration, parse_fraction, parse_rate};
+use swelkie_text::toml::{DeString, DeTable, DeValue, Item, Spanned, TomlReader, unknown_key};
+use swelkie_text::units::{parse_duration, parse_fraction, parse_rate};
 use swelkie_text::{closest, either};
-use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue};
 
 use super::file::{Names, Word};
 use super::kinds::{Effect, Kind, Quantity};
-use super::mistake::Mistake;
 use super::spec::{self, Key};
 use crate::Latency;
-
-/// A value of the file.
-pub(super) type Node<'v> = Spanned<DeValue<'v>>;
+use swelkie_text::mistake::Mistake;
 
 /// A table of the file whose keys are known.
 pub(super) struct Table<'v> {
@@ -28,7 +24,7 @@ impl<'v> Table<'v> {
     ///
     /// # Panics
     /// If the table's vocabulary does not have the key.
-    pub(super) fn get(&self, key: &str) -> Option<&'v Node<'v>> {
+    pub(super) fn get(&self, key: &str) -> Option<&'v Item<'v>> {
         assert!(
             self.keys.iter().any(|known| known.name == key),
             "the reader asks for `{key}`, which is not in the vocabulary"
@@ -42,29 +38,22 @@ impl<'v> Table<'v> {
     }
 }
 
-/// Collects what is wrong.
+/// Reads what only schedules have.
 #[derive(Default)]
-pub(super) struct Reader {
-    pub(super) mistakes: Vec<Mistake>,
+pub(super) struct ScheduleReader {
+    pub(super) toml: TomlReader,
 }
 
-impl Reader {
-    pub(super) fn wrong(&mut self, mistake: Mistake) {
-        self.mistakes.push(mistake);
-    }
-
+impl ScheduleReader {
     /// A table with these keys; unknown and missing ones are mistakes. `what` it is
     /// stands in messages: `[network]`.
     pub(super) fn table<'v>(
         &mut self,
-        value: &'v Node<'v>,
+        value: &'v Item<'v>,
         what: &str,
         keys: &[Key],
     ) -> Option<Table<'v>> {
-        let DeValue::Table(table) = value.get_ref() else {
-            self.unexpected(value, what, &format!("a table: {what}"));
-            return None;
-        };
+        let table = self.toml.entries(value, what)?;
         let meant = self.check_keys(table, what, keys);
         let missing = |key: &&Key| {
             key.required && !table.contains_key(key.name) && !meant.contains(&key.name)
@@ -72,7 +61,7 @@ impl Reader {
         for key in keys.iter().filter(missing) {
             let title = format!("{what} lacks `{}`", key.name);
             let help = format!("add {} = {}", key.name, example(key.value));
-            self.wrong(
+            self.toml.wrong(
                 Mistake::at(value.span(), title)
                     .label(lower(key.doc))
                     .help(help),
@@ -93,7 +82,7 @@ impl Reader {
                 continue;
             }
             if let Some(mistake) = misplaced(key, what, keys) {
-                self.wrong(mistake);
+                self.toml.wrong(mistake);
                 continue;
             }
             let names = || keys.iter().map(|known| known.name);
@@ -107,83 +96,38 @@ impl Reader {
                 (_, Some(meant)) => Some(format!("did you mean `{meant}`?")),
                 _ => None,
             };
-            let expected = format!("expected {}", either(names(), "`"));
-            let title = format!("unknown key `{}` in {what}", name.escape_debug());
-            self.wrong(
-                Mistake::at(key.span(), title)
-                    .label(expected)
-                    .maybe_help(help),
-            );
+            let known: Vec<_> = names().collect();
+            self.toml
+                .wrong(unknown_key(key, what, &known).maybe_help(help));
         }
         guesses
     }
 
-    fn unexpected(&mut self, value: &Node, what: &str, expected: &str) {
-        let found = match value.get_ref() {
-            DeValue::String(_) => "a text",
-            DeValue::Integer(_) | DeValue::Float(_) => "a number",
-            DeValue::Boolean(_) => "true or false",
-            DeValue::Datetime(_) => "a date or a time of day",
-            DeValue::Array(_) => "a list",
-            DeValue::Table(_) => "a table",
-        };
-        let title = format!("{what} cannot be {found}");
-        self.wrong(Mistake::at(value.span(), title).label(format!("expected {expected}")));
+    pub(super) fn duration(&mut self, value: &Item, key: &str) -> Option<Duration> {
+        self.toml
+            .quantity(value, key, example(spec::Value::Duration), |text| {
+                parse_duration(text, None)
+            })
     }
 
-    /// A quantity with a unit; a bare number gets the unit parser's own words.
-    fn quantity<T>(
-        &mut self,
-        value: &Node,
-        key: &str,
-        kind: spec::Value,
-        parse: impl Fn(&str) -> Result<T, UnitError>,
-    ) -> Option<T> {
-        let text = match value.get_ref() {
-            DeValue::String(text) => text.to_string(),
-            DeValue::Integer(number) => number.to_string(),
-            DeValue::Float(number) => number.to_string(),
-            _ => {
-                let expected = format!("a text such as {}", example(kind));
-                self.unexpected(value, &format!("`{key}`"), &expected);
-                return None;
-            }
-        };
-        let error = match parse(&text) {
-            Ok(quantity) => return Some(quantity),
-            Err(error) => error,
-        };
-        let help = error
-            .suggestion
-            .map(|meant| format!("write {key} = {meant}"));
-        let mistake = Mistake::at(value.span(), format!("`{key}`: {}", error.problem))
-            .label(format!("expected {}", error.expected))
-            .maybe_help(help);
-        self.wrong(mistake);
-        None
+    pub(super) fn probability(&mut self, value: &Item, key: &str) -> Option<f64> {
+        self.toml
+            .quantity(value, key, example(spec::Value::Probability), |text| {
+                parse_fraction(text, false)
+            })
     }
 
-    pub(super) fn duration(&mut self, value: &Node, key: &str) -> Option<Duration> {
-        self.quantity(value, key, spec::Value::Duration, |text| {
-            parse_duration(text, None)
-        })
-    }
-
-    pub(super) fn probability(&mut self, value: &Node, key: &str) -> Option<f64> {
-        self.quantity(value, key, spec::Value::Probability, |text| {
-            parse_fraction(text, false)
-        })
-    }
-
-    pub(super) fn rate(&mut self, value: &Node, key: &str) -> Option<f64> {
-        self.quantity(value, key, spec::Value::Rate, parse_rate)
+    pub(super) fn rate(&mut self, value: &Item, key: &str) -> Option<f64> {
+        self.toml
+            .quantity(value, key, example(spec::Value::Rate), parse_rate)
     }
 
     /// `"100ms"`, `"100ms exponential"`
-    pub(super) fn latency(&mut self, value: &Node, key: &str) -> Option<Latency> {
-        self.quantity(value, key, spec::Value::Latency, |text| {
-            Latency::parse(text, None)
-        })
+    pub(super) fn latency(&mut self, value: &Item, key: &str) -> Option<Latency> {
+        self.toml
+            .quantity(value, key, example(spec::Value::Latency), |text| {
+                Latency::parse(text, None)
+            })
     }
 
     /// What a fault of this kind does, by the kind's keys in a table.
@@ -201,7 +145,7 @@ impl Reader {
     }
 
     /// The same as a value: `"25%"`, `{ probability = "10%", delay = "50ms" }`
-    pub(super) fn setting(&mut self, kind: Kind, value: &Node) -> Option<Effect> {
+    pub(super) fn setting(&mut self, kind: Kind, value: &Item) -> Option<Effect> {
         if kind.keys().len() > 1 {
             let table = self.table(value, &format!("`{kind}`"), kind.keys())?;
             return self.effect(kind, &table);
@@ -214,7 +158,7 @@ impl Reader {
         set.collect::<Option<()>>().map(|()| effect)
     }
 
-    fn set(&mut self, part: Quantity, value: &Node, key: &str) -> Option<()> {
+    fn set(&mut self, part: Quantity, value: &Item, key: &str) -> Option<()> {
         match part {
             Quantity::Share(share) => *share = self.probability(value, key)?,
             Quantity::Latency(latency) => *latency = self.latency(value, key)?,
@@ -224,65 +168,31 @@ impl Reader {
         Some(())
     }
 
-    pub(super) fn flag(&mut self, value: &Node, key: &str) -> Option<bool> {
-        if let DeValue::Boolean(flag) = value.get_ref() {
-            return Some(*flag);
-        }
-        self.unexpected(
-            value,
-            &format!("`{key}`"),
-            "true or false, without quotation marks",
-        );
-        None
-    }
-
-    pub(super) fn text(&mut self, value: &Node, key: &str) -> Option<Spanned<String>> {
-        let DeValue::String(text) = value.get_ref() else {
-            self.unexpected(value, &format!("`{key}`"), "a text in quotation marks");
-            return None;
-        };
-        Some(Spanned::new(value.span(), text.to_string()))
-    }
-
-    /// One of a few words.
-    fn word<'w>(&mut self, value: &Node, key: &str, words: &[&'w str]) -> Option<&'w str> {
-        let text = self.text(value, key)?;
-        let found = words.iter().find(|word| **word == text.get_ref().as_str());
-        if found.is_none() {
-            let title = format!("{:?} is not a {key}", text.get_ref());
-            let meant = closest(text.get_ref(), words.iter().copied());
-            let mistake = Mistake::at(value.span(), title)
-                .label(format!("expected {}", either(words.iter().copied(), "\"")))
-                .maybe_help(meant.map(|word| format!("did you mean {word:?}?")));
-            self.wrong(mistake);
-        }
-        found.copied()
-    }
-
-    pub(super) fn kind(&mut self, value: &Node) -> Option<Kind> {
+    pub(super) fn kind(&mut self, value: &Item) -> Option<Kind> {
         let names = Kind::ALL.map(Kind::name);
-        self.word(value, "kind", &names).and_then(Kind::parse)
+        self.toml.word(value, "kind", &names).and_then(Kind::parse)
     }
 
-    pub(super) fn random_word(&mut self, value: &Node) -> Option<Word> {
+    pub(super) fn random_word(&mut self, value: &Item) -> Option<Word> {
         let names = Word::ALL.map(Word::name);
-        self.word(value, "word for random targets", &names)
+        self.toml
+            .word(value, "word for random targets", &names)
             .and_then(Word::parse)
     }
 
     /// The elements of a list; a single value is a list of itself if `or_one`.
     pub(super) fn list<'v>(
         &mut self,
-        value: &'v Node<'v>,
+        value: &'v Item<'v>,
         key: &str,
         kind: spec::Value,
         or_one: bool,
-    ) -> Option<&'v [Node<'v>]> {
+    ) -> Option<&'v [Item<'v>]> {
         match value.get_ref() {
             DeValue::Array(array) => Some(array),
             DeValue::String(_) if or_one => Some(std::slice::from_ref(value)),
             _ => {
-                self.unexpected(
+                self.toml.unexpected(
                     value,
                     &format!("`{key}`"),
                     &format!("a list such as {}", example(kind)),
@@ -293,17 +203,17 @@ impl Reader {
     }
 
     /// A list of names.
-    pub(super) fn names_list(&mut self, value: &Node, key: &str) -> Option<Vec<Spanned<String>>> {
+    pub(super) fn names_list(&mut self, value: &Item, key: &str) -> Option<Vec<Spanned<String>>> {
         let list = self.list(value, key, spec::Value::List, false)?;
         let mut names = Vec::new();
         for element in list {
-            names.push(self.text(element, key));
+            names.push(self.toml.text(element, key));
         }
         names.into_iter().collect()
     }
 
     /// A name, a word, or a list of names.
-    pub(super) fn names(&mut self, value: &Node, key: &str) -> Option<Spanned<Names>> {
+    pub(super) fn names(&mut self, value: &Item, key: &str) -> Option<Spanned<Names>> {
         let names = match value.get_ref() {
             DeValue::String(text) => Names::One(text.to_string()),
             DeValue::Array(array)
@@ -312,14 +222,14 @@ impl Reader {
                 let mistake = Mistake::at(value.span(), "`targets` is one set, not several sides")
                     .label("expected names, or a word such as \"majority\"")
                     .help(r#"write sides = [["n0"], ["n1", "n2"]]"#);
-                self.wrong(mistake);
+                self.toml.wrong(mistake);
                 return None;
             }
             DeValue::Array(_) => Names::List(self.names_list(value, key)?),
             _ => {
                 let expected =
                     r#"names such as "n0" or ["n0", "n1"], or a word such as "majority""#;
-                self.unexpected(value, &format!("`{key}`"), expected);
+                self.toml.unexpected(value, &format!("`{key}`"), expected);
                 return None;
             }
         };

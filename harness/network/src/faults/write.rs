@@ -9,7 +9,7 @@ use super::describe::members;
 use super::kinds::{Effect, Kind};
 use super::places::between_nodes;
 use super::spec::{SETS, network_settings};
-use super::{Action, Cluster, Fault, NetworkPlan, Schedule, Standing, sides_of};
+use super::{Action, Cluster, Fault, NetworkPlan, PermanentFault, Schedule, sides_of};
 use crate::{Endpoint, EndpointSet, Latency, LinkFault, Links};
 
 /// Writes the schedule and the network. `header` is said first, as a comment: the
@@ -29,7 +29,7 @@ pub fn to_toml(
 ) -> String {
     let mut text = String::new();
     comment(&mut text, header);
-    let writer = Writer { cluster };
+    let writer = ScheduleWriter { cluster };
     writer.network(&mut text, network);
     if schedule.faults.is_empty() {
         text += "\n# no faults\n";
@@ -70,11 +70,11 @@ fn line(text: &mut String, key: &str, value: &str) {
     text.push('\n');
 }
 
-struct Writer<'a> {
+struct ScheduleWriter<'a> {
     cluster: &'a Cluster,
 }
 
-impl Writer<'_> {
+impl ScheduleWriter<'_> {
     fn network(&self, text: &mut String, network: &NetworkPlan) {
         let everywhere = between_nodes(self.cluster);
         // Its keys are read in the order of the kinds: what stands first and in that order
@@ -114,7 +114,7 @@ impl Writer<'_> {
         }
     }
 
-    fn link(&self, text: &mut String, standing: &Standing, everywhere: &Links) {
+    fn link(&self, text: &mut String, standing: &PermanentFault, everywhere: &Links) {
         text.push('\n');
         comment(text, &standing.summary);
         text.push_str("[[network.link]]\n");

@@ -46,7 +46,7 @@ impl<'a> HistoryLine<'a> {
     /// Reads a line, with or without its end; none if it is none of ours, or torn.
     #[must_use]
     pub fn parse(line: &'a [u8]) -> Option<HistoryLine<'a>> {
-        serde_json::from_slice(line).ok()
+        serde_json::from_str(str::from_utf8(line).ok()?).ok()
     }
 
     /// What a fault does and where, in few words.

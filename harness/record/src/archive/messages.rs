@@ -7,17 +7,13 @@
 //!
 //! Rows are in the order of sending. Bodies stay in the file and are read when they are
 //! asked for, so a million messages take some 80 MB.
-#![allow(
-    clippy::disallowed_types,
-    reason = "maps with a fixed hasher that nobody iterates"
-)]
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufReader};
 use std::os::unix::fs::FileExt as _;
 
-use foldhash::fast::FixedState;
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::Nanos;
@@ -109,7 +105,7 @@ pub struct Row {
     /// The type of its body.
     pub kind: u32,
     /// What became of it.
-    pub fate: Fate,
+    pub fate: MessageOutcome,
     /// The row of the message that it replies to (`in_reply_to`); [`NONE`] if there is none.
     pub cause: u32,
     /// Bytes of its body.
@@ -130,7 +126,7 @@ impl Row {
 
 /// What became of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum MessageOutcome {
     /// It was on its way when the recording ended.
     InFlight,
     /// It was delivered.
@@ -172,7 +168,7 @@ impl Messages {
         let body = self.body(requests.find(of_client)?).ok()??;
         let request: Request = serde_json::from_str(&body).ok()?;
         let ends = self.ends.iter().map(String::as_str).zip(0..);
-        let nodes: BTreeMap<&str, usize> = ends
+        let nodes: FxHashMap<&str, usize> = ends
             .filter(|(_, end)| self.roles[*end] == Role::Node)
             .collect();
         let node = |name: &str| nodes.get(name).copied();
@@ -186,7 +182,7 @@ impl Messages {
 
     /// Those of a run that recorded none.
     pub(super) fn none(nodes: &[String]) -> Messages {
-        Reader::new(nodes, Window::ALL).messages
+        MessageReader::new(nodes, Window::ALL).messages
     }
 
     /// Reads a journal.
@@ -194,7 +190,7 @@ impl Messages {
     /// # Errors
     /// What reading gives.
     pub fn read(file: File, nodes: &[String], window: &Window) -> io::Result<Messages> {
-        let mut reader = Reader::new(nodes, *window);
+        let mut reader = MessageReader::new(nodes, *window);
         let source = BufReader::with_capacity(1 << 18, file.try_clone()?);
         let mut lines = Lines::new(source);
         while !reader.done
@@ -237,7 +233,7 @@ impl Messages {
 
 /// Numbers for names, in the order of appearance.
 #[derive(Default)]
-struct Names(BTreeMap<String, u32>);
+struct Names(FxHashMap<String, u32>);
 
 impl Names {
     fn number(&mut self, name: &str, list: &mut Vec<String>) -> u32 {
@@ -251,7 +247,7 @@ impl Names {
     }
 }
 
-struct Reader {
+struct MessageReader {
     messages: Messages,
     window: Window,
     done: bool,
@@ -262,12 +258,12 @@ struct Reader {
     /// The rows that are on their way, the original first.
     in_flight: InFlight<Vec<u32>>,
     /// By sender, receiver and `msg_id`: the row.
-    requests: HashMap<(u32, u32, u64), u32, FixedState>,
+    requests: FxHashMap<(u32, u32, u64), u32>,
 }
 
-impl Reader {
-    fn new(nodes: &[String], window: Window) -> Reader {
-        let mut reader = Reader {
+impl MessageReader {
+    fn new(nodes: &[String], window: Window) -> MessageReader {
+        let mut reader = MessageReader {
             messages: Messages::default(),
             window,
             done: false,
@@ -276,7 +272,7 @@ impl Reader {
             reasons: Names::default(),
             faults: Names::default(),
             in_flight: InFlight::default(),
-            requests: HashMap::default(),
+            requests: FxHashMap::default(),
         };
         for node in nodes {
             reader.ends.number(node, &mut reader.messages.ends);
@@ -303,7 +299,7 @@ impl Reader {
                 self.sent(record, message, line);
             }
             Event::Duplicate => self.duplicated(record),
-            Event::Deliver(_) => self.ended(record, Fate::Delivered),
+            Event::Deliver(_) => self.ended(record, MessageOutcome::Delivered),
             Event::Omit(Omitted::Bodies) => {}
             Event::Omit(what) => self.messages.left_out.messages = Some((record.at, *what)),
             Event::Drop { why, fault } => {
@@ -311,7 +307,7 @@ impl Reader {
                 let fault = fault.as_ref().map_or(NONE, |fault| {
                     self.faults.number(fault, &mut self.messages.faults)
                 });
-                self.ended(record, Fate::Dropped { why, fault });
+                self.ended(record, MessageOutcome::Dropped { why, fault });
             }
         }
     }
@@ -320,7 +316,8 @@ impl Reader {
         let row = self.messages.rows.len() as u32;
         let (src, dest) = (self.end(&message.src), self.end(&message.dest));
         let body = message.body;
-        let header: Option<Header> = body.and_then(|body| serde_json::from_slice(body).ok());
+        let header: Option<Header> =
+            body.and_then(|body| serde_json::from_str(str::from_utf8(body).ok()?).ok());
         let kind = header.as_ref().map_or("", |header| &header.kind);
         let kind = self.kinds.number(kind, &mut self.messages.kinds);
         let header = header.as_ref();
@@ -338,7 +335,7 @@ impl Reader {
             src,
             dest,
             kind,
-            fate: Fate::InFlight,
+            fate: MessageOutcome::InFlight,
             cause,
             size: body.map_or(0, |body| body.len() as u32),
             copy: false,
@@ -363,7 +360,7 @@ impl Reader {
         });
     }
 
-    fn ended(&mut self, record: &Record, fate: Fate) {
+    fn ended(&mut self, record: &Record, fate: MessageOutcome) {
         let Some(rows) = self.in_flight.follow(record) else {
             return;
         };

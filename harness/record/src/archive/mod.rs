@@ -18,7 +18,6 @@ mod messages;
 mod operations;
 mod runs;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
@@ -35,7 +34,7 @@ use crate::report::Report;
 
 pub use bodies::Bodies;
 pub use line::HistoryLine;
-pub use messages::{Fate, LeftOut, Messages, NONE, Role, Row, Window};
+pub use messages::{LeftOut, MessageOutcome, Messages, NONE, Role, Row, Window};
 pub use operations::{Completion, Operation, Operations};
 pub use runs::{State, StoredRun, names};
 
@@ -128,7 +127,7 @@ impl Archive {
 
     /// Of a run with logs the [lag](logs::lags) of each send; none of others, or if its history is torn.
     #[must_use]
-    pub fn lags(&self) -> Option<BTreeMap<usize, Option<Nanos>>> {
+    pub fn lags(&self) -> Option<Vec<(usize, Option<Nanos>)>> {
         self.report.figures.get("kafka.sent")?;
         let workload = registry::build(&self.report.plan.workload, &Default::default()).ok()?;
         let text = fs::read(self.directory.join("history.jsonl")).ok()?;

@@ -13,7 +13,7 @@ use crate::propagation::{Path, Presence, is_concerned, tell};
 /// What the records say of an element that is missing on some nodes. Where they say more than
 /// one thing of one element the first counts: what comes later may follow from it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
+enum LossCause {
     /// A node had it, ended, and came back without it.
     Forgotten,
     /// A node got it and does not show it.
@@ -26,14 +26,14 @@ enum Fate {
     Late,
 }
 
-impl Fate {
+impl LossCause {
     fn reason(self) -> &'static str {
         match self {
-            Fate::Forgotten => "forgotten",
-            Fate::Ignored => "not-kept",
-            Fate::Dropped => "not-sent-again",
-            Fate::Untold => "never-sent",
-            Fate::Late => "too-late",
+            LossCause::Forgotten => "forgotten",
+            LossCause::Ignored => "not-kept",
+            LossCause::Dropped => "not-sent-again",
+            LossCause::Untold => "never-sent",
+            LossCause::Late => "too-late",
         }
     }
 }
@@ -53,7 +53,7 @@ pub(super) fn find(
     records: &Records,
 ) -> Vec<ProvedCause> {
     let last = last_reads(records.history);
-    let mut by_fate: BTreeMap<(Fate, &str), Vec<Case>> = BTreeMap::new();
+    let mut by_fate: BTreeMap<(LossCause, &str), Vec<Case>> = BTreeMap::new();
     for &missing in missing {
         let Some(path) = propagation.path(missing.element) else {
             continue;
@@ -70,11 +70,11 @@ pub(super) fn find(
     let found = by_fate.into_iter().map(|((fate, _), cases)| {
         let faults = faults_behind(&cases, records.faults);
         let mut text = match fate {
-            Fate::Forgotten => forgotten(&cases, records),
-            Fate::Ignored => ignored(&cases, &last),
-            Fate::Dropped => dropped(&cases, &faults),
-            Fate::Untold => untold(&cases),
-            Fate::Late => format!("{} when the run ended", lacking(&cases, "had not yet got")),
+            LossCause::Forgotten => forgotten(&cases, records),
+            LossCause::Ignored => ignored(&cases, &last),
+            LossCause::Dropped => dropped(&cases, &faults),
+            LossCause::Untold => untold(&cases),
+            LossCause::Late => format!("{} when the run ended", lacking(&cases, "had not yet got")),
         };
         if !cases[0].path.exact {
             text += " (which messages carried them is a guess)";
@@ -103,7 +103,7 @@ fn last_reads(history: &History) -> Vec<Nanos> {
     last
 }
 
-fn fate(path: &Path, node: usize, last_read: Nanos) -> Fate {
+fn fate(path: &Path, node: usize, last_read: Nanos) -> LossCause {
     let place = &path.places[node];
     let Some(latest) = place.latest else {
         let stopped = |place: &Presence| place.latest.is_none() && !place.dropped.is_empty();
@@ -112,19 +112,19 @@ fn fate(path: &Path, node: usize, last_read: Nanos) -> Fate {
             .iter()
             .any(|place| place.latest.is_none() && place.in_flight > 0)
         {
-            Fate::Late
+            LossCause::Late
         } else if path.places.iter().any(stopped) {
-            Fate::Dropped
+            LossCause::Dropped
         } else {
-            Fate::Untold
+            LossCause::Untold
         };
     };
     if !place.restarts_ns.is_empty() {
-        Fate::Forgotten
+        LossCause::Forgotten
     } else if path.arrivals[latest].at_ns >= last_read {
-        Fate::Late
+        LossCause::Late
     } else {
-        Fate::Ignored
+        LossCause::Ignored
     }
 }
 
@@ -211,7 +211,7 @@ fn ignored(cases: &[Case], last: &[Nanos]) -> String {
     let names: BTreeSet<usize> = (cases.iter())
         .flat_map(|case| {
             let nodes = case.missing.nodes.iter().copied();
-            nodes.filter(|&node| fate(&case.path, node, last[node]) == Fate::Ignored)
+            nodes.filter(|&node| fate(&case.path, node, last[node]) == LossCause::Ignored)
         })
         .collect();
     let (case, place) = (&cases[0], |node: usize| {
@@ -219,7 +219,7 @@ fn ignored(cases: &[Case], last: &[Nanos]) -> String {
     });
     let names: Vec<&str> = names.into_iter().map(place).collect();
     let node = case.missing.nodes.iter().copied();
-    let mut node = node.filter(|&node| fate(&case.path, node, last[node]) == Fate::Ignored);
+    let mut node = node.filter(|&node| fate(&case.path, node, last[node]) == LossCause::Ignored);
     let example = node.next().and_then(|node| {
         let arrival = &case.path.arrivals[case.path.places[node].latest?];
         let (from, to) = (arrival.from.as_str(), arrival.to.as_str());

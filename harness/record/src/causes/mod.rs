@@ -19,11 +19,13 @@ pub mod requests;
 mod sums;
 mod types;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::{Anomaly, Element, Figure, Figures, History, Missing, Verdict};
 use swelkie_engine::FaultRecord;
+use swelkie_text::Arrange as _;
 
 use crate::propagation::Propagation;
 use requests::Requests;
@@ -52,7 +54,7 @@ impl Cause {
     #[must_use]
     pub fn tally(&self) -> String {
         let mut cases: Vec<(&String, &u64)> = self.cases.iter().collect();
-        cases.sort_by_key(|&(_, &count)| std::cmp::Reverse(count));
+        cases.arrange_by_key(|&(_, &count)| std::cmp::Reverse(count));
         let told = cases.iter().map(|&(kind, &count)| how_often(kind, count));
         told.collect::<Vec<_>>().join(", ")
     }
@@ -138,7 +140,7 @@ pub fn causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
 /// Adds to causes what none of them tells, by its kind.
 #[must_use]
 pub fn by_kind(mut causes: Vec<Cause>, anomalies: &[Anomaly], figures: &Figures) -> Vec<Cause> {
-    let told: BTreeSet<usize> = causes
+    let told: FxHashSet<usize> = causes
         .iter()
         .flat_map(|one| one.anomalies.clone())
         .collect();
@@ -166,7 +168,7 @@ pub fn by_kind(mut causes: Vec<Cause>, anomalies: &[Anomaly], figures: &Figures)
             }),
         }
     }
-    causes.sort_by_key(|cause| cause.anomalies.first().copied().unwrap_or(usize::MAX));
+    causes.arrange_by_key(|cause| cause.anomalies.first().copied().unwrap_or(usize::MAX));
     causes
 }
 
@@ -175,7 +177,7 @@ fn proved(found: ProvedCause, verdict: &Verdict, history: &History) -> Cause {
     for (kind, _) in &found.cases {
         *cases.entry((*kind).to_owned()).or_default() += 1;
     }
-    let about: BTreeSet<(&str, &str)> = (found.cases.iter())
+    let about: FxHashSet<(&str, &str)> = (found.cases.iter())
         .map(|&(kind, element)| (kind, history.elements.text(element)))
         .collect();
     let is_one = |anomaly: &Anomaly| {

@@ -7,9 +7,10 @@
 //! ```
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
@@ -98,28 +99,28 @@ struct Flight {
 }
 
 /// What stands under a key of a service.
-struct Cell {
+struct StoredValue {
     value: String,
     writer: String,
     at: Nanos,
     /// Who has read it since.
-    seen: BTreeSet<String>,
+    seen: FxHashSet<String>,
 }
 
 #[derive(Default)]
-struct Reader {
+struct RequestReader {
     found: Requests,
     in_flight: InFlight<Flight>,
     /// By sender and number: requests without an answer so far, since their sender answered
     /// a client last.
     open: BTreeMap<String, BTreeMap<i64, Wait>>,
     /// By service and key.
-    cells: BTreeMap<(String, String), Cell>,
+    cells: FxHashMap<(String, String), StoredValue>,
     /// By sender and number: the key that is read; the key and value that would be set.
-    reads: BTreeMap<(String, i64), String>,
-    changes: BTreeMap<(String, i64), (String, String)>,
+    reads: FxHashMap<(String, i64), String>,
+    changes: FxHashMap<(String, i64), (String, String)>,
     /// By node, service and key: how many more reads than writes there were.
-    balance: BTreeMap<(String, String, String), i64>,
+    balance: FxHashMap<(String, String, String), i64>,
 }
 
 impl Requests {
@@ -137,7 +138,7 @@ impl Requests {
         if !verdict.anomalies.iter().any(|one| asks(&one.kind)) {
             return Ok(Requests::default());
         }
-        let mut reader = Reader::default();
+        let mut reader = RequestReader::default();
         let mut lines = Lines::new(open()?);
         while let Some(line) = lines.read()? {
             let Some(record) = line.record() else {
@@ -185,7 +186,7 @@ impl Flight {
     }
 }
 
-impl Reader {
+impl RequestReader {
     fn sent(&mut self, at: Nanos, id: u64, message: &Message) {
         let Some(Ok(body)) = message.body.map(serde_json::from_slice::<Body>) else {
             return;
@@ -332,8 +333,8 @@ impl Reader {
     }
 
     fn put(&mut self, at: Nanos, writer: String, place: (String, String), value: String) {
-        let seen = BTreeSet::new();
-        let cell = Cell {
+        let seen = FxHashSet::default();
+        let cell = StoredValue {
             value,
             writer,
             at,

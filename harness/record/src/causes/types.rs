@@ -1,7 +1,6 @@
 //! Elements that were shown as another type: `0` was given, `"0"` is what reads show.
 
-use std::collections::BTreeMap;
-
+use rustc_hash::FxHashMap;
 use swelkie_checkers::{Element, History, Missing, Value, Verdict};
 use swelkie_text::{counted, short};
 
@@ -25,7 +24,7 @@ pub(super) fn find(
         }
     }
     let strange = (0..given.len() as Element).filter(|&element| !given[element as usize]);
-    let strange: BTreeMap<&str, Element> = strange
+    let strange: FxHashMap<&str, Element> = strange
         .map(|element| (history.elements.text(element), element))
         .collect();
     let (mut cases, mut first) = (Vec::new(), None);

@@ -28,13 +28,15 @@ impl fmt::Display for Error {
 
 /// Whether an event is written in EDN rather than in JSON.
 pub fn is_edn(text: &str) -> bool {
-    let inside = text.strip_prefix('{').map(|rest| rest.trim_start());
-    inside.is_none_or(|rest| !rest.starts_with(['"', '}']))
+    let [b'{', inside @ ..] = text.as_bytes() else {
+        return true;
+    };
+    !matches!(inside.trim_ascii_start(), [b'"' | b'}', ..])
 }
 
 /// Appends one form as JSON.
 pub fn to_json(text: &str, json: &mut String) -> Result<(), Error> {
-    let mut reader = Reader { rest: text };
+    let mut reader = EdnParser { rest: text };
     reader.form(json, 0)?;
     match reader.next() {
         None => Ok(()),
@@ -42,11 +44,11 @@ pub fn to_json(text: &str, json: &mut String) -> Result<(), Error> {
     }
 }
 
-struct Reader<'a> {
+struct EdnParser<'a> {
     rest: &'a str,
 }
 
-impl Reader<'_> {
+impl EdnParser<'_> {
     /// The next character that means something; it stays.
     fn next(&mut self) -> Option<char> {
         self.rest = (self.rest).trim_start_matches(|c: char| c.is_whitespace() || c == ',');

@@ -15,7 +15,7 @@ const DEPTH: u8 = 4;
 /// What a line says; `process`, `value` and `error` as JSON.
 #[derive(Debug, Deserialize, PartialEq)]
 #[serde(expecting = "an object")]
-pub(super) struct Event<'a> {
+pub(super) struct HistoryEvent<'a> {
     #[serde(deserialize_with = "json")]
     pub process: &'a str,
     #[serde(borrow, rename = "type")]
@@ -39,12 +39,12 @@ fn some_json<'a, D: Deserializer<'a>>(from: D) -> Result<Option<&'a str>, D::Err
     json(from).map(Some)
 }
 
-impl<'a> Event<'a> {
-    pub(super) fn parse(line: &'a str) -> serde_json::Result<Event<'a>> {
-        Event::usual(line).map_or_else(|| serde_json::from_str(line), Ok)
+impl<'a> HistoryEvent<'a> {
+    pub(super) fn parse(line: &'a str) -> serde_json::Result<HistoryEvent<'a>> {
+        HistoryEvent::usual(line).map_or_else(|| serde_json::from_str(line), Ok)
     }
 
-    fn usual(line: &'a str) -> Option<Event<'a>> {
+    fn usual(line: &'a str) -> Option<HistoryEvent<'a>> {
         let [
             mut process,
             mut kind,
@@ -75,11 +75,10 @@ impl<'a> Event<'a> {
             }
         }
         let text = |json: &'a str| {
-            json.starts_with('"')
-                .then(|| json[1..json.len() - 1].into())
+            matches!(json.as_bytes(), [b'"', ..]).then(|| json[1..json.len() - 1].into())
         };
         let name = |json: Option<&'a str>| json.map_or(Some(None), |json| text(json).map(Some));
-        (&bytes[at..] == b"}").then_some(Event {
+        (&bytes[at..] == b"}").then_some(HistoryEvent {
             process: process?,
             kind: text(kind?)?,
             f: text(f?)?,
@@ -92,8 +91,11 @@ impl<'a> Event<'a> {
     }
 }
 
+#[inline(always)]
 fn end_of_text(bytes: &[u8], at: usize) -> Option<usize> {
-    let inside = bytes[at..].strip_prefix(b"\"")?;
+    let [b'"', inside @ ..] = &bytes[at..] else {
+        return None;
+    };
     let length = inside
         .iter()
         .position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))?;
@@ -123,13 +125,13 @@ mod tests {
     #[test]
     fn whatever_is_changed_in_a_line_it_is_read_as_the_json_parser_reads_it() {
         let line = r#"{"time":10,"process":0,"type":"ok","f":"txn","g":1,"value":[["r",17,null],[]],"node":"n0","error":"x"}"#;
-        assert!(Event::usual(line).is_some());
+        assert!(HistoryEvent::usual(line).is_some());
         for at in 0..line.len() {
             for new in "{}[],:\"\\ \t01-.fné".split("") {
                 for end in [at, at + 1, line.len()] {
                     let line = [&line[..at], new, &line[end..]].concat();
                     assert_eq!(
-                        Event::parse(&line).ok(),
+                        HistoryEvent::parse(&line).ok(),
                         serde_json::from_str(&line).ok(),
                         "{line}"
                     );

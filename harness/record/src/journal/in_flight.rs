@@ -1,20 +1,15 @@
 //! Messages in flight, and what their reader remembers of them.
-#![allow(
-    clippy::disallowed_types,
-    reason = "a map with a fixed hasher that nobody iterates"
-)]
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use foldhash::fast::FixedState;
+use rustc_hash::FxHashMap;
 
 use super::{Event, Record};
 
 /// Messages in flight, by number. A message leaves when all of its copies were delivered or
 /// dropped.
 pub struct InFlight<T> {
-    messages: HashMap<u64, Copies<T>, FixedState>,
+    messages: FxHashMap<u64, Copies<T>>,
     /// The last one that left.
     left: Option<T>,
 }
@@ -28,7 +23,7 @@ struct Copies<T> {
 impl<T> Default for InFlight<T> {
     fn default() -> Self {
         InFlight {
-            messages: HashMap::default(),
+            messages: FxHashMap::default(),
             left: None,
         }
     }

@@ -9,17 +9,18 @@
 //! An order is three events in a row at one node; the same one again counts once. Whole runs would not do:
 //! no two are alike.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
+use rustc_hash::FxHashMap;
 use swelkie_nodes::Header;
 
 use super::{Event, InFlight, Lines};
 
 /// The orders of one run, as far as its journal was read.
 pub struct Orders {
-    nodes: BTreeMap<String, usize>,
+    nodes: FxHashMap<String, usize>,
     /// The last events of each node.
     recent: Vec<[u64; 3]>,
     /// To which node a message goes, and its type.
@@ -49,7 +50,8 @@ impl Orders {
             };
             match (&record.event, self.in_flight.follow(&record).copied()) {
                 (Event::Send(message), _) => {
-                    let body = serde_json::from_slice::<Header>(message.body.unwrap_or_default());
+                    let text = str::from_utf8(message.body.unwrap_or_default());
+                    let body = serde_json::from_str::<Header>(text.unwrap_or_default());
                     let kind = number(body.ok().map(|body| body.kind));
                     if let Some(&src) = self.nodes.get(&*message.src) {
                         self.note(src, "sent", kind);

@@ -66,7 +66,7 @@ impl<'a> Record<'a> {
     /// Reads any spelling of a record, and nothing that was cut short.
     #[must_use]
     pub fn as_json(line: &'a [u8]) -> Option<Record<'a>> {
-        let line: Line = serde_json::from_slice(line).ok()?;
+        let line: Line = serde_json::from_str(str::from_utf8(line).ok()?).ok()?;
         let message = line.src.zip(line.dest).map(|(src, dest)| Message {
             src,
             claimed_src: line.claimed_src,
@@ -107,7 +107,7 @@ impl<'a> Record<'a> {
         let (dest, rest) = name(rest.strip_prefix(b",\"dest\":\"")?)?;
         let body = rest.strip_prefix(b",\"body\":")?.strip_suffix(b"}")?;
         let (src, dest) = (Cow::Borrowed(src), Cow::Borrowed(dest));
-        let whole = body.starts_with(b"{") && body.ends_with(b"}");
+        let whole = matches!(body, [b'{', .., b'}']);
         let event = Event::Send(Message {
             src,
             claimed_src: None,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_checkers::{Anomaly, History, Value};
 use swelkie_engine::Outcome;
-use swelkie_engine::storm::Sighting;
+use swelkie_engine::storm::StormEvidence;
 use swelkie_engine::storm::likeness::members;
 use swelkie_nodes::Body;
 use swelkie_text::units::short_duration;
@@ -14,7 +14,11 @@ use swelkie_text::{excerpt, grouped};
 use super::Copies;
 
 /// What happened, how it grew, who did it, what to do.
-pub(super) fn story(outcome: &Outcome, sighting: &Sighting, copies: Option<&Copies>) -> String {
+pub(super) fn story(
+    outcome: &Outcome,
+    sighting: &StormEvidence,
+    copies: Option<&Copies>,
+) -> String {
     let (src, dest) = (
         outcome.directory.name(sighting.src),
         outcome.directory.name(sighting.dest),

@@ -1,7 +1,6 @@
 //! The elements of a run, to be found by what a body says.
 
-use std::collections::BTreeMap;
-
+use rustc_hash::FxHashMap;
 use swelkie_checkers::{Element, Elements, History, Nanos, Outcome, Value};
 
 /// When clients asked for an element to be added.
@@ -21,7 +20,7 @@ pub struct Known {
     /// By value; [`Known::NONE`] where there is none.
     integers: Vec<Element>,
     /// Everything else, by canonical JSON text.
-    others: BTreeMap<String, Element>,
+    others: FxHashMap<String, Element>,
 }
 
 impl Known {
@@ -34,7 +33,7 @@ impl Known {
         let mut known = Known {
             asked: vec![None; history.elements.len()],
             integers: Vec::new(),
-            others: BTreeMap::new(),
+            others: FxHashMap::default(),
         };
         for operation in &history.operations {
             let Value::Element(element) = operation.input else {

@@ -31,6 +31,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use rustc_hash::FxHashSet;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::Element;
@@ -65,7 +66,7 @@ pub(super) type Field = (Kind, KeyPath);
 
 /// The paths and types met so far, as a tree of keys.
 pub(super) struct Fields {
-    known_names: BTreeSet<String>,
+    known_names: FxHashSet<String>,
     paths: Vec<PathNode>,
     /// Type, and whether a service wrote it.
     kinds: Vec<(String, bool)>,

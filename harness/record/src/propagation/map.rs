@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 use swelkie_checkers::{History, Nanos};
 use swelkie_nodes::NodeId;
@@ -13,7 +14,7 @@ pub(super) struct Map {
     pub nodes: usize,
     /// By place: when its lives began, as far as the journal says.
     pub lives: Vec<Vec<Nanos>>,
-    index: BTreeMap<NodeId, u32>,
+    index: FxHashMap<NodeId, u32>,
     /// Told by the topology, or seen: by node, those that may tell it something.
     tellers: Vec<BTreeSet<u32>>,
     knows_topology: bool,

@@ -44,7 +44,7 @@ use swelkie_nodes::NodeId;
 use arrivals::Arrivals;
 use cost::Usage;
 use map::Map;
-use reader::Reader;
+use reader::PropagationReader;
 use trace::Trace;
 
 pub use arrivals::names;
@@ -125,7 +125,7 @@ impl Propagation {
         question: &Question,
         open: &dyn Fn() -> io::Result<Box<dyn BufRead + 'a>>,
     ) -> io::Result<Propagation> {
-        let mut reader = Reader::new(question);
+        let mut reader = PropagationReader::new(question);
         if reader.is_too_large() {
             return Ok(reader.leave_out("there are too many elements for so many nodes"));
         }

@@ -63,7 +63,7 @@ fn followed(follow: Follow, known: &Known, places: usize) -> Vec<Element> {
 }
 
 /// Reads a journal and collects what it says.
-pub(super) struct Reader<'a> {
+pub(super) struct PropagationReader<'a> {
     question: Question<'a>,
     known: Known,
     map: Map,
@@ -81,6 +81,8 @@ pub(super) struct Reader<'a> {
     losses_left: usize,
     all_losses: bool,
     found: Vec<Element>,
+    /// The body of a built-in node in which they were found: most go to many, one after the other.
+    found_in: Vec<u8>,
     too_many_cells: bool,
     too_long: bool,
     bodies_missing: bool,
@@ -90,8 +92,8 @@ pub(super) struct Reader<'a> {
     unread_bodies: u64,
 }
 
-impl<'a> Reader<'a> {
-    pub fn new(question: &Question<'a>) -> Reader<'a> {
+impl<'a> PropagationReader<'a> {
+    pub fn new(question: &Question<'a>) -> PropagationReader<'a> {
         let history = question.history;
         let known = Known::of(history);
         let map = Map::new(history, question.services);
@@ -113,7 +115,7 @@ impl<'a> Reader<'a> {
                 traces.push(Trace::new(element, text, places));
             }
         }
-        Reader {
+        PropagationReader {
             question: *question,
             arrivals: Arrivals::new(map.nodes, places, rows),
             usage: Usage::default(),
@@ -127,6 +129,7 @@ impl<'a> Reader<'a> {
             losses_left: MAX_LOSSES,
             all_losses: true,
             found: Vec::new(),
+            found_in: Vec::new(),
             too_many_cells,
             too_long: false,
             bodies_missing: false,
@@ -255,8 +258,12 @@ impl<'a> Reader<'a> {
             self.bodies_missing |= needed;
             return;
         };
-        self.found.clear();
         let from = self.map.place(&message.src);
+        let again = from.is_some() && self.found_in == body;
+        if !again {
+            self.found.clear();
+            self.found_in.clear();
+        }
         let read = match from {
             None => match bodies::request(body, &self.known, &mut self.found) {
                 Some(Request::Init) => {
@@ -274,7 +281,14 @@ impl<'a> Reader<'a> {
             Some(from) => {
                 self.map.note_link(from, dest);
                 match &mut self.carriers {
-                    None => bodies::builtin(body, &self.known, &mut self.found),
+                    None if again => true,
+                    None => {
+                        let read = bodies::builtin(body, &self.known, &mut self.found);
+                        if read {
+                            self.found_in.extend_from_slice(body);
+                        }
+                        read
+                    }
                     Some(carriers) => {
                         let service = self.map.is_service(from);
                         carriers.read(body, service, &self.known, &mut self.found)

@@ -57,7 +57,7 @@ pub struct Dropped {
 
 /// What was under way to one place.
 #[derive(Clone, Default)]
-pub(super) struct Towards {
+pub(super) struct Inbound {
     pub in_flight: u64,
     /// Since the last arrival.
     pub drops: Vec<Dropped>,
@@ -77,7 +77,7 @@ pub(super) struct Trace {
     /// By place: the arrival in the last life that had one.
     pub latest: Vec<Option<usize>>,
     /// By place.
-    pub towards: Vec<Towards>,
+    pub towards: Vec<Inbound>,
     /// Every drop, if it is followed closely.
     pub losses: Vec<Loss>,
 }
@@ -97,7 +97,7 @@ impl Trace {
             text: text.to_owned(),
             arrivals: Vec::new(),
             latest: vec![None; places],
-            towards: vec![Towards::default(); places],
+            towards: vec![Inbound::default(); places],
             losses: Vec::new(),
         }
     }

@@ -6,9 +6,9 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::options::{Concurrency, Options, Target, TopologyChoice};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use swelkie::options::{Concurrency, Options, Target, TopologyChoice};
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::transactions::Model;
 use swelkie_engine::{EngineOptions, Rate};
@@ -34,7 +34,7 @@ pub fn store() -> String {
 #[derive(Args, Clone, Debug)]
 pub struct TestArguments {
     #[command(flatten)]
-    pub tested: Tested,
+    pub tested: TargetFlags,
     #[command(flatten)]
     pub cluster: Cluster,
     #[command(flatten)]
@@ -44,7 +44,7 @@ pub struct TestArguments {
     #[command(flatten)]
     pub faults: Faults,
     #[command(flatten)]
-    pub judging: Judging,
+    pub judging: VerdictFlags,
     #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
@@ -71,7 +71,7 @@ impl TestArguments {
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "What is tested")]
-pub struct Tested {
+pub struct TargetFlags {
     /// What the nodes promise
     #[arg(short, long, value_name = "NAME", help = lists::workload_help(), hide_possible_values = true, value_parser = Word { known: lists::workload_words, check: lists::check_workload })]
     pub workload: Option<String>,
@@ -89,7 +89,7 @@ pub struct Tested {
     pub arguments: Vec<OsString>,
 }
 
-impl Tested {
+impl TargetFlags {
     /// What is tested in one word, before it is known to be right.
     pub fn name(&self) -> String {
         let program = self.bin.first().map(|program| program.path.display());
@@ -231,7 +231,7 @@ pub struct Faults {
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Verdict")]
-pub struct Judging {
+pub struct VerdictFlags {
     /// Share of operations that must succeed: total, 0.999 or 99.9%
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     pub availability: Option<Availability>,

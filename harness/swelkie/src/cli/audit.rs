@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use swelkie::options::Options;
+use crate::options::Options;
 use swelkie_text::{excerpt, grouped};
 
 use super::arguments::TestArguments;

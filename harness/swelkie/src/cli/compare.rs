@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+use crate::suite::{self, Comparison, Seeds};
 use clap::{ArgAction, Args};
-use swelkie::suite::{self, Comparison, Seeds};
 use swelkie_nodes::registry;
 
 use super::arguments::TestArguments;

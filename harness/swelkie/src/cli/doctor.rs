@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use swelkie::options::{Binary, Options, Target};
-use swelkie::run::RunError;
+use crate::options::{Binary, Options, Target};
+use crate::run::RunError;
 use swelkie_record::report::Level;
 
 use super::{Failure, print, screen};

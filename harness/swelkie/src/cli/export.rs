@@ -11,7 +11,7 @@ use swelkie_record::archive::State;
 use swelkie_text::units::exact_duration;
 use swelkie_views::export::{self, Source, csv::Series};
 
-use super::runs::{self, Which};
+use super::runs::{self, RunChoice};
 use super::{Failure, print, screen, values};
 use output::Output;
 
@@ -57,7 +57,7 @@ enum Format {
 #[derive(Args, Clone, Debug)]
 struct Common {
     #[command(flatten)]
-    which: Which,
+    which: RunChoice,
     /// Where to write; - for stdout [default: a file in the run's directory]
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,

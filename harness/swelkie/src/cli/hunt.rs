@@ -6,16 +6,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use crate::hunt::{Hunt, hunt};
+use crate::options::Options;
+use crate::run::RunError;
+use crate::shrink::{Failing, Limits, Search, Setup};
+use crate::suite::{self, Seeds, file};
 use clap::Args;
-use swelkie::hunt::{Hunt, hunt};
-use swelkie::options::Options;
-use swelkie::run::RunError;
-use swelkie::shrink::{Failing, Limits, Search, Setup};
-use swelkie::suite::{self, Seeds, file};
 use swelkie_nodes::Seed;
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, grouped};
-use swelkie_views::hunt::{Caught, Overview};
+use swelkie_views::hunt::{HuntFinding, Overview};
 use swelkie_views::summary::{Page, safe};
 
 use super::progress::Line;
@@ -54,7 +54,7 @@ pub struct HuntArguments {
     #[arg(short, long)]
     quiet: bool,
     #[command(flatten)]
-    tested: arguments::Tested,
+    tested: arguments::TargetFlags,
     #[command(flatten)]
     cluster: arguments::Cluster,
     #[command(flatten)]
@@ -64,7 +64,7 @@ pub struct HuntArguments {
     #[command(flatten)]
     faults: arguments::Faults,
     #[command(flatten)]
-    judging: arguments::Judging,
+    judging: arguments::VerdictFlags,
     #[command(flatten)]
     limits: arguments::Limits,
 }
@@ -115,7 +115,7 @@ pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failur
             settings[finding.rung].clone(),
             &schedule,
         )?;
-        causes.push(Caught {
+        causes.push(HuntFinding {
             key: finding.reason.clone(),
             after: finding.time,
             runs: finding.runs,

@@ -40,12 +40,12 @@ pub struct LabArguments {
     #[arg(required = true)]
     file: Option<PathBuf>,
     #[command(flatten)]
-    how: How,
+    how: PlayFlags,
 }
 
 /// What is played, and what is shown of it.
 #[derive(Args, Clone, Debug, Default)]
-pub struct What {
+pub struct ExperimentFlags {
     /// Where results are kept; the same command goes on where it was interrupted
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
@@ -65,9 +65,9 @@ pub struct What {
 
 /// How experiments are played.
 #[derive(Args, Clone, Debug, Default)]
-pub struct How {
+pub struct PlayFlags {
     #[command(flatten)]
-    what: What,
+    what: ExperimentFlags,
     /// Forgets earlier results and plays everything anew
     #[arg(long)]
     anew: bool,
@@ -88,7 +88,7 @@ enum LabCommand {
         #[arg(required = true)]
         names: Vec<String>,
         #[command(flatten)]
-        how: How,
+        how: PlayFlags,
     },
     /// Puts together what the parts of `--shard` found, as if one machine had played it all
     Merge {
@@ -96,7 +96,7 @@ enum LabCommand {
         #[arg(required = true)]
         names: Vec<String>,
         #[command(flatten)]
-        what: What,
+        what: ExperimentFlags,
     },
     /// Finds the smallest parameter at which everybody is reached, theory beside it
     #[command(after_help = threshold::EXAMPLES)]

@@ -42,10 +42,10 @@ use std::fmt;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use crate::run::RunError;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{Parser, Subcommand, ValueEnum};
-use swelkie::run::RunError;
 
 use arguments::TestArguments;
 use check::CheckArguments;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie::plan::Plan;
+use crate::plan::Plan;
 use swelkie_text::units::exact_duration;
 use swelkie_text::{counted, three_digits};
 use swelkie_views::summary::{Page, safe};

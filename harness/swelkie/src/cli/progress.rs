@@ -5,8 +5,8 @@ mod suite;
 
 use std::time::Duration;
 
-use swelkie::plan::Plan;
-use swelkie::run::Watcher;
+use crate::plan::Plan;
+use crate::run::Watcher;
 use swelkie_engine::Progress;
 use swelkie_nodes::Time;
 use swelkie_record::report::PlanSummary;

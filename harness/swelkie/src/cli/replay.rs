@@ -8,10 +8,10 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::options::{Binary, Options, Target};
+use crate::replay::{self, Recording};
 use clap::{Args, Parser as _};
 use serde::Deserialize;
-use swelkie::options::{Binary, Options, Target};
-use swelkie::replay::{self, Recording};
 use swelkie_drivers::programs::{DATA, SEED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_nodes::NodeId;

@@ -8,7 +8,7 @@ use swelkie_record::archive::Window;
 use swelkie_text::units::short_duration;
 use swelkie_views::page::{self, PageOptions};
 
-use super::runs::{self, Which};
+use super::runs::{self, RunChoice};
 use super::{Failure, print, screen, values};
 
 /// Shown under `swelkie report --help`.
@@ -25,7 +25,7 @@ was told --no-report, was cut short, or is too long for one page.";
 #[derive(Args, Clone, Debug)]
 pub struct ReportArguments {
     #[command(flatten)]
-    which: Which,
+    which: RunChoice,
     /// Where the page goes [default: report.html in the run's directory]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use swelkie::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
+use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
 use swelkie_engine::Recovery;
 use swelkie_network::{Latency, Shape, node_names};
 use swelkie_nodes::Seed;

@@ -13,7 +13,7 @@ const NAMED: usize = 5;
 
 /// Which run a command looks at.
 #[derive(Args, Clone, Debug)]
-pub struct Which {
+pub struct RunChoice {
     /// The run: a directory, a name as `swelkie ls` prints it, or the beginning of one [default: the newest]
     run: Option<String>,
     /// Where runs are kept
@@ -21,7 +21,7 @@ pub struct Which {
     store: PathBuf,
 }
 
-impl Which {
+impl RunChoice {
     /// Opens it.
     ///
     /// # Errors
@@ -33,13 +33,13 @@ impl Which {
     /// Where it is, named as it was asked for.
     ///
     /// # Errors
-    /// As for [`Which::open`].
+    /// As for [`RunChoice::open`].
     pub fn place(&self) -> Result<PathBuf, Failure> {
         place(self.run.as_deref(), &self.store)
     }
 }
 
-/// Opens a run: see [`Which`].
+/// Opens a run: see [`RunChoice`].
 pub fn open(run: &str, store: &Path) -> Result<Archive, Failure> {
     opened(&place(Some(run), store)?)
 }

@@ -6,8 +6,8 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
+use crate::serve::{Listen, Listening, Server};
 use clap::Args;
-use swelkie_views::serve::{Listen, Listening, Server};
 use tempfile::TempPath;
 
 use super::{Failure, screen};

@@ -11,7 +11,7 @@ use swelkie_views::show::following::{self, Following};
 use swelkie_views::show::moment::{self, Log, Window};
 use swelkie_views::show::{self, Screen, figures};
 
-use super::runs::Which;
+use super::runs::RunChoice;
 use super::{Failure, print, screen};
 
 /// Shown under `swelkie show --help`.
@@ -28,7 +28,7 @@ Examples:
 #[derive(Args, Clone, Debug)]
 pub struct ShowArguments {
     #[command(flatten)]
-    which: Which,
+    which: RunChoice,
     /// All of the evidence, all faults, every arrival
     #[arg(long)]
     all: bool,

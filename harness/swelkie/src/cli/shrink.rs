@@ -6,9 +6,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::run::RunError;
+use crate::shrink::{Failing, Limits, Search, Setup, reasons};
 use clap::{Args, Parser as _};
-use swelkie::run::RunError;
-use swelkie::shrink::{Failing, Limits, Search, Setup, reasons};
 use swelkie_engine::Rate;
 use swelkie_network::node_names;
 use swelkie_nodes::Seed;
@@ -18,7 +18,7 @@ use swelkie_text::counted;
 use swelkie_text::units::exact_duration;
 
 use super::progress::Line;
-use super::runs::{self, Which};
+use super::runs::{self, RunChoice};
 use super::signals::Signals;
 use super::suite::{Keys, Setting, again, merged};
 use super::{Cli, Command, Failure, carry_out, cores, print, values};
@@ -59,7 +59,7 @@ const REPLACED: [&str; 13] = [
 #[derive(Args, Clone, Debug)]
 pub struct ShrinkArguments {
     #[command(flatten)]
-    which: Which,
+    which: RunChoice,
     /// How long to look for smaller runs; a bare number means seconds
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = values::positive_seconds)]
     budget: Duration,

@@ -14,12 +14,12 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::plan::Plan;
+use crate::suite::{self, Rung};
 use clap::Args;
-use swelkie::plan::Plan;
-use swelkie::suite::{self, Rung};
 
 use self::assemble::assemble;
-use super::arguments::{CiOutput, Sweeping, Tested};
+use super::arguments::{CiOutput, Sweeping, TargetFlags};
 use super::progress::SuiteProgress;
 use super::{Failure, print, screen, values};
 
@@ -83,7 +83,7 @@ pub struct SuiteArguments {
     pub seed: Option<u64>,
     // They take the place of what the file says.
     #[command(flatten)]
-    pub tested: Tested,
+    pub tested: TargetFlags,
     #[command(flatten)]
     pub sweeping: Sweeping,
     #[command(flatten)]

@@ -4,8 +4,8 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use swelkie::options::Keep;
-use swelkie::suite::{self, Seeds};
+use crate::options::Keep;
+use crate::suite::{self, Seeds};
 
 use super::Failure;
 use super::arguments::{KeepRule, Sweeping, TestArguments};

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 
-use swelkie::plan::Plan;
+use crate::plan::Plan;
 use swelkie_record::report::Report;
 use swelkie_views::ci::{self, Case};
 use swelkie_views::summary::on_screen;

@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::options::{Concurrency, Options, Target, TopologyChoice};
 use clap::{CommandFactory as _, Parser as _};
-use swelkie::options::{Concurrency, Options, Target, TopologyChoice};
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, Shape};

@@ -7,8 +7,8 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::options::{Concurrency, TopologyChoice};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
-use swelkie::options::{Concurrency, TopologyChoice};
 use swelkie_checkers::transactions::{Model, Unknown};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;

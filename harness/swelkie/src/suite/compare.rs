@@ -14,7 +14,7 @@ use swelkie_nodes::registry::{self, Promises};
 use swelkie_text::three_digits;
 use swelkie_views::summary::style::Page;
 
-use super::table::{Row, failures};
+use super::table::{RungRow, failures};
 use super::{Case, Rung};
 use crate::options::Target;
 
@@ -42,7 +42,7 @@ pub struct Comparison<'a> {
 }
 
 struct Compared<'a> {
-    row: Row<'a>,
+    row: RungRow<'a>,
     validity: Validity,
     /// What it promises, if it is built in.
     promises: Option<Promises>,
@@ -63,7 +63,7 @@ impl<'a> Comparison<'a> {
         let by = keys().iter().position(|key| *key == sort).unwrap_or(0);
         let rows = rungs.iter().enumerate();
         let mut rows: Vec<Compared> = rows
-            .map(|(index, rung)| Compared::new(Row::of(index, rung, cases)))
+            .map(|(index, rung)| Compared::new(RungRow::of(index, rung, cases)))
             .collect();
         rows.sort_by(|a, b| a.order(b, by));
         if to_choose {
@@ -149,7 +149,7 @@ impl<'a> Comparison<'a> {
 }
 
 impl<'a> Compared<'a> {
-    fn new(row: Row<'a>) -> Compared<'a> {
+    fn new(row: RungRow<'a>) -> Compared<'a> {
         let judged = || row.cases.iter().filter_map(|case| case.judged());
         let figures = FIGURES.map(|(_, _, name)| {
             let workload = &row.rung.options.workload;

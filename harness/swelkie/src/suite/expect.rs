@@ -2,68 +2,17 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use swelkie_checkers::Validity;
 use swelkie_record::report::Report;
-use toml::Value;
 
 /// What is expected of every run of a rung.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Value")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Expectation {
     /// The verdict.
     pub validity: Validity,
     /// Kinds of evidence, one of which must be there; empty for any.
     pub kinds: Vec<String>,
-}
-
-/// An expectation as a suite file has it, if it is more than a verdict.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Evidence {
-    validity: Option<Validity>,
-    kind: Option<Kinds>,
-}
-
-#[derive(Deserialize)]
-#[serde(
-    untagged,
-    expecting = "this is no kind of evidence, expected \"lost\" or [\"lost\", \"phantom\"]"
-)]
-enum Kinds {
-    One(String),
-    Several(Vec<String>),
-}
-
-const NO_VERDICT: &str = "there is no such verdict, expected \"valid\", \"invalid\", \"unknown\" or { validity = \"invalid\", kind = \"lost\" }";
-
-impl TryFrom<Value> for Expectation {
-    type Error = String;
-
-    fn try_from(written: Value) -> Result<Expectation, String> {
-        let Evidence { validity, kind } = match written {
-            Value::Table(table) => table
-                .try_into()
-                .map_err(|error| error.message().to_owned())?,
-            verdict => Evidence {
-                validity: Some(verdict.try_into().map_err(|_| NO_VERDICT)?),
-                kind: None,
-            },
-        };
-        let validity = validity.unwrap_or(Validity::Invalid);
-        let kinds = match kind {
-            None => Vec::new(),
-            Some(Kinds::One(kind)) => vec![kind],
-            Some(Kinds::Several(kinds)) => kinds,
-        };
-        match validity {
-            Validity::Valid if !kinds.is_empty() => Err(
-                "a valid run has no evidence, expected validity = \"invalid\" beside a kind"
-                    .to_owned(),
-            ),
-            _ => Ok(Expectation { validity, kinds }),
-        }
-    }
 }
 
 impl Default for Expectation {

@@ -47,7 +47,7 @@ pub use compare::{Comparison, keys};
 pub use evidence::{Evidence, evidence};
 pub use expect::Expectation;
 pub use json::json;
-pub use play::{Limits, Standing, Watcher, play};
+pub use play::{Limits, SuiteState, Watcher, play};
 pub use seeds::{Seeds, seed_list};
 pub use shipped::{SHIPPED, shipped};
 pub use status::{Counts, exit_status};

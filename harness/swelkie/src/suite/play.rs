@@ -42,7 +42,7 @@ pub struct Limits<'a> {
 
 /// How a suite stands.
 #[derive(Clone, Copy, Debug)]
-pub struct Standing<'a> {
+pub struct SuiteState<'a> {
     /// How many cases have ended.
     pub done: u64,
     /// How many of them failed.
@@ -64,7 +64,7 @@ pub trait Watcher {
     }
 
     /// How it stands; called at least every 100 ms.
-    fn stands(&mut self, standing: &Standing) {
+    fn stands(&mut self, standing: &SuiteState) {
         let _ = standing;
     }
 }
@@ -205,7 +205,7 @@ impl Player<'_> {
                     Err(RecvTimeoutError::Disconnected) => break,
                 }
                 let live = live.as_ref();
-                self.watcher.stands(&Standing {
+                self.watcher.stands(&SuiteState {
                     done: self.done,
                     failed: self.failed,
                     live: live.map(|(job, now)| (&self.rungs[job.rung], job.seed, now)),

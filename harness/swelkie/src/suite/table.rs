@@ -17,8 +17,8 @@ const COLUMNS: usize = 4;
 /// The summary of a suite, with a newline at its end.
 #[must_use]
 pub fn table(mut page: Page, name: &str, rungs: &[Rung], cases: &[Case], wall: Duration) -> String {
-    let rows: Vec<Row> = (rungs.iter().enumerate())
-        .map(|(index, rung)| Row::of(index, rung, cases))
+    let rows: Vec<RungRow> = (rungs.iter().enumerate())
+        .map(|(index, rung)| RungRow::of(index, rung, cases))
         .collect();
     heading(&mut page, name, &rows, wall);
     page.gap();
@@ -37,7 +37,7 @@ pub fn table(mut page: Page, name: &str, rungs: &[Rung], cases: &[Case], wall: D
 }
 
 /// What passes here and would not there is worth a line.
-fn refused(page: &mut Page, row: &Row) {
+fn refused(page: &mut Page, row: &RungRow) {
     let judged = row.cases.iter().filter_map(|case| case.judged());
     let kinds: BTreeSet<&str> = (judged.flat_map(|one| &one.refused))
         .map(String::as_str)
@@ -50,18 +50,18 @@ fn refused(page: &mut Page, row: &Row) {
 }
 
 /// One rung.
-pub(super) struct Row<'a> {
+pub(super) struct RungRow<'a> {
     pub rung: &'a Rung,
     pub cases: Vec<&'a Case>,
     pub counts: Counts,
     worst: BTreeMap<String, Worst>,
 }
 
-impl<'a> Row<'a> {
-    pub fn of(index: usize, rung: &'a Rung, cases: &'a [Case]) -> Row<'a> {
+impl<'a> RungRow<'a> {
+    pub fn of(index: usize, rung: &'a Rung, cases: &'a [Case]) -> RungRow<'a> {
         let of_rung = cases.iter().filter(|case| case.rung == index);
         let cases: Vec<&Case> = of_rung.collect();
-        Row {
+        RungRow {
             counts: Counts::of(cases.iter().copied()),
             worst: worst(&rung.options, cases.iter().copied()),
             rung,
@@ -112,7 +112,7 @@ impl<'a> Row<'a> {
 }
 
 /// The figures that get a column, those of the first rungs first.
-fn figures(rows: &[Row]) -> Vec<String> {
+fn figures(rows: &[RungRow]) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for name in rows.iter().flat_map(|row| row.worst.keys()) {
         if !names.contains(name) {
@@ -139,7 +139,7 @@ fn titles(figures: &[String], rungs: &[Rung]) -> Vec<String> {
 }
 
 /// `FAILED  ci: 1 of 3 rungs failed, 1 skipped; 41 of 63 runs as expected (12.3 s)`
-fn heading(page: &mut Page, name: &str, rows: &[Row], wall: Duration) {
+fn heading(page: &mut Page, name: &str, rows: &[RungRow], wall: Duration) {
     let mut counts = Counts::default();
     rows.iter().for_each(|row| counts += row.counts);
     let failed = rows.iter().filter(|row| row.counts.failed > 0).count();
@@ -174,7 +174,7 @@ fn heading(page: &mut Page, name: &str, rows: &[Row], wall: Duration) {
 }
 
 /// What went wrong in a rung: the kinds and their seeds, then its first case.
-pub(super) fn failures(page: &mut Page, row: &Row) {
+pub(super) fn failures(page: &mut Page, row: &RungRow) {
     let cases = || row.cases.iter().copied();
     if row.passed() {
         return;

@@ -1,6 +1,5 @@
 //! A thread that plays cases: whatever happens in a run, the case ends.
 
-use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
@@ -11,6 +10,7 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
 use swelkie_nodes::{Seed, Time};
 use swelkie_record::report::Report;
+use swelkie_text::panic_message;
 use swelkie_text::units::short_duration;
 
 use super::clock::{Clock, used_up};
@@ -90,7 +90,7 @@ impl Worker<'_, '_> {
             Ok(Ok(report)) => return self.judged(report, job),
             Ok(Err(RunError::Usage(error))) => (error.to_string(), 254),
             Ok(Err(failed @ RunError::Failed(_))) => (failed.to_string(), 255),
-            Err(panic) => (format!("swelkie failed: {}", message(&*panic)), 255),
+            Err(panic) => (format!("swelkie failed: {}", panic_message(&*panic)), 255),
         };
         End::NotRun { why, exit_status }
     }
@@ -120,13 +120,6 @@ impl Worker<'_, '_> {
         }
         End::Judged(Box::new(judged))
     }
-}
-
-/// What a panic said.
-fn message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("it panicked")
 }
 
 /// Ends a run when its time is up, and passes on how a real one stands.

@@ -20,7 +20,7 @@ pub struct Worst {
 
 /// Whether small values are bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bad {
+pub enum WorstEnd {
     /// Latencies, messages per operation.
     Large,
     /// Availability.
@@ -28,27 +28,34 @@ pub enum Bad {
 }
 
 /// The figures that are watched in runs with these options.
-pub fn watched(options: &Options) -> Vec<(String, Bad)> {
-    let mut watched: Vec<(String, Bad)> = Vec::new();
+pub fn watched(options: &Options) -> Vec<(String, WorstEnd)> {
+    let mut watched: Vec<(String, WorstEnd)> = Vec::new();
     let mut watch = |name: &str, bad| {
         if !watched.iter().any(|(known, _)| known == name) {
             watched.push((name.to_owned(), bad));
         }
     };
     if options.availability.is_some() {
-        watch("availability", Bad::Small);
+        watch("availability", WorstEnd::Small);
     }
     for assertion in &options.conditions() {
         let comparison = assertion.find(['<', '>', '=', '!']);
         let name = assertion[..comparison.unwrap_or(assertion.len())].trim();
         let small = comparison.is_some_and(|at| assertion[at..].starts_with('>'));
-        watch(name, if small { Bad::Small } else { Bad::Large });
+        watch(
+            name,
+            if small {
+                WorstEnd::Small
+            } else {
+                WorstEnd::Large
+            },
+        );
     }
     if options.assertions.is_empty() {
-        watch("net.until-recovery.msgs-per-op", Bad::Large);
+        watch("net.until-recovery.msgs-per-op", WorstEnd::Large);
         if spreads(&options.workload) {
             let latency = format!("{}.stable-latency.max", options.workload);
-            watch(&latency, Bad::Large);
+            watch(&latency, WorstEnd::Large);
         }
     }
     watched
@@ -71,8 +78,8 @@ pub fn worst<'c>(
                 continue;
             };
             let worse = |known: &Worst| match bad {
-                Bad::Large => figure.as_f64() > known.figure.as_f64(),
-                Bad::Small => figure.as_f64() < known.figure.as_f64(),
+                WorstEnd::Large => figure.as_f64() > known.figure.as_f64(),
+                WorstEnd::Small => figure.as_f64() < known.figure.as_f64(),
             };
             if found.get(name).is_none_or(worse) {
                 let seed = case.seed;

@@ -31,7 +31,7 @@ fn rows_agree_with_what_the_network_counted() {
     });
     let messages = archive.messages(&Window::ALL).expect("read");
     let count = |name: &str| archive.report.figures.get(name).map_or(0.0, |f| f.as_f64()) as usize;
-    let dropped = |row: &&Row| matches!(row.fate, Fate::Dropped { .. });
+    let dropped = |row: &&Row| matches!(row.fate, MessageOutcome::Dropped { .. });
     assert_eq!(
         messages.rows.iter().filter(dropped).count(),
         count("net.dropped")
@@ -76,11 +76,12 @@ fn a_window_has_what_was_sent_in_it_and_how_that_ended_and_a_limit_says_what_is_
         limit: usize::MAX,
     };
     let some = archive.messages(&window).expect("read");
-    let inside: Vec<(u64, Fate)> = (all.rows.iter())
+    let inside: Vec<(u64, MessageOutcome)> = (all.rows.iter())
         .filter(|row| (window.from..window.to).contains(&row.sent))
         .map(|row| (row.id, row.fate))
         .collect();
-    let found: Vec<(u64, Fate)> = some.rows.iter().map(|row| (row.id, row.fate)).collect();
+    let found: Vec<(u64, MessageOutcome)> =
+        some.rows.iter().map(|row| (row.id, row.fate)).collect();
     assert!(!inside.is_empty() && found == inside);
     let first = archive.messages(&Window::first(10)).expect("read");
     assert_eq!(first.rows.len(), 10);

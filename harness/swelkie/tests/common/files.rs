@@ -64,7 +64,7 @@ pub struct Message {
     pub size: usize,
     /// By which fault it was duplicated.
     pub duplicated: Option<String>,
-    pub fates: Vec<Fate>,
+    pub fates: Vec<MessageOutcome>,
 }
 
 impl Message {
@@ -96,7 +96,7 @@ impl Message {
 
 /// The end of a message's way, or of its copy's.
 #[derive(Debug)]
-pub struct Fate {
+pub struct MessageOutcome {
     pub at: u64,
     /// Why it was dropped; none if it was delivered.
     pub why: Option<String>,
@@ -242,7 +242,7 @@ fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
         if record.event == "duplicate" {
             message.duplicated = Some(record.fault.clone().expect("the fault"));
         } else {
-            message.fates.push(Fate {
+            message.fates.push(MessageOutcome {
                 at: record.time,
                 why: record.why.clone(),
                 fault: record.fault.clone(),

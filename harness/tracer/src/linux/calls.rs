@@ -35,7 +35,7 @@ pub(crate) struct Call {
 }
 
 /// An entry of the table.
-pub(crate) struct Entry {
+pub(crate) struct Syscall {
     pub(crate) number: c_long,
     pub(crate) name: &'static str,
     pub(crate) handler: fn(&mut Tracer, &Call) -> Action,
@@ -44,7 +44,7 @@ pub(crate) struct Entry {
 macro_rules! table {
     ($($number:ident $handler:path,)*) => {
         /// The table.
-        pub(crate) const TABLE: &[Entry] = &[$(Entry {
+        pub(crate) const TABLE: &[Syscall] = &[$(Syscall {
             number: $number,
             // Without "SYS_".
             name: stringify!($number).split_at(4).1,
@@ -146,7 +146,7 @@ fn not_there(_: &mut Tracer, _: &Call) -> Action {
 }
 
 /// The entry of a call; none if the program is not for this kind of machine.
-pub(crate) fn entry(number: i64) -> Option<&'static Entry> {
+pub(crate) fn entry(number: i64) -> Option<&'static Syscall> {
     TABLE.iter().find(|entry| entry.number == number)
 }
 

@@ -9,12 +9,14 @@
 //! As on ext4, any sync keeps all names up to then, but the content of its own file alone. Of that it keeps
 //! all, even if less was asked for: a disk may.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::system::sys;
 
@@ -24,7 +26,7 @@ type Identity = (u64, Option<SystemTime>);
 /// One node's directory, and what of it is safe.
 pub(crate) struct Disk {
     directory: PathBuf,
-    contents: BTreeMap<Identity, Content>,
+    contents: FxHashMap<Identity, Content>,
     names: BTreeMap<PathBuf, Named>,
 }
 
@@ -72,7 +74,7 @@ impl Disk {
     pub(crate) fn new(directory: PathBuf) -> Disk {
         Disk {
             directory,
-            contents: BTreeMap::new(),
+            contents: FxHashMap::default(),
             names: BTreeMap::new(),
         }
     }
@@ -102,7 +104,7 @@ impl Disk {
     fn keep_names(&mut self) -> io::Result<()> {
         self.names.clear();
         let mut open = vec![self.directory.clone()];
-        let mut files = BTreeSet::new();
+        let mut files = FxHashSet::default();
         while let Some(directory) = open.pop() {
             for entry in fs::read_dir(directory)? {
                 let path = entry?.path();
@@ -136,7 +138,7 @@ impl Disk {
                 fs::remove_file(path)?
             }
         }
-        let mut rebuilt: BTreeMap<Identity, &Path> = BTreeMap::new();
+        let mut rebuilt: FxHashMap<Identity, &Path> = FxHashMap::default();
         // Directories stand before what is in them.
         for (path, named) in &self.names {
             match named {

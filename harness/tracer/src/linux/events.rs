@@ -10,7 +10,7 @@ use crate::system::processor;
 use crate::system::schedule::{RETRY, TURN};
 use crate::system::space;
 use crate::system::sys::{self, Event, Tid, Until};
-use crate::system::thread::{Action, After, Resume, State, ThreadId, Wait};
+use crate::system::thread::{Action, Continuation, Resume, State, ThreadId, Wait};
 
 impl Tracer {
     pub(super) fn call(&mut self, id: ThreadId) -> bool {
@@ -87,7 +87,7 @@ impl Tracer {
         let mut registers = sys::registers(thread.tid);
         let result = registers.result();
         registers.set_arguments(std::array::from_fn(|index| call.argument(index)));
-        if after == After::Write {
+        if after == Continuation::Write {
             thread.written += result.max(0).cast_unsigned();
             if result > 0 && thread.written < call.argument(2) {
                 sys::set_registers(thread.tid, &registers);
@@ -99,23 +99,23 @@ impl Tracer {
         }
         sys::set_registers(thread.tid, &registers);
         let wait = match after {
-            After::Child if !calls::found_child(&call, result) => (Wait::Child, NEVER),
-            After::Lock if [libc::EAGAIN, libc::EACCES].contains(&(-result as i32)) => (
+            Continuation::Child if !calls::found_child(&call, result) => (Wait::Child, NEVER),
+            Continuation::Lock if [libc::EAGAIN, libc::EACCES].contains(&(-result as i32)) => (
                 Wait::Retry(Resume::Again),
                 self.nodes[call.node].clock.after(RETRY),
             ),
             _ => {
                 match after {
-                    After::TimerMade if result == 0 => calls::made(self, &call),
-                    After::HostName if result == 0 => calls::tell_host_name(&call),
-                    After::Sync(fd) if result > 0 => _ = calls::sync_file(self, &call, fd),
-                    After::Fill(text) if result >= 0 => {
+                    Continuation::TimerMade if result == 0 => calls::made(self, &call),
+                    Continuation::HostName if result == 0 => calls::tell_host_name(&call),
+                    Continuation::Sync(fd) if result > 0 => _ = calls::sync_file(self, &call, fd),
+                    Continuation::Fill(text) if result >= 0 => {
                         let file = proc::descriptor(call.tid, result as i32);
                         if let Err(error) = std::fs::write(file, text) {
                             self.disturb(&format!("a file of /proc stayed empty: {error}"));
                         }
                     }
-                    After::Rest(until) => {
+                    Continuation::Rest(until) => {
                         calls::tell_rest(&call, self.nodes[call.node].clock.rest(until));
                     }
                     _ => {}

@@ -3,10 +3,12 @@
 //! A futex is a word of memory on which threads wait until another one wakes them: what mutexes,
 //! condition variables and parked goroutines are made of.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashMap;
 
 /// Which memory, and where: an address space's number, or a file's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Key {
     Private(u64, u64),
     Shared(u64, u64),
@@ -18,13 +20,13 @@ pub(crate) const ANY: u32 = u32::MAX;
 /// The queues of all futexes; `T` is a thread.
 #[derive(Debug)]
 pub(crate) struct Futexes<T> {
-    queues: BTreeMap<Key, VecDeque<(T, u32)>>,
+    queues: FxHashMap<Key, VecDeque<(T, u32)>>,
 }
 
 impl<T: Copy + PartialEq> Futexes<T> {
     pub(crate) fn new() -> Futexes<T> {
         Futexes {
-            queues: BTreeMap::new(),
+            queues: FxHashMap::default(),
         }
     }
 

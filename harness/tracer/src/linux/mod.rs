@@ -31,6 +31,7 @@ use affinity::Core;
 use disk::Disk;
 use futexes::Futexes;
 use node::Node;
+use rustc_hash::{FxHashMap, FxHashSet};
 use sys::{Event, Page, Tid, Until, Watchdog};
 use thread::{Resume, State, Thread, ThreadId, Wait};
 
@@ -42,7 +43,7 @@ use crate::{Exit, MACHINES_NUMBERS, RANDOM_ADDRESSES, Start};
 struct Process {
     handle: OwnedFd,
     /// What `timer_create` was told: which thread gets which signal, by which clock.
-    timers: BTreeMap<i32, (Option<Tid>, i32, i32)>,
+    timers: FxHashMap<i32, (Option<Tid>, i32, i32)>,
     /// What `sigaction` was told of SIGSEGV, if that names a handler.
     fault_handler: Option<[u8; 32]>,
 }
@@ -52,12 +53,12 @@ pub struct Tracer {
     nodes: Vec<Node>,
     threads: BTreeMap<ThreadId, Thread>,
     processes: BTreeMap<Tid, Process>,
-    spaces: BTreeMap<u64, Rc<Page>>,
+    spaces: FxHashMap<u64, Rc<Page>>,
     futexes: Futexes<ThreadId>,
     /// By their directories, over all lives of a node.
-    disks: BTreeMap<PathBuf, Disk>,
+    disks: FxHashMap<PathBuf, Disk>,
     /// Threads that were seen before whoever made them told of it.
-    born: BTreeSet<Tid>,
+    born: FxHashSet<Tid>,
     next_id: u64,
     disturbances: BTreeMap<String, u64>,
     /// The system does not let it look at the descriptors of others.
@@ -77,10 +78,10 @@ impl Tracer {
             nodes: Vec::new(),
             threads: BTreeMap::new(),
             processes: BTreeMap::new(),
-            spaces: BTreeMap::new(),
+            spaces: FxHashMap::default(),
             futexes: Futexes::new(),
-            disks: BTreeMap::new(),
-            born: BTreeSet::new(),
+            disks: FxHashMap::default(),
+            born: FxHashSet::default(),
             next_id: 0,
             disturbances: BTreeMap::new(),
             blind: false,
@@ -277,7 +278,7 @@ impl Tracer {
             process,
             Process {
                 handle,
-                timers: BTreeMap::new(),
+                timers: FxHashMap::default(),
                 fault_handler: None,
             },
         );

@@ -11,10 +11,10 @@ use crate::system::circles::Circle;
 use crate::system::clock::{Clock, NEVER};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::proc;
-use crate::system::sys::{self, Event, Tid, Trapping, Until, Waited};
+use crate::system::sys::{self, Event, Tid, Trapping, Until, WaitStatus};
 use crate::system::thread::{Resume, State, Thread, ThreadId, Wait};
 use crate::system::vdso;
-use crate::{Exit, Ran};
+use crate::{Exit, Halt};
 
 /// After so many calls it is another thread's turn.
 pub(super) const TURN: u32 = 400;
@@ -36,7 +36,7 @@ const MEMORY: u64 = 2 << 30;
 
 /// Why the thread that runs was interrupted.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Why {
+enum Interruption {
     /// The caller does not want to wait.
     Caller,
     /// It waits in a call that should not.
@@ -55,7 +55,7 @@ struct Silence {
     ticks: u32,
     /// The processor time it had used when that was looked at first.
     since: Option<u64>,
-    why: Option<Why>,
+    why: Option<Interruption>,
 }
 
 impl Tracer {
@@ -68,7 +68,7 @@ impl Tracer {
         mut now: u64,
         until: u64,
         watch: &mut dyn FnMut() -> bool,
-    ) -> (Ran, u64) {
+    ) -> (Halt, u64) {
         let _fast = Trapping::new();
         let waited = self.nodes[node].ready.is_empty();
         self.nodes[node].clock.reach(now, waited);
@@ -80,16 +80,16 @@ impl Tracer {
                     self.nodes[node].ready.push_front(thread);
                     match self.goes_on(node, until) {
                         Some(next) => now = next,
-                        None => break Ran::Waits,
+                        None => break Halt::Waits,
                     }
                     continue;
                 }
                 match self.turn(thread, watch) {
-                    None | Some(Why::Stuck) => {}
-                    Some(Why::Busy | Why::Circling) if !self.spins(thread) => {}
-                    Some(Why::Busy | Why::Circling) => break Ran::Spins,
-                    Some(Why::Greedy) => break Ran::Swells,
-                    Some(Why::Caller) => break Ran::Interrupted,
+                    None | Some(Interruption::Stuck) => {}
+                    Some(Interruption::Busy | Interruption::Circling) if !self.spins(thread) => {}
+                    Some(Interruption::Busy | Interruption::Circling) => break Halt::Spins,
+                    Some(Interruption::Greedy) => break Halt::Swells,
+                    Some(Interruption::Caller) => break Halt::Interrupted,
                 }
                 self.settle(node);
                 if !self.is_circling(thread) {
@@ -101,7 +101,7 @@ impl Tracer {
             if !self.hear_signals(node) && !self.look_at_files(node) && !self.nodes[node].feed() {
                 match self.goes_on(node, until) {
                     Some(next) => now = next,
-                    None => break Ran::Waits,
+                    None => break Halt::Waits,
                 }
             }
         };
@@ -122,7 +122,7 @@ impl Tracer {
     }
 
     /// Lets a thread run until it waits or it is another one's turn. Tells if it was interrupted.
-    fn turn(&mut self, id: ThreadId, watch: &mut dyn FnMut() -> bool) -> Option<Why> {
+    fn turn(&mut self, id: ThreadId, watch: &mut dyn FnMut() -> bool) -> Option<Interruption> {
         let thread = self.threads.get_mut(&id)?;
         if !matches!(thread.state, State::Ready(_)) {
             return None;
@@ -153,7 +153,7 @@ impl Tracer {
         let mut silence = Silence::default();
         while runs {
             match sys::wait() {
-                Waited::Event(who, event) if who == tid => {
+                WaitStatus::Event(who, event) if who == tid => {
                     self.read_clock(id);
                     if event == Event::Interrupted
                         && let Some(why) = silence.why
@@ -170,15 +170,15 @@ impl Tracer {
                     runs = self.see(id, event);
                 }
                 // The process keeps its number, and loses the thread that had it.
-                Waited::Event(who, Event::Exec) if sys::event_number(who) == tid => {
+                WaitStatus::Event(who, Event::Exec) if sys::event_number(who) == tid => {
                     self.threads.retain(|_, thread| thread.tid != who);
                     self.threads.get_mut(&id).expect("it runs").tid = who;
                     tid = who;
                     runs = self.see(id, Event::Exec);
                 }
-                Waited::Event(who, event) => self.aside(who, event),
-                Waited::Tick => self.tick(id, &mut silence, watch),
-                Waited::Nobody => {
+                WaitStatus::Event(who, event) => self.aside(who, event),
+                WaitStatus::Tick => self.tick(id, &mut silence, watch),
+                WaitStatus::Nobody => {
                     self.ended(id, Exit::Signal(libc::SIGKILL));
                     runs = false;
                 }
@@ -196,10 +196,10 @@ impl Tracer {
         }
         silence.ticks += 1;
         if !Trapping::lift(&mut *watch) {
-            silence.why = Some(Why::Caller);
+            silence.why = Some(Interruption::Caller);
         } else if silence.ticks >= PATIENCE || self.threads[&id].circled > 0 {
             if proc::memory(tid) > MEMORY {
-                silence.why = Some(Why::Greedy);
+                silence.why = Some(Interruption::Greedy);
                 return sys::interrupt(tid);
             }
             let used = proc::processor_time(tid);
@@ -210,9 +210,9 @@ impl Tracer {
             let long = thread.circled > 0 || used - since >= LONG / 10;
             let circles = || long && !thread.computes && self.threads_of(node).count() > 1;
             silence.why = match asleep {
-                true => Some(Why::Stuck),
-                false if used - since > LONG => Some(Why::Busy),
-                false => circles().then_some(Why::Circling),
+                true => Some(Interruption::Stuck),
+                false if used - since > LONG => Some(Interruption::Busy),
+                false => circles().then_some(Interruption::Circling),
             };
         }
         if silence.why.is_some() {
@@ -221,14 +221,14 @@ impl Tracer {
     }
 
     /// A thread that should have gone on by itself has been stopped.
-    fn interrupted(&mut self, id: ThreadId, why: Why) {
+    fn interrupted(&mut self, id: ThreadId, why: Interruption) {
         let thread = self.threads.get_mut(&id).expect("it ran");
         let spun = thread.spun;
-        thread.spun += u32::from(why == Why::Busy);
+        thread.spun += u32::from(why == Interruption::Busy);
         let node = &mut self.nodes[thread.node];
         match why {
-            Why::Caller | Why::Greedy => self.make_ready(id, Resume::Run),
-            Why::Circling => {
+            Interruption::Caller | Interruption::Greedy => self.make_ready(id, Resume::Run),
+            Interruption::Circling => {
                 let resume = match Circle::find(thread.tid) {
                     Ok(Some(circle)) => {
                         thread.circled += 1;
@@ -244,12 +244,12 @@ impl Tracer {
                 thread.state = State::Ready(resume);
                 node.ready.push_front(id);
             }
-            Why::Busy => {
+            Interruption::Busy => {
                 // It may wait for somebody who sleeps: for ever longer, but never longer than natively.
                 node.clock.spend(LONG.min((LONG / 8) << spun));
                 self.make_ready(id, Resume::Run);
             }
-            Why::Stuck => {
+            Interruption::Stuck => {
                 let until = node.clock.after(RETRY);
                 let number = sys::registers(thread.tid).call();
                 // For room in a pipe everybody waits alike.
@@ -346,12 +346,12 @@ impl Tracer {
         while self.threads.values().any(dying) {
             match sys::wait() {
                 // Whatever it was about to do, it is killed.
-                Waited::Event(tid, event) if !matches!(event, Event::Ended(_)) => {
+                WaitStatus::Event(tid, event) if !matches!(event, Event::Ended(_)) => {
                     sys::go_on(tid, Until::Event, 0);
                 }
-                Waited::Event(tid, event) => self.aside(tid, event),
-                Waited::Tick => {}
-                Waited::Nobody => self.threads.retain(|_, thread| !dying(thread)),
+                WaitStatus::Event(tid, event) => self.aside(tid, event),
+                WaitStatus::Tick => {}
+                WaitStatus::Nobody => self.threads.retain(|_, thread| !dying(thread)),
             }
         }
     }

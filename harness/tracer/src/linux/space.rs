@@ -1,9 +1,10 @@
 //! What a program finds in its memory when it begins: our clock, our processor, and our random numbers.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::rc::Rc;
+
+use rustc_hash::FxHashMap;
 
 use crate::system::proc;
 use crate::system::processor;
@@ -129,7 +130,7 @@ fn gone() -> io::Error {
 
 /// What the kernel tells a program, behind its arguments and environment on the stack: of each kind the
 /// value, and where it stands.
-fn auxiliary(tid: Tid, stack: u64) -> io::Result<BTreeMap<u64, (u64, u64)>> {
+fn auxiliary(tid: Tid, stack: u64) -> io::Result<FxHashMap<u64, (u64, u64)>> {
     const WORD: u64 = 8;
     let word = |index: u64| {
         let mut bytes = [0; 8];
@@ -140,7 +141,7 @@ fn auxiliary(tid: Tid, stack: u64) -> io::Result<BTreeMap<u64, (u64, u64)>> {
     while word(at)? != 0 {
         at += 1;
     }
-    let mut entries = BTreeMap::new();
+    let mut entries = FxHashMap::default();
     loop {
         let entry = (word(at + 1)?, word(at + 2)?);
         if entry.0 == libc::AT_NULL {

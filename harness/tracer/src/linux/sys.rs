@@ -163,7 +163,7 @@ fn decode(status: c_int) -> Event {
 }
 
 /// What [`wait`] waited for.
-pub(crate) enum Waited {
+pub(crate) enum WaitStatus {
     /// Something happened to a traced thread.
     Event(Tid, Event),
     /// Nothing did for 10 ms: see [`Watchdog`].
@@ -173,11 +173,11 @@ pub(crate) enum Waited {
 }
 
 /// Waits until something happens to a traced thread.
-pub(crate) fn wait() -> Waited {
+pub(crate) fn wait() -> WaitStatus {
     match wait_for(-1, libc::__WALL | libc::__WNOTHREAD) {
-        Some((tid, event)) => Waited::Event(tid, event),
-        None if last_error() == libc::EINTR => Waited::Tick,
-        None => Waited::Nobody,
+        Some((tid, event)) => WaitStatus::Event(tid, event),
+        None if last_error() == libc::EINTR => WaitStatus::Tick,
+        None => WaitStatus::Nobody,
     }
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Thread {
     pub(crate) space: u64,
     pub(crate) state: State,
     /// The call it made last, and what is left to do when it comes back.
-    pub(crate) call: Option<(Call, Option<After>)>,
+    pub(crate) call: Option<(Call, Option<Continuation>)>,
     /// An address that becomes 0 when it ends; who joins it waits there.
     pub(crate) clears: u64,
     /// How much of a long write is done.
@@ -111,9 +111,9 @@ pub(crate) enum Action {
     /// The kernel answers it, at once.
     Native,
     /// As [`Action::Native`], and then something is to be done.
-    Then(After),
+    Then(Continuation),
     /// As [`Action::Then`], with other arguments. The program does not see them.
-    Instead(Registers, After),
+    Instead(Registers, Continuation),
     Return(i64),
     /// The thread waits, until then at most.
     Wait(Wait, Moment),
@@ -125,7 +125,7 @@ pub(crate) enum Action {
 
 /// What is to be done when a call comes back.
 #[derive(PartialEq, Eq)]
-pub(crate) enum After {
+pub(crate) enum Continuation {
     /// The file that was made is to have this in it.
     Fill(String),
     /// What was written to this descriptor is safe.

@@ -5,7 +5,7 @@ use crate::system::calls::{self, Alarm};
 use crate::system::node::Node;
 use crate::system::proc;
 use crate::system::sys::{self, Event, Tid};
-use crate::system::thread::{After, Results, Resume, State, ThreadId, Wait};
+use crate::system::thread::{Continuation, Results, Resume, State, ThreadId, Wait};
 
 impl Tracer {
     /// Ends what was to last until now.
@@ -110,7 +110,7 @@ impl Tracer {
                 (&thread.state, &mut thread.call)
                 && calls::has_rest(call)
             {
-                *after = Some(After::Rest(*until));
+                *after = Some(Continuation::Rest(*until));
             }
             self.make_ready(id, resume);
         }

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use swelkie_text::Arrange as _;
+
 use super::{Case, Status};
 
 /// So many bytes of a node's stderr.
@@ -70,7 +72,7 @@ fn tails(directory: &Path) -> io::Result<Vec<Tail>> {
         }
     }
     // n2 before n10.
-    logs.sort_by(|a, b| (a.0.len(), &a.0).cmp(&(b.0.len(), &b.0)));
+    logs.arrange_by(|a, b| (a.0.len(), &a.0).cmp(&(b.0.len(), &b.0)));
     let read = logs
         .into_iter()
         .filter_map(|(node, path)| tail(node, &path).ok());

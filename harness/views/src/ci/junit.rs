@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
+use rustc_hash::FxHashMap;
 use swelkie_record::report::Report;
 use swelkie_text::printable;
 
@@ -79,7 +80,7 @@ fn document(
 
 /// The names of the cases, told apart where class and name are the same.
 fn unique_names(cases: &[Case]) -> Vec<String> {
-    let mut seen: BTreeMap<(&str, &str), u32> = BTreeMap::new();
+    let mut seen: FxHashMap<(&str, &str), u32> = FxHashMap::default();
     let name = |case: &'_ Case, times: u32| match times {
         1 => line(&case.name),
         _ => line(&format!("{} ({times})", case.name)),

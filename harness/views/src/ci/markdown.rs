@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use swelkie_checkers::Figures;
-use swelkie_text::printable;
 use swelkie_text::units::short_duration;
+use swelkie_text::{Arrange as _, printable};
 
 use super::{Case, Results, Status, head, shortened};
 use crate::summary::summary;
@@ -30,7 +30,7 @@ pub fn job_summary(results: &Results, limit: usize) -> String {
     }
     let mut cases: Vec<&Case> = results.cases.iter().collect();
     if cases.len() > ROWS {
-        cases.sort_by_key(|case| case.status() == Status::Passed);
+        cases.arrange_by_key(|case| case.status() == Status::Passed);
     }
     let mut room = BoundedText {
         out: &mut out,

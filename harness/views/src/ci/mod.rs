@@ -30,6 +30,7 @@ use std::time::Duration;
 use swelkie_checkers::Validity;
 use swelkie_record::archive::Archive;
 use swelkie_record::report::Report;
+use swelkie_text::Arrange as _;
 
 pub use attached::{Attached, Tail};
 pub use junit::junit;
@@ -262,7 +263,7 @@ pub fn troubles(report: &Report) -> String {
     const NAMED: usize = 6;
     let names = report.faults.iter().map(|fault| plain(&fault.name));
     let mut names: Vec<&str> = names.collect();
-    names.sort_unstable();
+    names.arrange_by(Ord::cmp);
     names.dedup();
     match names.len() {
         0 => "no faults".to_owned(),

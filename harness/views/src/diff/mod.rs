@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use swelkie_checkers::{Figure, Validity};
 use swelkie_record::report::Report;
+use swelkie_text::Arrange as _;
 
 pub use page::page;
 pub use plans::Difference;
@@ -32,7 +33,7 @@ pub struct Comparison {
     /// Kinds of evidence and how often each run has them.
     pub evidence: Vec<Evidence>,
     /// All figures: those that are worse, then the others, the largest change first.
-    pub figures: Vec<Row>,
+    pub figures: Vec<FigureRow>,
     /// Below this share of the first value, a change is none.
     pub at_least: f64,
     /// The second run is worse by its verdict or, if both have the same, by a figure.
@@ -63,7 +64,7 @@ pub struct Evidence {
 
 /// A figure of both runs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Row {
+pub struct FigureRow {
     /// Its name.
     pub name: String,
     /// In the first run; none if it has no such figure.
@@ -105,7 +106,7 @@ pub fn compare(first: (&str, &Report), second: (&str, &Report), at_least: f64) -
     }
 }
 
-fn figures(first: &Report, second: &Report, at_least: f64) -> Vec<Row> {
+fn figures(first: &Report, second: &Report, at_least: f64) -> Vec<FigureRow> {
     let both = [&first.figures, &second.figures];
     let names: BTreeSet<&String> = both.iter().flat_map(|figures| figures.0.keys()).collect();
     let row = |name: &String| {
@@ -113,7 +114,7 @@ fn figures(first: &Report, second: &Report, at_least: f64) -> Vec<Row> {
         let change = first.zip(second).map(|(one, other)| change(one, other));
         let large = change.filter(|change| *change != 0.0 && change.abs() >= at_least);
         let worse = large.zip(less_is_better(name));
-        Row {
+        FigureRow {
             name: name.clone(),
             first,
             second,
@@ -122,10 +123,10 @@ fn figures(first: &Report, second: &Report, at_least: f64) -> Vec<Row> {
             worse: worse.map(|(change, less)| (change > 0.0) == less),
         }
     };
-    let mut rows: Vec<Row> = names.into_iter().map(row).collect();
-    let size = |row: &Row| row.change.map_or(-1.0, f64::abs);
-    rows.sort_by(|one, other| {
-        let worse = |row: &Row| row.worse == Some(true);
+    let mut rows: Vec<FigureRow> = names.into_iter().map(row).collect();
+    let size = |row: &FigureRow| row.change.map_or(-1.0, f64::abs);
+    rows.arrange_by(|one, other| {
+        let worse = |row: &FigureRow| row.worse == Some(true);
         (worse(other).cmp(&worse(one))).then(size(other).total_cmp(&size(one)))
     });
     rows

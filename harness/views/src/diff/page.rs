@@ -3,7 +3,7 @@
 use swelkie_checkers::{Figure, Validity};
 use swelkie_text::{counted, excerpt, grouped, three_digits};
 
-use super::{Comparison, Evidence, Head, Row};
+use super::{Comparison, Evidence, FigureRow, Head};
 use crate::show::Screen;
 use crate::summary::{BAD, FAINT, GOOD, HINT, Page, TITLE, safe, shown};
 
@@ -99,7 +99,7 @@ fn evidence(page: &mut Page, evidence: &[Evidence]) {
 fn figures(page: &mut Page, comparison: &Comparison, all: bool) {
     let aside =
         |name: &str| name.starts_with("harness.") || ASIDE.iter().any(|end| name.ends_with(end));
-    let is_shown = |row: &&Row| all || row.changed && !aside(&row.name);
+    let is_shown = |row: &&FigureRow| all || row.changed && !aside(&row.name);
     let mut rows = vec![
         ["figure", "first", "second", "change", ""]
             .map(str::to_owned)
@@ -121,7 +121,7 @@ fn figures(page: &mut Page, comparison: &Comparison, all: bool) {
     }
 }
 
-fn cells(row: &Row) -> Vec<String> {
+fn cells(row: &FigureRow) -> Vec<String> {
     let value = |figure: Option<Figure>| figure.map_or_else(|| "–".to_owned(), shown);
     let change = match row.change {
         None => "–".to_owned(),

@@ -16,14 +16,14 @@
 //! behind the other, so that every message has slices of its own for its arrow; the exact
 //! time is among the arguments (`at_ns`). A dropped message is drawn where it was to come.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 
+use rustc_hash::FxHashMap;
 use serde::Serialize;
 use swelkie_checkers::Nanos;
 use swelkie_engine::FaultRecord;
-use swelkie_record::archive::{Fate, NONE, Role, Row};
-use swelkie_text::excerpt;
+use swelkie_record::archive::{MessageOutcome, NONE, Role, Row};
+use swelkie_text::{Arrange as _, excerpt};
 
 use super::Source;
 use super::trace::{Slice, Trace};
@@ -37,15 +37,15 @@ const NAME: usize = 60;
 ///
 /// # Errors
 /// What reading bodies and writing give.
-pub fn write(source: &Source, out: impl Write) -> io::Result<()> {
+pub fn write(source: &Source, out: &mut dyn Write) -> io::Result<()> {
     let nodes = &source.archive.report.plan.nodes;
     let others = ["clients", "services", "faults", "nobody"].map(str::to_owned);
     let processes = nodes.iter().cloned().chain(others).collect();
-    let mut writer = Writer {
-        trace: Trace::new(out, processes)?,
+    let mut writer = PerfettoWriter {
+        trace: Trace::new(io::BufWriter::new(out), processes)?,
         nodes: nodes.len() as u32,
         lives: vec![0; nodes.len()],
-        sent: BTreeMap::new(),
+        sent: FxHashMap::default(),
         source,
     };
     writer.marks()?;
@@ -61,14 +61,14 @@ pub fn write(source: &Source, out: impl Write) -> io::Result<()> {
     writer.trace.finish(&about)
 }
 
-struct Writer<'a, W> {
+struct PerfettoWriter<'a, W> {
     source: &'a Source<'a>,
     trace: Trace<W>,
     nodes: u32,
     /// By node: the number of its life.
     lives: Vec<u32>,
     /// By a message's number: the thread and the time that its send is drawn at.
-    sent: BTreeMap<u64, (u32, Nanos)>,
+    sent: FxHashMap<u64, (u32, Nanos)>,
 }
 
 #[derive(Serialize)]
@@ -103,7 +103,7 @@ struct MessageArgs<'a> {
     body: Option<&'a str>,
 }
 
-impl<W: Write> Writer<'_, W> {
+impl<W: Write> PerfettoWriter<'_, W> {
     fn clients(&self) -> u32 {
         self.nodes + 1
     }
@@ -135,7 +135,7 @@ impl<W: Write> Writer<'_, W> {
             let Some(at) = at.map(swelkie_nodes::Time::nanos) else {
                 continue;
             };
-            let args = BTreeMap::from([("at_ns", at)]);
+            let args = serde_json::json!({"at_ns": at});
             let mark = Slice {
                 category: "milestone",
                 name,
@@ -148,7 +148,7 @@ impl<W: Write> Writer<'_, W> {
             let Some(at) = anomaly.at else { continue };
             let element = anomaly.element.as_deref().unwrap_or_default();
             let name = format!("{} {}", anomaly.kind, excerpt(element.as_bytes(), NAME));
-            let args = BTreeMap::from([("text", excerpt(anomaly.text.as_bytes(), BODY))]);
+            let args = serde_json::json!({"text": excerpt(&anomaly.text, BODY)});
             let mark = Slice {
                 category: "evidence",
                 name: name.trim_end(),
@@ -161,7 +161,7 @@ impl<W: Write> Writer<'_, W> {
 
     fn faults(&mut self) -> io::Result<()> {
         let mut faults: Vec<_> = self.source.faults().collect();
-        faults.sort_by_key(|(_, time)| time.start);
+        faults.arrange_by_key(|(_, time)| time.start);
         for (fault, time) in faults {
             let lasts = (time.start, time.end - time.start);
             if fault.scope.nodes.is_empty() {
@@ -231,7 +231,7 @@ impl<W: Write> Writer<'_, W> {
         let source = self.source;
         for moment in moments(&source.messages.rows) {
             let row = &source.messages.rows[moment.row as usize];
-            if moment.ends && row.fate == Fate::Delivered && self.begins_life(row) {
+            if moment.ends && row.fate == MessageOutcome::Delivered && self.begins_life(row) {
                 self.lives[row.dest as usize] += 1;
             }
             if !source.has_message(row) {
@@ -290,9 +290,9 @@ impl<W: Write> Writer<'_, W> {
         let mut args = self.args(row, row.sent, &kind);
         args.body = body.as_deref();
         args.fate = Some(match row.fate {
-            Fate::InFlight => "in flight",
-            Fate::Delivered => "delivered",
-            Fate::Dropped { .. } => "dropped",
+            MessageOutcome::InFlight => "in flight",
+            MessageOutcome::Delivered => "delivered",
+            MessageOutcome::Dropped { .. } => "dropped",
         });
         let name = format!("→ {} {kind}", args.to);
         let slice = Slice {
@@ -308,7 +308,7 @@ impl<W: Write> Writer<'_, W> {
     /// An arrow that would have no end is not begun.
     fn begin_arrow(&mut self, number: u32, row: &Row, from: (u32, Nanos)) -> io::Result<()> {
         match row.fate {
-            Fate::InFlight => Ok(()),
+            MessageOutcome::InFlight => Ok(()),
             _ => self.trace.arrow('s', number, from.0, from.1),
         }
     }
@@ -321,7 +321,7 @@ impl<W: Write> Writer<'_, W> {
         let mut args = self.args(row, at, &kind);
         args.under_way_ms = Some(at.saturating_sub(row.sent) as f64 / 1e6);
         let (thread, name, category) = match row.fate {
-            Fate::Dropped { why, fault } => {
+            MessageOutcome::Dropped { why, fault } => {
                 let why = &messages.reasons[why as usize];
                 args.why = Some(why);
                 args.fault = (fault != NONE).then(|| &*messages.faults[fault as usize]);

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use swelkie_record::archive::{Fate, Role};
+use rustc_hash::FxHashMap;
+use swelkie_record::archive::{MessageOutcome, Role};
 
 use super::Source;
 
@@ -114,14 +115,14 @@ fn counted(source: &Source) -> Links {
             link.messages += 1;
             link.bytes += u64::from(row.size);
         }
-        link.dropped += u64::from(matches!(row.fate, Fate::Dropped { .. }));
+        link.dropped += u64::from(matches!(row.fate, MessageOutcome::Dropped { .. }));
     }
     links
 }
 
 /// What the report says of a run that kept no messages: no drops.
 fn reported(source: &Source, nodes: &[String]) -> Links {
-    let index: BTreeMap<&str, usize> = nodes.iter().map(String::as_str).zip(0..).collect();
+    let index: FxHashMap<&str, usize> = nodes.iter().map(String::as_str).zip(0..).collect();
     let links = source.archive.report.links.iter().filter_map(|link| {
         let ends = (*index.get(&*link.src)?, *index.get(&*link.dest)?);
         let traffic = Traffic {

@@ -10,9 +10,9 @@
 //! - Numbers of threads are one space, and a thread with its process's number is its main
 //!   thread: no two are the same here.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 
+use rustc_hash::FxHashMap;
 use serde::Serialize;
 use swelkie_checkers::Nanos;
 
@@ -24,7 +24,7 @@ pub(super) const INSTANT: Nanos = 1_000;
 pub(super) struct Trace<W> {
     out: W,
     empty: bool,
-    threads: BTreeMap<(u32, String), u32>,
+    threads: FxHashMap<(u32, String), u32>,
     tracks: Vec<Track>,
     processes: Vec<String>,
 }
@@ -37,7 +37,7 @@ struct Track {
 }
 
 #[derive(Serialize)]
-struct Event<'a, A> {
+struct TraceEvent<'a, A> {
     ph: char,
     name: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
@@ -76,7 +76,7 @@ impl<W: Write> Trace<W> {
         Ok(Trace {
             out,
             empty: true,
-            threads: BTreeMap::new(),
+            threads: FxHashMap::default(),
             tracks: Vec::new(),
             processes,
         })
@@ -148,7 +148,7 @@ impl<W: Write> Trace<W> {
         let at = at.max(track.free);
         track.free = at + lasts;
         let pid = track.process;
-        self.event(&Event {
+        self.event(&TraceEvent {
             ph: 'X',
             name: slice.name,
             cat: slice.category,
@@ -166,7 +166,7 @@ impl<W: Write> Trace<W> {
     /// Begins (`s`) or ends (`f`) an arrow at the slice that is open at this time.
     pub fn arrow(&mut self, end: char, id: u32, thread: u32, at: Nanos) -> io::Result<()> {
         let pid = self.track(thread).process;
-        self.event(&Event::<()> {
+        self.event(&TraceEvent::<()> {
             ph: end,
             name: "message",
             cat: "message",
@@ -188,8 +188,8 @@ impl<W: Write> Trace<W> {
         key: &str,
         value: serde_json::Value,
     ) -> io::Result<()> {
-        let args = BTreeMap::from([(key, value)]);
-        self.event(&Event {
+        let args = serde_json::json!({key: value});
+        self.event(&TraceEvent {
             ph: 'M',
             name: what,
             cat: "",
@@ -203,7 +203,7 @@ impl<W: Write> Trace<W> {
         })
     }
 
-    fn event<A: Serialize>(&mut self, event: &Event<A>) -> io::Result<()> {
+    fn event<A: Serialize>(&mut self, event: &TraceEvent<A>) -> io::Result<()> {
         if !std::mem::take(&mut self.empty) {
             self.out.write_all(b",\n")?;
         }

@@ -75,12 +75,13 @@ fn some() -> Vec<RunRow> {
 
 #[test]
 fn runs_in_progress_killed_or_unreadable_are_listed_as_that() {
-    let expected = " run           verdict       when       began, UTC            workload    target              mode   faults   seed               ok   msgs/op            took
-──────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
- broadcast/a   in progress   90 s ago   2026-11-22 12:18:54   broadcast   my-\\u{1b}[31mnode   live   none        7                              90.0 s so far
- broadcast/b   killed        90 s ago   2026-11-22 12:18:54   broadcast   my-\\u{1b}[31mnode   live   none        7
- broadcast/c   INVALID       90 s ago   2026-11-22 12:18:54   broadcast   my-\\u{1b}[31mnode   live   none        7   1,234 of 1,300                    20.6 s
- broadcast/d   unreadable
+    let expected = "\
+run          verdict      when      began, UTC           workload   target             mode  faults  seed              ok  msgs/op           took
+─────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+broadcast/a  in progress  90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7                           90.0 s so far
+broadcast/b  killed       90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7
+broadcast/c  INVALID      90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7  1,234 of 1,300                  20.6 s
+broadcast/d  unreadable
 
 unreadable: d/results.json: \\u{1b}torn
 ";

@@ -8,8 +8,7 @@
 
 use std::sync::LazyLock;
 
-use data_encoding::BASE64;
-use sha2::{Digest as _, Sha256};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 macro_rules! assets {
     ($($name:literal),* $(,)?) => {
@@ -68,7 +67,7 @@ pub struct Assets {
 /// Bundled once.
 pub static ASSETS: LazyLock<Assets> = LazyLock::new(|| {
     let script = bundle(SCRIPTS);
-    let hash = BASE64.encode(&Sha256::digest(&script));
+    let hash = BASE64_STANDARD.encode(hmac_sha256::Hash::hash(script.as_bytes()));
     Assets {
         policy: format!(
             "default-src 'none'; script-src 'sha256-{hash}'; style-src 'unsafe-inline'; \

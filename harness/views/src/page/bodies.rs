@@ -3,11 +3,10 @@
 
 use std::io;
 
-use rayon::iter::{IntoParallelRefIterator as _, ParallelIterator as _};
 use serde::Serialize;
 use swelkie_record::archive::Messages;
 
-use super::columns::deflate;
+use super::columns::deflate_all;
 
 /// Bytes of a block before compression; one body may be more.
 const BLOCK: usize = 1 << 20;
@@ -72,13 +71,8 @@ impl Blocks {
                     break;
                 }
             }
-            let compressed: Vec<Vec<u8>> = match &batch[..] {
-                [only] => vec![deflate(&only.bytes)],
-                _ => batch
-                    .par_iter()
-                    .map(|block| deflate(&block.bytes))
-                    .collect(),
-            };
+            let parts: Vec<&[u8]> = batch.iter().map(|block| &block.bytes[..]).collect();
+            let compressed = deflate_all(&parts);
             for (block, compressed) in batch.into_iter().zip(compressed) {
                 total += compressed.len();
                 if total > limit {

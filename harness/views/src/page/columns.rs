@@ -18,7 +18,6 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use flate2::{Compress, Compression, FlushCompress, Status};
-use rayon::iter::{IntoParallelIterator as _, ParallelIterator as _};
 use serde::Serialize;
 
 /// Fast: a run ends when its page is written.
@@ -51,7 +50,7 @@ enum Coding {
 
 /// Where a column stands, for the reader.
 #[derive(Serialize)]
-pub struct Entry {
+pub struct ColumnRange {
     coding: Coding,
     count: usize,
     /// From the end of the header.
@@ -117,22 +116,18 @@ impl Columns {
     }
 
     /// The container. `header` makes the header of the directory of columns.
-    pub fn pack(self, header: impl FnOnce(BTreeMap<&'static str, Entry>) -> Vec<u8>) -> Vec<u8> {
-        let total: usize = self.0.values().map(|column| column.bytes.len()).sum();
-        let pack = |(name, column): (&'static str, Column)| {
-            (name, column.coding, column.count, deflate(&column.bytes))
-        };
-        let packed: Vec<_> = if total < FEW {
-            self.0.into_iter().map(pack).collect()
-        } else {
-            self.0.into_par_iter().map(pack).collect()
-        };
+    pub fn pack(
+        self,
+        header: impl FnOnce(BTreeMap<&'static str, ColumnRange>) -> Vec<u8>,
+    ) -> Vec<u8> {
+        let parts: Vec<&[u8]> = self.0.values().map(|column| &column.bytes[..]).collect();
+        let packed = deflate_all(&parts);
         let mut directory = BTreeMap::new();
         let mut at = 0;
-        for (name, coding, count, bytes) in &packed {
-            let entry = Entry {
-                coding: *coding,
-                count: *count,
+        for ((name, column), bytes) in self.0.iter().zip(&packed) {
+            let entry = ColumnRange {
+                coding: column.coding,
+                count: column.count,
                 at,
                 bytes: bytes.len(),
             };
@@ -143,7 +138,7 @@ impl Columns {
         let mut container = Vec::with_capacity(4 + header.len() + at);
         container.extend_from_slice(&(header.len() as u32).to_le_bytes());
         container.extend_from_slice(&header);
-        for (_, _, _, bytes) in &packed {
+        for bytes in &packed {
             container.extend_from_slice(bytes);
         }
         container
@@ -156,8 +151,22 @@ thread_local! {
         RefCell::new(Compress::new(Compression::new(LEVEL), false));
 }
 
+/// Compresses each part by itself, large ones side by side.
+pub fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
+    let mut packed = vec![Vec::new(); parts.len()];
+    std::thread::scope(|scope| {
+        for (part, packed) in parts.iter().zip(&mut packed) {
+            match part.len() < FEW {
+                true => *packed = deflate(part),
+                false => drop(scope.spawn(move || *packed = deflate(part))),
+            }
+        }
+    });
+    packed
+}
+
 /// Compresses, without any frame: `DecompressionStream("deflate-raw")` reads it.
-pub fn deflate(bytes: &[u8]) -> Vec<u8> {
+fn deflate(bytes: &[u8]) -> Vec<u8> {
     COMPRESSOR.with_borrow_mut(|compressor| {
         compressor.reset();
         let mut out = Vec::with_capacity(bytes.len() / 4 + 64);

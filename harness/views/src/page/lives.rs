@@ -12,7 +12,8 @@ use serde::Serialize;
 use swelkie_checkers::Nanos;
 use swelkie_engine::FaultRecord;
 use swelkie_nodes::Time;
-use swelkie_record::archive::{Fate, Messages};
+use swelkie_record::archive::{MessageOutcome, Messages};
+use swelkie_text::Arrange as _;
 
 /// A time in which a node was up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -38,10 +39,12 @@ pub fn lives(
             continue;
         };
         match row.fate {
-            Fate::Delivered if Some(row.kind as usize) == init => {
+            MessageOutcome::Delivered if Some(row.kind as usize) == init => {
                 begins[row.dest as usize].push(ended);
             }
-            Fate::Dropped { why, .. } if messages.reasons[why as usize] == "node-down" => {
+            MessageOutcome::Dropped { why, .. }
+                if messages.reasons[why as usize] == "node-down" =>
+            {
                 refused[row.dest as usize].push(ended);
             }
             _ => {}
@@ -49,8 +52,8 @@ pub fn lives(
     }
     (nodes.iter().zip(begins).zip(refused))
         .map(|((node, mut begins), mut refused)| {
-            begins.sort_unstable();
-            refused.sort_unstable();
+            begins.arrange_by(Ord::cmp);
+            refused.arrange_by(Ord::cmp);
             of_node(&downs(node, faults, end), begins, &refused, end)
         })
         .collect()
@@ -65,7 +68,7 @@ fn downs(node: &str, faults: &[FaultRecord], end: Nanos) -> Vec<(Nanos, Nanos)> 
     let mut downs: Vec<_> = (faults.iter().filter(|fault| fault.scope.ends(node)))
         .filter_map(span)
         .collect();
-    downs.sort_unstable();
+    downs.arrange_by(Ord::cmp);
     downs
 }
 

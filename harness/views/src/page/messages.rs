@@ -1,6 +1,6 @@
 //! Messages as columns.
 
-use swelkie_record::archive::{Fate, Messages, NONE, Row};
+use swelkie_record::archive::{MessageOutcome, Messages, NONE, Row};
 
 use super::bodies::Blocks;
 use super::columns::Columns;
@@ -37,15 +37,15 @@ pub fn add(columns: &mut Columns, messages: &Messages, blocks: &Blocks) {
 
 fn fate(row: &Row) -> u64 {
     match row.fate {
-        Fate::Delivered => 0,
-        Fate::InFlight => 1,
-        Fate::Dropped { .. } => 2,
+        MessageOutcome::Delivered => 0,
+        MessageOutcome::InFlight => 1,
+        MessageOutcome::Dropped { .. } => 2,
     }
 }
 
 fn dropped(row: &Row) -> (u32, u32) {
     match row.fate {
-        Fate::Dropped { why, fault } => (why, fault),
+        MessageOutcome::Dropped { why, fault } => (why, fault),
         _ => (NONE, NONE),
     }
 }

@@ -1,8 +1,8 @@
 //! What clients did, as columns.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use swelkie_record::archive::{Completion, Operations, Role};
 use swelkie_text::grouped;
 
@@ -57,7 +57,7 @@ pub fn add(
 ) -> Vec<String> {
     let all = &operations.all;
     let mut functions = Vec::new();
-    let mut numbers = BTreeMap::new();
+    let mut numbers = FxHashMap::default();
     let f = all.iter().map(|operation| {
         *numbers.entry(&*operation.f).or_insert_with(|| {
             functions.push(operation.f.clone());

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use serde::Serialize;
 use swelkie_checkers::Nanos;
-use swelkie_record::archive::{Archive, Fate, Messages, Operations, Role, Row, Window};
+use swelkie_record::archive::{Archive, MessageOutcome, Messages, Operations, Role, Row, Window};
 use swelkie_record::report::Report;
 use swelkie_text::grouped;
 use swelkie_workloads::registry::spreads;
 
 use super::bodies::{BlockRange, Blocks};
-use super::columns::{Columns, Entry};
+use super::columns::{ColumnRange, Columns};
 use super::lives::{Uptime, lives};
 use super::operations::{self, Values};
 use super::spread::{ElementPaths, SpreadHeader};
-use super::topology::{self, Picture};
+use super::topology::{self, GraphLayout};
 use super::{PageOptions, bodies, messages};
 
 /// The data of a page.
@@ -48,10 +49,10 @@ struct Header<'a> {
     /// By anomaly: the element it is about.
     anomaly_elements: Vec<Option<u32>>,
     lives: Vec<Vec<Uptime>>,
-    topology: Option<Picture>,
+    topology: Option<GraphLayout>,
     left_out: &'a [String],
     end: Nanos,
-    columns: BTreeMap<&'static str, Entry>,
+    columns: BTreeMap<&'static str, ColumnRange>,
 }
 
 #[derive(Serialize)]
@@ -78,7 +79,15 @@ impl Recording {
         let (messages, spread) = if is_short(archive) {
             (read(), follow())
         } else {
-            rayon::join(read, follow)
+            std::thread::scope(|scope| {
+                let paths = scope.spawn(follow);
+                (
+                    read(),
+                    paths
+                        .join()
+                        .unwrap_or_else(|bug| std::panic::resume_unwind(bug)),
+                )
+            })
         };
         let messages = messages.unwrap_or_else(|error| {
             left_out.push(format!(
@@ -103,11 +112,11 @@ impl Recording {
         let mut values = Values::new(options.value_bytes);
         let functions = operations::add(&mut columns, &operations, &mut ends, &mut values);
         let lags = archive.lags().unwrap_or_default();
-        columns.plain("lag.operation", lags.keys().map(|&send| send as u64));
+        columns.plain("lag.operation", lags.iter().map(|&(send, _)| send as u64));
         // 0 for what was never shown; else one more than how long it took.
         columns.plain(
             "lag.took",
-            lags.values().map(|lag| lag.map_or(0, |lag| lag + 1)),
+            lags.iter().map(|(_, lag)| lag.map_or(0, |lag| lag + 1)),
         );
         if values.cut > 0 {
             left_out.push(format!(
@@ -244,7 +253,7 @@ fn missing(
 pub struct Ends {
     names: Vec<String>,
     roles: Vec<Role>,
-    index: BTreeMap<String, u32>,
+    index: FxHashMap<String, u32>,
 }
 
 impl Ends {
@@ -252,7 +261,7 @@ impl Ends {
         let mut ends = Ends {
             names: Vec::new(),
             roles: Vec::new(),
-            index: BTreeMap::new(),
+            index: FxHashMap::default(),
         };
         // Messages that could not be read know not even the nodes.
         for node in nodes {
@@ -327,13 +336,15 @@ impl<'a> RowIndex<'a> {
     /// One more than the row that was delivered at this time; 0 if there is none.
     pub fn arrived(&self, message: u64, at: Nanos) -> u64 {
         self.first(message, |row| {
-            row.fate == Fate::Delivered && row.ended == Some(at)
+            row.fate == MessageOutcome::Delivered && row.ended == Some(at)
         })
     }
 
     /// One more than the row that was dropped; 0 if there is none.
     pub fn dropped(&self, message: u64) -> u64 {
-        self.first(message, |row| matches!(row.fate, Fate::Dropped { .. }))
+        self.first(message, |row| {
+            matches!(row.fate, MessageOutcome::Dropped { .. })
+        })
     }
 
     fn first(&self, message: u64, is: impl Fn(&Row) -> bool) -> u64 {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use data_encoding::BASE64;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_checkers::{Anomaly, Validity};
 use swelkie_engine::FaultRecord;
@@ -361,10 +361,10 @@ fn part((id, title, about): &Part) -> Markup {
 /// The recording, in an alphabet that has no markup.
 fn data(recording: &Recording) -> Markup {
     html! {
-        script #data-run type="application/octet-stream" { (PreEscaped(BASE64.encode(&recording.data))) }
+        script #data-run type="application/octet-stream" { (PreEscaped(BASE64_STANDARD.encode(&recording.data))) }
         @for (index, block) in recording.blocks.iter().enumerate() {
             script id={ "data-bodies-" (index) } type="application/octet-stream" {
-                (PreEscaped(BASE64.encode(block)))
+                (PreEscaped(BASE64_STANDARD.encode(block)))
             }
         }
     }

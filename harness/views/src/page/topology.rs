@@ -1,7 +1,8 @@
 //! Who is whose neighbour, and where they are drawn.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use rustc_hash::FxHashMap;
 use serde::Serialize;
 use swelkie_record::archive::{Archive, Messages, Window};
 
@@ -10,7 +11,7 @@ use crate::layout::positions;
 
 /// The nodes as a graph; its edges are columns.
 #[derive(Serialize)]
-pub struct Picture {
+pub struct GraphLayout {
     /// Whether nodes were told these neighbours; else they are those that sent each other
     /// messages.
     told: bool,
@@ -20,7 +21,7 @@ pub struct Picture {
 
 /// Adds the edges as columns. None where nobody told a topology and nodes sent each other
 /// nothing.
-pub fn add(columns: &mut Columns, archive: &Archive, messages: &Messages) -> Option<Picture> {
+pub fn add(columns: &mut Columns, archive: &Archive, messages: &Messages) -> Option<GraphLayout> {
     let nodes = &archive.report.plan.nodes;
     let told = told(archive, messages);
     let is_told = told.is_some();
@@ -35,7 +36,7 @@ pub fn add(columns: &mut Columns, archive: &Archive, messages: &Messages) -> Opt
     let position = positions(nodes.len(), &edges, shape);
     columns.deltas("edge.from", edges.iter().map(|edge| edge.0 as u64));
     columns.plain("edge.to", edges.iter().map(|edge| edge.1 as u64));
-    Some(Picture {
+    Some(GraphLayout {
         told: is_told,
         position: position
             .iter()
@@ -62,7 +63,7 @@ fn told(archive: &Archive, messages: &Messages) -> Option<BTreeSet<(usize, usize
 
 /// Who sent whom a message.
 fn linked(archive: &Archive, nodes: &[String]) -> BTreeSet<(usize, usize)> {
-    let index: BTreeMap<&str, usize> = (nodes.iter().map(String::as_str)).zip(0..).collect();
+    let index: FxHashMap<&str, usize> = (nodes.iter().map(String::as_str)).zip(0..).collect();
     let links = archive.report.links.iter().filter(|link| link.messages > 0);
     let ends = links.filter_map(|link| Some((*index.get(&*link.src)?, *index.get(&*link.dest)?)));
     ends.filter(|(a, b)| a != b)

@@ -85,7 +85,7 @@ pub struct Event {
 }
 
 /// Events around a moment, so many before and so many after it.
-struct Around {
+struct EventWindow {
     at: Nanos,
     each: usize,
     before: VecDeque<Event>,
@@ -93,9 +93,9 @@ struct Around {
     left_out: [u64; 2],
 }
 
-impl Around {
-    fn new(window: &Window) -> Around {
-        Around {
+impl EventWindow {
+    fn new(window: &Window) -> EventWindow {
+        EventWindow {
             at: window.at,
             each: window.limit.div_ceil(2).max(1),
             before: VecDeque::new(),
@@ -120,8 +120,8 @@ impl Around {
 
     /// Both streams in one: at the same time, what was asked and which fault began comes
     /// before messages, what was answered and which fault ended after them.
-    fn merge(self, other: Around) -> Around {
-        let mut both = Around {
+    fn merge(self, other: EventWindow) -> EventWindow {
+        let mut both = EventWindow {
             left_out: [0, 1].map(|side| self.left_out[side] + other.left_out[side]),
             before: VecDeque::new(),
             after: Vec::new(),
@@ -152,11 +152,11 @@ impl Log {
     /// What reading gives.
     pub fn read(archive: &Archive, window: &Window) -> io::Result<Log> {
         let mut last = archive.report.milestones.end.nanos();
-        let mut history = Around::new(window);
+        let mut history = EventWindow::new(window);
         if let Some(source) = open(archive, "history.jsonl")? {
             last = last.max(lines::history(source, window, |event| history.add(event))?);
         }
-        let mut messages = Around::new(window);
+        let mut messages = EventWindow::new(window);
         if let Some(source) = open(archive, "messages.jsonl")? {
             last = last.max(lines::messages(source, window, |event| {
                 messages.add(event)

@@ -17,7 +17,7 @@ use swelkie_checkers::{Element, Nanos, Outcome, Value};
 use swelkie_engine::FaultRecord;
 use swelkie_nodes::Time;
 use swelkie_record::archive::{
-    Archive, Completion, Fate, Messages, Operation, Operations, Role, Window,
+    Archive, Completion, MessageOutcome, Messages, Operation, Operations, Role, Window,
 };
 use swelkie_record::propagation::{Follow, Propagation};
 use swelkie_text::units::short_duration;
@@ -36,7 +36,7 @@ const NOTES: usize = 10;
 const TICK: usize = 9;
 
 /// Something that was counted, by column of time.
-struct Row {
+struct TimeSeries {
     label: String,
     values: Vec<f64>,
     style: Style,
@@ -202,7 +202,7 @@ fn left_out(operations: &Operations, messages: &Messages) -> Vec<String> {
 }
 
 /// Operations by how they ended, and the slowest that ended ok.
-fn of_operations(operations: &Operations, axis: &Axis) -> Vec<Row> {
+fn of_operations(operations: &Operations, axis: &Axis) -> Vec<TimeSeries> {
     let endings = [
         (Completion::Ok, GOOD),
         (Completion::Fail, BAD),
@@ -229,7 +229,7 @@ fn of_operations(operations: &Operations, axis: &Axis) -> Vec<Row> {
         *cell = cell.max(at.saturating_sub(one.invoked) as f64);
     }
     if slowest.iter().any(|&latency| latency > 0.0) {
-        rows.push(Row {
+        rows.push(TimeSeries {
             label: "slowest ok".to_owned(),
             values: slowest,
             style: Style::new(),
@@ -247,9 +247,9 @@ fn is_so(one: &Operation, ending: Option<Completion>) -> bool {
 }
 
 /// A row of what happened at all.
-fn row(word: &str, values: Vec<f64>, style: Style) -> Option<Row> {
+fn row(word: &str, values: Vec<f64>, style: Style) -> Option<TimeSeries> {
     let total: f64 = values.iter().sum();
-    (total > 0.0).then(|| Row {
+    (total > 0.0).then(|| TimeSeries {
         label: format!("{word} {}", grouped(total as u64)),
         values,
         style,
@@ -258,7 +258,7 @@ fn row(word: &str, values: Vec<f64>, style: Style) -> Option<Row> {
 }
 
 /// Messages between nodes and services when they were sent, and dropped ones by reason.
-fn of_messages(messages: &Messages, axis: &Axis) -> Vec<Row> {
+fn of_messages(messages: &Messages, axis: &Axis) -> Vec<TimeSeries> {
     let inside = |end: u32| matches!(messages.roles[end as usize], Role::Node | Role::Service);
     let between = messages
         .rows
@@ -273,7 +273,7 @@ fn of_messages(messages: &Messages, axis: &Axis) -> Vec<Row> {
         let dropped = messages
             .rows
             .iter()
-            .filter(|row| matches!(row.fate, Fate::Dropped { why, .. } if why == number));
+            .filter(|row| matches!(row.fate, MessageOutcome::Dropped { why, .. } if why == number));
         let values = axis.count(dropped.filter_map(|row| row.ended));
         rows.extend(row(&format!("dropped: {}", safe(reason)), values, BAD));
     }
@@ -286,7 +286,7 @@ fn reached(
     operations: &Operations,
     spread: &Propagation,
     axis: &Axis,
-) -> Option<Row> {
+) -> Option<TimeSeries> {
     let history = archive.history(operations);
     let mut asked: BTreeMap<Element, Nanos> = BTreeMap::new();
     for one in &history.operations {
@@ -315,7 +315,7 @@ fn reached(
         if sum > 0.0 { had / sum } else { 0.0 }
     });
     let guess = if spread.basis().exact { "" } else { "≈ " };
-    (!is_empty).then(|| Row {
+    (!is_empty).then(|| TimeSeries {
         label: format!("reached {guess}{share}%"),
         values: shares.collect(),
         style: GOOD,

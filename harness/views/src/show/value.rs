@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use swelkie_checkers::{Element, History};
-use swelkie_text::excerpt;
+use swelkie_text::{Arrange as _, excerpt};
 
 /// So many elements are offered where none is meant.
 const OFFERED: usize = 3;
@@ -88,7 +88,7 @@ fn nearest<'a>(wanted: &Value, all: impl Iterator<Item = &'a str>) -> Vec<&'a st
         _ => strsim::damerau_levenshtein(&spelled, &head(json)) as f64,
     };
     let mut all: Vec<(f64, &str)> = all.map(|json| (distance(json), json)).collect();
-    all.sort_by(|one, other| one.0.total_cmp(&other.0));
+    all.arrange_by(|one, other| one.0.total_cmp(&other.0));
     all.into_iter()
         .take(OFFERED)
         .map(|(_, json)| json)

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::{Figure, Figures};
 use swelkie_nodes::strategy::Priority;
 use swelkie_record::report::Report;
-use swelkie_text::counted;
+use swelkie_text::{Arrange as _, counted};
 
 use super::shown;
 
@@ -167,7 +167,7 @@ fn largest_first(figures: &Figures, prefix: &str) -> String {
         .filter_map(|(name, figure)| Some((figure.as_f64() as u64, name.strip_prefix(prefix)?)))
         .filter(|(count, word)| *count > 0 && !word.contains('.'))
         .collect();
-    counts.sort_by_key(|&(count, word)| (std::cmp::Reverse(count), word));
+    counts.arrange_by_key(|&(count, word)| (std::cmp::Reverse(count), word));
     let words: Vec<String> = counts
         .into_iter()
         .map(|(count, word)| format!("{word} {}", shown(Figure::Count(count))))

@@ -1,8 +1,7 @@
 //! How the page looks: colours, columns, plurals, safe text.
 
-use std::fmt::Write as _;
-
 use anstyle::{AnsiColor, Style};
+use swelkie_text::table::{self, GAP};
 use swelkie_text::{printable, uncoloured};
 
 /// Valid.
@@ -112,17 +111,12 @@ impl Page {
         self.paint(&format!("{label:<LABELS$}"), FAINT) + text
     }
 
-    /// Rows in columns: `left` of them aligned left, the others right. Colours do not
-    /// count as width; the first row is the heading. Columns that the page has no room for
+    /// Rows in columns: `left` of them aligned left, the others right. The first
+    /// row is the heading. Columns that the page has no room for
     /// stand below, beside the first one again.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
-        const GAP: usize = 2;
-        let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
-        let width = |column: usize| {
-            let cells = rows.iter().filter_map(|row| row.get(column));
-            cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
-        };
-        let widths: Vec<usize> = (0..columns).map(width).collect();
+        let widths = table::widths(rows);
+        let columns = widths.len();
         let mut next = 1;
         loop {
             let (mut shown, mut room) = (vec![0], widths.first().copied().unwrap_or(0));
@@ -131,7 +125,7 @@ impl Page {
                 shown.push(next);
                 next += 1;
             }
-            self.part(left, rows, &widths, &shown);
+            self.part(left, rows, &shown);
             if next >= columns {
                 return;
             }
@@ -139,19 +133,18 @@ impl Page {
         }
     }
 
-    fn part(&mut self, left: usize, rows: &[Vec<String>], widths: &[usize], shown: &[usize]) {
-        for (index, row) in rows.iter().enumerate() {
-            let mut line = String::new();
-            for &column in shown {
-                let cell = row.get(column).map_or("", String::as_str);
-                let width = widths.get(column).copied().unwrap_or(0);
-                let _ = match column < left {
-                    true => write!(line, "{cell:<width$}  "),
-                    false => write!(line, "{cell:>width$}  "),
-                };
-            }
+    fn part(&mut self, left: usize, rows: &[Vec<String>], shown: &[usize]) {
+        let cells = |row: &Vec<String>| {
+            shown
+                .iter()
+                .map(|&at| row.get(at).cloned().unwrap_or_default())
+                .collect()
+        };
+        let rows: Vec<_> = rows.iter().map(cells).collect();
+        let lines = table::lines(&rows, &|at| shown[at] < left);
+        for (index, line) in lines.into_iter().enumerate() {
             let line = match index {
-                0 => self.paint(line.trim_end(), FAINT),
+                0 => self.paint(&line, FAINT),
                 _ => line,
             };
             self.line(&line);

@@ -31,25 +31,27 @@ pub struct Ballot {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Tail {
+struct Tail<'a> {
     /// How many entries stay.
     after: usize,
-    entries: Vec<Entry>,
+    #[serde(borrow)]
+    entries: Vec<&'a RawValue>,
 }
 
 /// The log. Entries are counted from 1, so that 0 is before the first one.
+/// Each is kept with its JSON, since it is sent many times.
 #[derive(Debug, Default)]
-pub struct Log(Vec<Entry>);
+pub struct Log(Vec<(Entry, Box<RawValue>)>);
 
 impl Log {
     /// What earlier incarnations stored.
     pub fn restore(cx: &Context) -> (Ballot, Log) {
         let (mut ballot, mut log) = (Ballot::default(), Log::default());
-        for record in cx.stored() {
-            if let Ok(Tail { after, entries }) = serde_json::from_slice(record) {
+        for record in cx.stored().flat_map(std::str::from_utf8) {
+            if let Ok(Tail { after, entries }) = serde_json::from_str(record) {
                 log.0.truncate(after);
-                log.0.extend(entries);
-            } else if let Ok(stored) = serde_json::from_slice(record) {
+                log.0.extend(entries.into_iter().map_while(read));
+            } else if let Ok(stored) = serde_json::from_str(record) {
                 ballot = stored;
             }
         }
@@ -65,38 +67,45 @@ impl Log {
     pub fn term(&self, index: usize) -> Option<u64> {
         match index {
             0 => Some(0),
-            _ => self.0.get(index - 1).map(|entry| entry.term),
+            _ => self.0.get(index - 1).map(|(entry, _)| entry.term),
         }
     }
 
     /// The entry at this place.
     pub fn entry(&self, index: usize) -> &Entry {
-        &self.0[index - 1]
+        &self.0[index - 1].0
     }
 
     /// Up to `most` entries after this place.
-    pub fn after(&self, index: usize, most: usize) -> &[Entry] {
-        &self.0[index..(index + most).min(self.0.len())]
+    pub fn after(&self, index: usize, most: usize) -> Vec<&RawValue> {
+        self.0[index..]
+            .iter()
+            .take(most)
+            .map(|(_, json)| &**json)
+            .collect()
     }
 
     /// Makes these entries follow the first `after`. What is there already stays, with all that
     /// follows it: an old message must not undo what a newer one brought.
-    pub fn splice(&mut self, after: usize, entries: Vec<Entry>, cx: &mut Context) {
-        let known = entries.iter().zip(after + 1..);
+    /// Returns where they end.
+    pub fn splice(&mut self, after: usize, entries: &[&RawValue], cx: &mut Context) -> usize {
+        let read: Vec<_> = entries.iter().copied().map_while(read).collect();
+        let end = after + read.len();
+        let known = read.iter().zip(after + 1..);
         let known = known
-            .take_while(|(entry, index)| self.term(*index) == Some(entry.term))
+            .take_while(|((entry, _), index)| self.term(*index) == Some(entry.term))
             .count();
-        let entries: Vec<Entry> = entries.into_iter().skip(known).collect();
-        if entries.is_empty() {
-            return;
+        if known < read.len() {
+            let (after, entries) = (after + known, entries[known..read.len()].to_vec());
+            cx.store(&Tail { after, entries });
+            cx.sync();
+            self.0.truncate(after);
+            self.0.extend(read.into_iter().skip(known));
         }
-        let tail = Tail {
-            after: after + known,
-            entries,
-        };
-        cx.store(&tail);
-        cx.sync();
-        self.0.truncate(tail.after);
-        self.0.extend(tail.entries);
+        end
     }
+}
+
+fn read(json: &RawValue) -> Option<(Entry, Box<RawValue>)> {
+    Some((serde_json::from_str(json.get()).ok()?, json.to_owned()))
 }

@@ -21,10 +21,10 @@ mod log;
 mod tests;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::RngExt as _;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -54,7 +54,7 @@ pub struct Raft {
     done: usize,
     registers: Registers,
     /// The last request of each client that was carried out: a copy of it changes nothing.
-    served: BTreeMap<NodeId, u64>,
+    served: FxHashMap<NodeId, u64>,
     /// When this node wants to be the leader unless it hears from one.
     deadline: Time,
 }
@@ -62,9 +62,9 @@ pub struct Raft {
 enum Role {
     Follower,
     /// Who votes for it.
-    Candidate(BTreeSet<NodeId>),
+    Candidate(FxHashSet<NodeId>),
     /// How much of the log each follower was sent, and how much it has.
-    Leader(BTreeMap<NodeId, Progress>),
+    Leader(FxHashMap<NodeId, Progress>),
 }
 
 #[derive(Clone, Copy, Default)]
@@ -94,7 +94,8 @@ struct Candidacy {
 struct Append<'a> {
     after: usize,
     after_term: u64,
-    entries: Cow<'a, [Entry]>,
+    #[serde(borrow)]
+    entries: Vec<&'a RawValue>,
     committed: usize,
 }
 
@@ -136,7 +137,7 @@ impl Raft {
             committed: 0,
             done: 0,
             registers: Registers::default(),
-            served: BTreeMap::new(),
+            served: FxHashMap::default(),
             deadline: Time::ZERO,
         }
     }
@@ -175,7 +176,7 @@ impl Raft {
         };
         self.enter(ballot, cx);
         self.be_patient(cx);
-        self.role = Role::Candidate(BTreeSet::new());
+        self.role = Role::Candidate(FxHashSet::default());
         for peer in &self.peers {
             let last = self.log.len();
             let last_term = self.log.term(last).expect("the last entry");
@@ -234,7 +235,8 @@ impl Raft {
             node,
             request,
         };
-        self.log.splice(self.log.len(), vec![entry], cx);
+        let entry = serde_json::value::to_raw_value(&entry).expect("an entry serialises");
+        self.log.splice(self.log.len(), &[&entry], cx);
         self.spread(cx);
         self.commit(cx);
     }
@@ -264,7 +266,7 @@ impl Raft {
         let append = Append {
             after,
             after_term: self.log.term(after).expect("an entry that was sent"),
-            entries: Cow::Borrowed(entries),
+            entries,
             committed: self.committed,
         };
         self.tell(peer, "append", append, cx);
@@ -279,9 +281,7 @@ impl Raft {
             let refused = true;
             return self.tell(leader, "appended", Appended { stored, refused }, cx);
         }
-        let stored = append.after + append.entries.len();
-        self.log
-            .splice(append.after, append.entries.into_owned(), cx);
+        let stored = self.log.splice(append.after, &append.entries, cx);
         self.committed = self.committed.max(append.committed.min(stored));
         self.carry_out(cx);
         let refused = false;
@@ -313,7 +313,11 @@ impl Raft {
         let Role::Leader(followers) = &self.role else {
             return;
         };
-        let mut stored: Vec<usize> = followers.values().map(|one| one.stored).collect();
+        let mut stored: Vec<usize> = self
+            .peers
+            .iter()
+            .map(|peer| followers[peer].stored)
+            .collect();
         stored.push(self.log.len());
         stored.sort_unstable();
         let common = stored[stored.len() - self.majority()];

@@ -114,6 +114,7 @@ impl Merkle {
     }
 
     /// The hash of a part.
+    #[inline]
     fn hash(&self, level: u32, part: u64) -> u64 {
         match level
             .checked_sub(1)
@@ -138,10 +139,11 @@ impl Merkle {
     ) {
         if level < self.depth() {
             for some in parts.chunks((batch / PARTS as usize).max(1)) {
-                let below = some
-                    .iter()
-                    .flat_map(|part| part * PARTS..(part + 1) * PARTS);
-                let hashes = below.map(|part| self.hash(level + 1, part)).collect();
+                let known = &self.levels[level as usize];
+                let mut hashes = Vec::with_capacity(some.len() * PARTS as usize);
+                for part in some {
+                    hashes.extend_from_slice(&known[(part * PARTS) as usize..][..PARTS as usize]);
+                }
                 let parts = some.to_vec();
                 let said = Parts::Hashes {
                     level,
@@ -153,8 +155,9 @@ impl Merkle {
             return;
         }
         let (mut some, mut counts, mut keys) = (Vec::new(), Vec::new(), Vec::new());
+        let mut own = Vec::new();
         for &part in parts {
-            let own: Vec<u64> = self.within(level, part).map(|(key, _)| key).collect();
+            self.within(level, part).for_each(|(key, _)| own.push(key));
             if !some.is_empty() && keys.len() + some.len() + own.len() >= batch {
                 let said = Parts::Keys {
                     level,
@@ -166,7 +169,7 @@ impl Merkle {
             }
             some.push(part);
             counts.push(own.len() as u64);
-            keys.extend(own);
+            keys.append(&mut own);
         }
         if !some.is_empty() {
             let said = Parts::Keys {
@@ -260,13 +263,14 @@ impl Digest for Merkle {
                 counts,
                 keys,
             } => {
-                let mut rest = &keys[..];
+                let (mut rest, mut own) = (&keys[..], Vec::new());
                 for (&part, &count) in parts.iter().zip(counts) {
                     let (listed, others) = rest.split_at(rest.len().min(count as usize));
                     rest = others;
                     let mut listed = listed.to_vec();
                     listed.sort_unstable();
-                    let mut own: Vec<_> = self.within(*level, part).collect();
+                    own.clear();
+                    self.within(*level, part).for_each(|one| own.push(one));
                     own.sort_unstable();
                     differences(&listed, &own, flow, out);
                 }

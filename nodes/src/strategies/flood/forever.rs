@@ -21,7 +21,7 @@
 
 use std::convert::Infallible;
 
-use super::once::Told;
+use super::once::Push;
 use crate::parameters::{Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy};
 
@@ -40,7 +40,7 @@ impl Strategy for Forever {
     const STORMS: bool = true;
 
     type Config = ();
-    type Message = Told;
+    type Message = Push;
     type Record = Infallible;
 
     fn configure(_settings: &Settings) -> Result<(), String> {
@@ -52,12 +52,12 @@ impl Strategy for Forever {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Told(rumor));
+        cx.tell(cx.neighbours(), None, Push(rumor));
     }
 
-    fn on_receive(&mut self, _from: Peer, &Told(rumor): &Told, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, _from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
         cx.deliver(rumor);
-        cx.tell(cx.neighbours(), None, Told(rumor));
+        cx.tell(cx.neighbours(), None, Push(rumor));
     }
 }
 
@@ -72,9 +72,9 @@ mod tests {
     fn everything_heard_is_told_to_all_neighbours_known_or_not() {
         let mut probe = Probe::<Forever>::new("flood-forever", 9);
         probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = vec![(vec![2, 3], "Told(Rumor(7))".to_owned())];
+        let told = vec![(vec![2, 3], "Push(Rumor(7))".to_owned())];
         for _ in 0..3 {
-            assert_eq!(probe.receive(2, Told(Rumor(7))), told);
+            assert_eq!(probe.receive(2, Push(Rumor(7))), told);
         }
         assert_eq!(probe.known(), [7]);
     }

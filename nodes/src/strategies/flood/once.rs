@@ -26,9 +26,9 @@ pub struct Flood;
 
 /// What nodes say: here is a rumor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Told(pub Rumor);
+pub struct Push(pub Rumor);
 
-impl Wire for Told {
+impl Wire for Push {
     fn write(&self, out: &mut Writer) {
         out.kind("broadcast");
         out.rumor("message", self.0);
@@ -36,7 +36,7 @@ impl Wire for Told {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         (kind == "broadcast").then_some(())?;
-        body.rumor("message").map(Told)
+        body.rumor("message").map(Push)
     }
 
     fn carried(&self) -> usize {
@@ -54,7 +54,7 @@ impl Strategy for Flood {
     };
 
     type Config = ();
-    type Message = Told;
+    type Message = Push;
     type Record = Infallible;
 
     fn configure(_settings: &Settings) -> Result<(), String> {
@@ -66,12 +66,12 @@ impl Strategy for Flood {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Told(rumor));
+        cx.tell(cx.neighbours(), None, Push(rumor));
     }
 
-    fn on_receive(&mut self, from: Peer, &Told(rumor): &Told, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
-            cx.tell(cx.neighbours(), Some(from), Told(rumor));
+            cx.tell(cx.neighbours(), Some(from), Push(rumor));
         }
     }
 }
@@ -91,10 +91,10 @@ mod tests {
     fn what_is_new_is_told_once_to_the_neighbours_except_its_sender() {
         let mut probe = Probe::<Flood>::new("flood", 9);
         probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = |to: &[u32], rumor: u32| vec![(to.to_vec(), format!("Told(Rumor({rumor}))"))];
+        let told = |to: &[u32], rumor: u32| vec![(to.to_vec(), format!("Push(Rumor({rumor}))"))];
         assert_eq!(probe.broadcast(5), told(&[2, 3], 5));
-        assert_eq!(probe.receive(2, Told(Rumor(7))), told(&[3], 7));
-        assert_eq!(probe.receive(3, Told(Rumor(7))), []);
+        assert_eq!(probe.receive(2, Push(Rumor(7))), told(&[3], 7));
+        assert_eq!(probe.receive(3, Push(Rumor(7))), []);
         assert_eq!(probe.known(), [5, 7]);
     }
 

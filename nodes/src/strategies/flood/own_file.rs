@@ -32,9 +32,9 @@ pub struct OwnFile;
 
 /// What nodes say: here are rumors.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct News(pub Vec<Rumor>);
+pub struct Batch(pub Vec<Rumor>);
 
-impl Wire for News {
+impl Wire for Batch {
     fn write(&self, out: &mut Writer) {
         out.kind("gossip");
         out.rumors("messages", &self.0);
@@ -42,7 +42,7 @@ impl Wire for News {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         (kind == "gossip").then_some(())?;
-        body.rumors("messages").map(News)
+        body.rumors("messages").map(Batch)
     }
 
     fn carried(&self) -> usize {
@@ -66,7 +66,7 @@ impl Strategy for OwnFile {
 
     /// Rumors in a message.
     type Config = usize;
-    type Message = News;
+    type Message = Batch;
     type Record = Infallible;
 
     fn configure(settings: &Settings) -> Result<usize, String> {
@@ -80,19 +80,19 @@ impl Strategy for OwnFile {
     fn on_neighbours(&mut self, cx: &mut Context<Self>) {
         let stored: Vec<Rumor> = cx.known().collect();
         for batch in stored.chunks(*cx.config()) {
-            cx.tell(cx.neighbours(), None, News(batch.to_vec()));
+            cx.tell(cx.neighbours(), None, Batch(batch.to_vec()));
         }
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, News(vec![rumor]));
+        cx.tell(cx.neighbours(), None, Batch(vec![rumor]));
     }
 
-    fn on_receive(&mut self, from: Peer, message: &News, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, from: Peer, message: &Batch, cx: &mut Context<Self>) {
         let mut new = message.0.clone();
         new.retain(|&rumor| cx.deliver(rumor));
         if !new.is_empty() {
-            cx.tell(cx.neighbours(), Some(from), News(new));
+            cx.tell(cx.neighbours(), Some(from), Batch(new));
         }
     }
 }

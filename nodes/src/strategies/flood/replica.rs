@@ -320,8 +320,12 @@ impl<M: Policy> Strategy for Replica<M> {
     fn on_receive(&mut self, from: Peer, message: &Gossip, cx: &mut Context<Self>) {
         match message {
             Gossip::Told(rumors) => {
-                let mut new = rumors.clone();
-                new.retain(|&rumor| cx.deliver(rumor));
+                let mut new = Vec::new();
+                for &rumor in rumors {
+                    if cx.deliver(rumor) {
+                        new.push(rumor);
+                    }
+                }
                 if new.len() < rumors.len()
                     && let Ok(at) = self.find(from)
                 {

@@ -159,7 +159,11 @@ impl Leader {
     }
 
     /// Sends what is fresh, as often as it takes until it is acknowledged.
-    fn tell(&mut self, fresh: Fresh, cx: &mut Context<Self>) {
+    fn tell(
+        &mut self,
+        fresh: impl IntoIterator<Item = (Peer, Vec<Rumor>)>,
+        cx: &mut Context<Self>,
+    ) {
         let now = cx.now();
         let Config {
             retry, patience, ..
@@ -214,7 +218,7 @@ impl Leader {
             .links
             .iter()
             .map(|(&peer, link)| (peer, link.batched(now)));
-        let due: Fresh = due.filter(|(_, rumors)| !rumors.is_empty()).collect();
+        let due: Vec<_> = due.filter(|(_, rumors)| !rumors.is_empty()).collect();
         self.tell(due, cx);
         self.batching = false;
         self.set_batch_timer(cx);

@@ -15,7 +15,7 @@
 use std::convert::Infallible;
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategies::flood::once::Told;
+use crate::strategies::flood::once::Push;
 use crate::strategy::{About, Context, Peer, Rumor, Strategy};
 
 /// The sampling strategy. See the module.
@@ -50,8 +50,8 @@ impl Sample {
         };
         let except = from.filter(|_| !config.back);
         match config.size {
-            Size::Fixed(count) => cx.tell_some(among, count, except, Told(rumor)),
-            Size::Each(probability) => cx.tell_each(among, probability, except, Told(rumor)),
+            Size::Fixed(count) => cx.tell_some(among, count, except, Push(rumor)),
+            Size::Each(probability) => cx.tell_each(among, probability, except, Push(rumor)),
         }
     }
 }
@@ -91,7 +91,7 @@ impl Strategy for Sample {
     };
 
     type Config = Config;
-    type Message = Told;
+    type Message = Push;
     type Record = Infallible;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
@@ -117,7 +117,7 @@ impl Strategy for Sample {
     }
 
     #[inline]
-    fn on_receive(&mut self, from: Peer, &Told(rumor): &Told, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
             Sample::tell(rumor, Some(from), cx);
         }
@@ -139,18 +139,18 @@ mod tests {
             let sent = if rumor % 2 == 0 {
                 probe.broadcast(rumor)
             } else {
-                probe.receive(3, Told(Rumor(rumor)))
+                probe.receive(3, Push(Rumor(rumor)))
             };
             let [(dests, said)] = &sent[..] else {
                 panic!("one message: {sent:?}")
             };
-            assert_eq!(said, &format!("Told(Rumor({rumor}))"));
+            assert_eq!(said, &format!("Push(Rumor({rumor}))"));
             let mut dests = dests.clone();
             dests.sort_unstable();
             dests.dedup();
             assert_eq!(dests.len(), 7);
             assert!(dests.iter().all(|&dest| dest > 0 && dest < 25));
-            assert_eq!(probe.receive(5, Told(Rumor(rumor))), []);
+            assert_eq!(probe.receive(5, Push(Rumor(rumor))), []);
         }
     }
 
@@ -159,8 +159,8 @@ mod tests {
         let spec = "sample:share=100%,among=neighbours,back=no";
         let mut probe = Probe::<Sample>::new(spec, 25);
         probe.neighbours = vec![Peer(4), Peer(8), Peer(2)];
-        let sent = probe.receive(8, Told(Rumor(1)));
-        assert_eq!(sent, [(vec![4, 2], "Told(Rumor(1))".to_owned())]);
+        let sent = probe.receive(8, Push(Rumor(1)));
+        assert_eq!(sent, [(vec![4, 2], "Push(Rumor(1))".to_owned())]);
     }
 
     /// The share of broadcasts from node 0 that reach everybody.

@@ -48,9 +48,9 @@ pub struct Config {
 
 /// What nodes say: here is what is new.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct News(pub Vec<Rumor>);
+pub struct Batch(pub Vec<Rumor>);
 
-impl Wire for News {
+impl Wire for Batch {
     fn write(&self, out: &mut Writer) {
         out.kind("news");
         out.rumors("messages", &self.0);
@@ -58,7 +58,7 @@ impl Wire for News {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         (kind == "news").then_some(())?;
-        body.rumors("messages").map(News)
+        body.rumors("messages").map(Batch)
     }
 
     fn carried(&self) -> usize {
@@ -107,7 +107,7 @@ impl Strategy for SampleRounds {
     };
 
     type Config = Config;
-    type Message = News;
+    type Message = Batch;
     type Record = Infallible;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
@@ -128,7 +128,7 @@ impl Strategy for SampleRounds {
         self.note(rumor, cx);
     }
 
-    fn on_receive(&mut self, _from: Peer, News(rumors): &News, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, _from: Peer, Batch(rumors): &Batch, cx: &mut Context<Self>) {
         for &rumor in rumors {
             if cx.deliver(rumor) {
                 self.note(rumor, cx);
@@ -159,13 +159,13 @@ impl Strategy for SampleRounds {
                     .filter(|_| cx.rng().random_bool(config.subset))
                     .collect();
                 if !told.is_empty() {
-                    cx.send(peer, News(told));
+                    cx.send(peer, Batch(told));
                 }
             }
         } else if config.share > 0.0 {
-            cx.tell_each(among, config.share, None, News(news));
+            cx.tell_each(among, config.share, None, Batch(news));
         } else {
-            cx.tell_some(among, config.fanout, None, News(news));
+            cx.tell_some(among, config.fanout, None, Batch(news));
         }
     }
 }
@@ -190,15 +190,15 @@ mod tests {
     fn a_sample_is_drawn_per_round_and_told_all_that_is_new_since_the_last() {
         let mut probe = Probe::<SampleRounds>::new("sample-rounds:fanout=3", 25);
         assert_eq!(probe.broadcast(1), []);
-        assert_eq!(probe.receive(4, News(vec![Rumor(1), Rumor(2)])), []);
+        assert_eq!(probe.receive(4, Batch(vec![Rumor(1), Rumor(2)])), []);
         assert_eq!(probe.timers.len(), 1);
         let sent = probe.wait();
         assert_eq!(sent.len(), 1);
         assert_eq!(sent[0].0.len(), 3);
-        assert_eq!(sent[0].1, "News([Rumor(1), Rumor(2)])");
+        assert_eq!(sent[0].1, "Batch([Rumor(1), Rumor(2)])");
         assert!(probe.timers.is_empty(), "silent when idle");
         probe.broadcast(3);
-        assert_eq!(probe.wait()[0].1, "News([Rumor(3)])");
+        assert_eq!(probe.wait()[0].1, "Batch([Rumor(3)])");
     }
 
     #[test]

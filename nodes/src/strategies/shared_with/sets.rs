@@ -43,14 +43,14 @@ use crate::strategy::{
 #[derive(Debug, Default)]
 pub struct SharedWith {
     /// The rumors that not everybody is known to have.
-    open: BTreeMap<Rumor, Shared>,
+    open: BTreeMap<Rumor, Holders>,
     /// A round will come.
     awaited: bool,
 }
 
 /// With whom one rumor was shared.
 #[derive(Debug, Default)]
-struct Shared {
+struct Holders {
     /// The set, ascending.
     with: Vec<Peer>,
     /// Who was told and did not acknowledge it yet, and when.
@@ -106,14 +106,14 @@ impl Wire for Message {
 
 /// A stored line: this peer came into the sets of these rumors.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Grown {
+pub struct SetUpdate {
     /// The peer.
     pub with: Peer,
     /// The rumors.
     pub rumors: Vec<Rumor>,
 }
 
-impl Wire for Grown {
+impl Wire for SetUpdate {
     fn write(&self, out: &mut Writer) {
         out.kind("shared");
         out.peer("with", self.with);
@@ -122,14 +122,14 @@ impl Wire for Grown {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         (kind == "shared").then_some(())?;
-        Some(Grown {
+        Some(SetUpdate {
             with: body.peer("with")?,
             rumors: body.rumors("messages")?,
         })
     }
 }
 
-impl Shared {
+impl Holders {
     fn contains(&self, peer: Peer) -> bool {
         self.with.binary_search(&peer).is_ok()
     }
@@ -185,7 +185,7 @@ impl SharedWith {
             shared.is_some_and(|shared| shared.insert(with))
         });
         if !rumors.is_empty() {
-            cx.store(Grown { with, rumors });
+            cx.store(SetUpdate { with, rumors });
         }
     }
 
@@ -271,7 +271,7 @@ impl Strategy for SharedWith {
 
     type Config = Config;
     type Message = Message;
-    type Record = Grown;
+    type Record = SetUpdate;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {
@@ -288,7 +288,7 @@ impl Strategy for SharedWith {
         SharedWith::default()
     }
 
-    fn on_record(&mut self, record: Grown, _cx: &mut Context<Self>) {
+    fn on_record(&mut self, record: SetUpdate, _cx: &mut Context<Self>) {
         for rumor in record.rumors {
             self.open.entry(rumor).or_default().insert(record.with);
         }
@@ -307,7 +307,7 @@ impl Strategy for SharedWith {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.open.insert(rumor, Shared::default());
+        self.open.insert(rumor, Holders::default());
         self.await_round(cx);
     }
 
@@ -316,7 +316,7 @@ impl Strategy for SharedWith {
             Message::Told(rumors) => {
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
-                        self.open.insert(rumor, Shared::default());
+                        self.open.insert(rumor, Holders::default());
                     }
                     if let Some(shared) = self.open.get_mut(&rumor) {
                         shared.insert(from);

@@ -5,9 +5,9 @@
 
 use std::borrow::Cow;
 use std::cell::{RefCell, RefMut};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -19,13 +19,13 @@ use crate::values::{Values, canonical};
 
 /// What a node has heard of. See the module.
 #[derive(Debug, Default)]
-pub struct Heard {
+pub struct RumorTable {
     members: Arc<Roster>,
     values: Values,
     /// Most strategies never ask for them.
     keys: RefCell<Keys>,
     /// Only of those that have any.
-    attributes: BTreeMap<Rumor, Attributes>,
+    attributes: FxHashMap<Rumor, Attributes>,
     /// What clients see, and the same as JSON, separated by commas.
     shown: Vec<Rumor>,
     listed: String,
@@ -35,10 +35,10 @@ pub struct Heard {
 #[derive(Debug, Default)]
 struct Keys {
     of: Vec<u64>,
-    rumors: BTreeMap<u64, Rumor>,
+    rumors: FxHashMap<u64, Rumor>,
 }
 
-impl Heard {
+impl RumorTable {
     /// The keys of all rumors.
     fn keys(&self) -> RefMut<'_, Keys> {
         let mut keys = self.keys.borrow_mut();
@@ -116,7 +116,7 @@ impl Heard {
     }
 }
 
-impl Names for Heard {
+impl Names for RumorTable {
     fn write_rumor(&self, rumor: Rumor, out: &mut Vec<u8>) {
         out.extend_from_slice(self.text(rumor).as_bytes());
     }
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_value_says_how_urgent_it_is_and_how_far_it_may_go() {
-        let mut heard = Heard::default();
+        let mut heard = RumorTable::default();
         let mut of = |json: &str| {
             let rumor = heard.read_rumor(json);
             heard.attributes(rumor)
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn equal_values_have_the_same_key_however_they_are_spelled_and_are_found_by_it() {
-        let (mut one, mut other) = (Heard::default(), Heard::default());
+        let (mut one, mut other) = (RumorTable::default(), RumorTable::default());
         let (a, b) = (one.read_rumor(r#"{"a":1,"b":2}"#), one.read_rumor("5"));
         other.read_rumor("\"x\"");
         let c = other.read_rumor(r#"{"b": 2,"a": 1}"#);

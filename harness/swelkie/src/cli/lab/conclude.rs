@@ -11,7 +11,7 @@ use swelkie_lab::result::CellResult;
 use swelkie_lab::table;
 use swelkie_lab::threshold::Threshold;
 
-use super::What;
+use super::ExperimentFlags;
 use crate::cli::{Failure, print};
 
 /// What came of an experiment.
@@ -41,7 +41,7 @@ impl Results {
 pub fn conclude(
     experiment: &Experiment,
     results: &Results,
-    what: &What,
+    what: &ExperimentFlags,
     directory: &Path,
 ) -> Result<u8, Failure> {
     let Results { cells, thresholds } = results;
@@ -81,7 +81,7 @@ pub fn conclude(
     Ok(status)
 }
 
-fn tables(results: &Results, what: &What) -> String {
+fn tables(results: &Results, what: &ExperimentFlags) -> String {
     let Results { cells, thresholds } = results;
     let mut figures = what.figures.clone();
     if figures.is_empty() {

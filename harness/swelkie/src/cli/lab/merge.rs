@@ -9,14 +9,14 @@ use swelkie_lab::shard::Shard;
 use swelkie_lab::store::Store;
 
 use super::conclude::{Results, conclude};
-use super::{What, play};
+use super::{ExperimentFlags, play};
 use crate::cli::Failure;
 
 /// Cells are missing: what the targets cannot be judged by.
 const INCOMPLETE: u8 = 2;
 
 /// Puts the parts of each experiment together. Returns the exit status.
-pub fn all(experiments: Vec<Experiment>, what: &What) -> Result<u8, Failure> {
+pub fn all(experiments: Vec<Experiment>, what: &ExperimentFlags) -> Result<u8, Failure> {
     let mut worst = 0;
     for mut experiment in experiments {
         play::prepare(&mut experiment, what);
@@ -27,7 +27,7 @@ pub fn all(experiments: Vec<Experiment>, what: &What) -> Result<u8, Failure> {
     Ok(worst)
 }
 
-fn one(experiment: &Experiment, what: &What) -> Result<u8, Failure> {
+fn one(experiment: &Experiment, what: &ExperimentFlags) -> Result<u8, Failure> {
     let directory = what.out.join(&experiment.name);
     let (mut parts, of) = parts(&directory)?;
     let store = Store::<CellResult>::open(&directory);

@@ -15,22 +15,17 @@ use swelkie_text::units::short_duration;
 
 use super::conclude::{Results, conclude};
 use super::progress::Progress;
-use super::{How, What};
+use super::{ExperimentFlags, PlayFlags};
 use crate::cli::{Failure, Signals, print};
 
 const INTERRUPTED: u8 = 130;
 
 /// Plays experiments one after the other. Returns the exit status.
 #[expect(clippy::disallowed_methods, reason = "says how long each took")]
-pub fn all(experiments: Vec<Experiment>, how: &How) -> Result<u8, Failure> {
-    if let Some(jobs) = how.jobs {
-        if jobs == 0 {
-            let text = "--jobs 0: expected at least 1 thread".to_owned();
-            return Err(Failure::Usage(text));
-        }
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs);
-        let started = pool.build_global();
-        started.map_err(|error| Failure::Ours(error.to_string()))?;
+pub fn all(experiments: Vec<Experiment>, how: &PlayFlags) -> Result<u8, Failure> {
+    if how.jobs == Some(0) {
+        let text = "--jobs 0: expected at least 1 thread".to_owned();
+        return Err(Failure::Usage(text));
     }
     let signals = Signals::install()?;
     let several = experiments.len() > 1;
@@ -67,14 +62,18 @@ pub fn worse(one: u8, other: u8) -> u8 {
 }
 
 /// Makes an experiment what was asked for.
-pub fn prepare(experiment: &mut Experiment, what: &What) {
+pub fn prepare(experiment: &mut Experiment, what: &ExperimentFlags) {
     if let Some(seed) = what.seed {
         experiment.seed = Seed(seed);
     }
     experiment.prepare(what.full);
 }
 
-fn one(mut experiment: Experiment, how: &How, stop: &AtomicBool) -> Result<(u8, Results), Failure> {
+fn one(
+    mut experiment: Experiment,
+    how: &PlayFlags,
+    stop: &AtomicBool,
+) -> Result<(u8, Results), Failure> {
     prepare(&mut experiment, &how.what);
     let mut directory = how.what.out.join(&experiment.name);
     if let Some(shard) = how.shard {
@@ -93,7 +92,9 @@ fn one(mut experiment: Experiment, how: &How, stop: &AtomicBool) -> Result<(u8, 
     }
     let pieces = experiment.cells.len() + experiment.searches.len();
     let progress = Progress::new(pieces, how.what.quiet);
+    let cores = || std::thread::available_parallelism().map_or(1, usize::from);
     let control = Control {
+        jobs: how.jobs.unwrap_or_else(cores),
         stop,
         progress: &|trials| progress.more(trials),
     };

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_nodes::registry;
+use swelkie_text::toml::Spanned;
 
-use super::{How, What, play};
+use super::{ExperimentFlags, PlayFlags, play};
 use crate::cli::Failure;
 
 /// Shown under `swelkie lab threshold --help`.
@@ -81,8 +82,8 @@ pub struct ThresholdArguments {
 /// Finds them.
 pub fn run(arguments: &ThresholdArguments) -> Result<u8, Failure> {
     let experiment = arguments.experiment().map_err(Failure::Usage)?;
-    let how = How {
-        what: What {
+    let how = PlayFlags {
+        what: ExperimentFlags {
             out: arguments.out.clone(),
             seed: Some(arguments.seed),
             full: true,
@@ -114,11 +115,17 @@ impl ThresholdArguments {
             "{name}:{assignments}{before}{vary}={{{vary}}}",
             vary = self.vary
         );
-        let one = |text: &str| Values(vec![text.to_owned()]);
+        let all = |texts: &[String]| -> Values {
+            texts
+                .iter()
+                .map(|text| Spanned::new(0..0, text.clone()))
+                .collect()
+        };
+        let one = |text: &str| all(&[text.to_owned()]);
         let mut of = Block::default();
         of.conditions = [
             ("strategy", one(&strategy)),
-            ("nodes", Values(self.nodes.clone())),
+            ("nodes", all(&self.nodes)),
             ("topology", one(&self.topology)),
             ("latency", one(&self.latency)),
             ("loss", one(&self.loss)),
@@ -132,7 +139,7 @@ impl ThresholdArguments {
         let searches = SearchBlock {
             seek: self.vary.clone(),
             of,
-            target: Values(self.target.clone()),
+            target: all(&self.target),
             resolution: self.resolution,
             trials: self.trials,
             expect: None,

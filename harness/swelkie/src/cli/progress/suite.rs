@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use swelkie::suite::{Case, Rung, Standing, Watcher, case_line};
+use crate::suite::{Case, Rung, SuiteState, Watcher, case_line};
 use swelkie_record::report::PlanSummary;
 use swelkie_text::units::{exact_duration, short_duration};
 
@@ -50,7 +50,7 @@ impl SuiteProgress {
         self.line.clear();
     }
 
-    fn told(&self, standing: &Standing) -> String {
+    fn told(&self, standing: &SuiteState) -> String {
         let of = self
             .all
             .map_or_else(String::new, |all| format!(" of {all}"));
@@ -81,7 +81,7 @@ impl Watcher for SuiteProgress {
         self.line.print(line);
     }
 
-    fn stands(&mut self, standing: &Standing) {
+    fn stands(&mut self, standing: &SuiteState) {
         self.line.stands(|| self.told(standing));
     }
 }

@@ -5,9 +5,9 @@ use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::Path;
 
-use swelkie::suite::file::{self, Block, File, SeedsAsked};
-use swelkie::suite::{self, Rung, SHIPPED, Seeds};
-use swelkie_network::faults::mistake::{Mistake, Source};
+use crate::suite::file::{self, Block, File, SeedsAsked};
+use crate::suite::{self, Rung, SHIPPED, Seeds};
+use swelkie_text::mistake::{Mistake, Source};
 use swelkie_text::{closest, hint};
 
 use super::SuiteArguments;
@@ -131,7 +131,7 @@ struct Maker<'a> {
     /// Mistakes in other files, such as a schedule of faults.
     foreign: Vec<String>,
     warnings: Vec<String>,
-    file: &'a File,
+    file: &'a File<'a>,
     /// Whether it comes with Swelkie: then the command line says what is tested, and how.
     shipped: bool,
 }
@@ -219,7 +219,7 @@ impl Maker<'_> {
             return None;
         }
         let span = mentioned(text, settings).unwrap_or_else(|| {
-            let span = block.name.as_ref().map(toml::Spanned::span);
+            let span = block.name.as_ref().map(|name| name.span());
             span.unwrap_or_else(|| block.span.clone())
         });
         let mistake = Mistake::at(span, format!("rung `{name}` cannot be run"));

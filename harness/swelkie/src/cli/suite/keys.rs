@@ -13,14 +13,14 @@ use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
+use crate::suite::file::{self, RUNG};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, Args as _, CommandFactory as _, FromArgMatches as _};
-use swelkie::suite::file::{self, RUNG, Table, unknown_key, word};
-use swelkie_network::faults::mistake::Mistake;
 use swelkie_text::either;
+use swelkie_text::mistake::Mistake;
+use swelkie_text::toml::{DeString, DeTable, DeValue, Item, Spanned, scalar, unknown_key};
 use swelkie_workloads::topology;
-use toml::{Spanned, Value};
 
 use super::rung::written;
 use crate::cli::arguments::TestArguments;
@@ -160,8 +160,8 @@ impl Keys {
     }
 
     /// Reads the keys of a table. What is wrong with them goes to `mistakes`.
-    pub fn read(&self, table: &Table, place: &str, mistakes: &mut Vec<Mistake>) -> Vec<Setting> {
-        let read = |(key, value): (&Spanned<String>, &Spanned<Value>)| {
+    pub fn read(&self, table: &DeTable, place: &str, mistakes: &mut Vec<Mistake>) -> Vec<Setting> {
+        let read = |(key, value): (&Spanned<DeString>, &Item)| {
             let read = self.setting_of(key, value, place);
             read.map_err(|mistake| mistakes.push(mistake)).ok()
         };
@@ -170,19 +170,19 @@ impl Keys {
 
     fn setting_of(
         &self,
-        key: &Spanned<String>,
-        value: &Spanned<Value>,
+        key: &Spanned<DeString>,
+        value: &Item,
         place: &str,
     ) -> Result<Setting, Mistake> {
         let name = key.get_ref();
         let known = self.arguments().find(|(known, _)| known == name);
         let (_, argument) = known.ok_or_else(|| self.unknown(key, place))?;
-        let values = self.values(name, value.get_ref(), argument);
+        let values = self.values(name, value, argument);
         let wrong = |expected: String| {
             Mistake::at(value.span(), format!("`{name}` cannot be this")).label(expected)
         };
         let mut setting = Setting::new(argument, values.map_err(wrong)?, value.span());
-        if value.get_ref() == &Value::Boolean(false) {
+        if value.get_ref().as_bool() == Some(false) {
             setting.flags.clear();
         }
         // Alone, so that a complaint is about this key.
@@ -204,7 +204,7 @@ impl Keys {
         TestArguments::from_arg_matches(&matches)
     }
 
-    fn unknown(&self, key: &Spanned<String>, place: &str) -> Mistake {
+    fn unknown(&self, key: &Spanned<DeString>, place: &str) -> Mistake {
         let name = key.get_ref();
         if let Some((_, instead)) = FLAGS.iter().find(|row| row.0 == name) {
             let title = format!("`{name}` is no key of a rung");
@@ -212,25 +212,25 @@ impl Keys {
         }
         let names = self.arguments().map(|(name, _)| name);
         let known: Vec<&str> = names.chain(RUNG.map(|row| row.0)).collect();
-        unknown_key(name, key.span(), place, known).or_help(format!(
+        unknown_key(key, place, &known).or_help(format!(
             "keys are the options that `swelkie test --help` shows, and {}",
             RUNG.map(|row| row.0).join(", ")
         ))
     }
 
     /// The values of a key as text; none for a switch.
-    fn values(&self, key: &str, value: &Value, argument: &Arg) -> Result<Vec<OsString>, String> {
+    fn values(&self, key: &str, value: &Item, argument: &Arg) -> Result<Vec<OsString>, String> {
         let many = matches!(argument.get_action(), ArgAction::Append);
         let switch = matches!(argument.get_action(), ArgAction::SetTrue);
-        let words: Option<Vec<String>> = match value {
-            Value::Boolean(_) if switch => return Ok(Vec::new()),
+        let words: Option<Vec<String>> = match value.get_ref() {
+            DeValue::Boolean(_) if switch => return Ok(Vec::new()),
             _ if switch => None,
-            Value::Array(list) if many => list.iter().map(word).collect(),
-            Value::Table(pairs) if matches!(key, "env" | "bin") => {
-                let pair = |(name, value)| Some(format!("{name}={}", word(value)?));
+            DeValue::Array(list) if many => list.iter().map(scalar).collect(),
+            DeValue::Table(pairs) if matches!(key, "env" | "bin") => {
+                let pair = |(name, value)| Some(format!("{name}={}", scalar(value)?));
                 pairs.iter().map(pair).collect()
             }
-            value => word(value).map(|word| vec![word]),
+            _ => scalar(value).map(|word| vec![word]),
         };
         let expected = || match (switch, many) {
             (true, _) => "expected true or false".to_owned(),

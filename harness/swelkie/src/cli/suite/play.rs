@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use swelkie::suite::{self, Case, Limits, Rung, Standing, Watcher};
+use crate::suite::{self, Case, Limits, Rung, SuiteState, Watcher};
 use swelkie_views::ci;
 
 use crate::cli::arguments::{CiOutput, Sweeping};
@@ -57,7 +57,7 @@ impl Watcher for Watchers<'_> {
         self.0.line(line);
     }
 
-    fn stands(&mut self, standing: &Standing) {
+    fn stands(&mut self, standing: &SuiteState) {
         self.0.stands(standing);
     }
 }

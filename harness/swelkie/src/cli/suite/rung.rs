@@ -4,9 +4,9 @@
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 
-use swelkie::options::Keep;
-use swelkie::plan::Plan;
-use swelkie::suite::{Again, Rung, Seeds};
+use crate::options::Keep;
+use crate::plan::Plan;
+use crate::suite::{Again, Rung, Seeds};
 
 use super::keys::{ARGUMENTS, Keys, Setting, first_paragraph, is_flag};
 use crate::cli::arguments::TestArguments;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use crate::suite::file::{RUNG, SUITE};
 use clap::{Arg, ArgAction};
 use serde_json::{Map, Value, json};
-use swelkie::suite::file::{RUNG, SUITE};
 
 use super::keys::{ARGUMENTS, Keys, value_name};
 

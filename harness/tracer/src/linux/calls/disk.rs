@@ -5,7 +5,7 @@ use std::fs::File;
 use super::*;
 use crate::system::disk::Disk;
 use crate::system::proc;
-use crate::system::thread::After;
+use crate::system::thread::Continuation;
 
 /// Also `fdatasync`.
 pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> Action {
@@ -48,7 +48,7 @@ pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> Action {
 pub(super) fn write<const FD: usize>(tracer: &mut Tracer, call: &Call) -> Action {
     let fd = call.number(FD);
     match tracer.nodes[call.node].writes_through && proc::has_flag(call.tid, fd, O_DSYNC) {
-        true => Action::Then(After::Sync(fd)),
+        true => Action::Then(Continuation::Sync(fd)),
         false => Action::Native,
     }
 }
@@ -56,7 +56,7 @@ pub(super) fn write<const FD: usize>(tracer: &mut Tracer, call: &Call) -> Action
 pub(super) fn pwritev2(tracer: &mut Tracer, call: &Call) -> Action {
     match call.number(5) & (RWF_SYNC | RWF_DSYNC) {
         0 => write::<0>(tracer, call),
-        _ => Action::Then(After::Sync(call.number(0))),
+        _ => Action::Then(Continuation::Sync(call.number(0))),
     }
 }
 

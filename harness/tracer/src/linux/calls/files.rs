@@ -6,7 +6,7 @@ use super::*;
 use crate::system::filter::SMALL;
 use crate::system::proc;
 use crate::system::sys::{Event, Until};
-use crate::system::thread::{After, Files, Results, Wait};
+use crate::system::thread::{Continuation, Files, Results, Wait};
 use crate::system::vdso;
 
 pub(super) fn poll(tracer: &mut Tracer, call: &Call) -> Action {
@@ -98,7 +98,7 @@ fn wait_for(
     let until = span.map_or(NEVER, |span| tracer.nodes[call.node].clock.after(span));
     if tracer.is_ready(call.tid, &files) {
         return match has_rest(call) {
-            true => Action::Then(After::Rest(until)),
+            true => Action::Then(Continuation::Rest(until)),
             false => Action::Native,
         };
     }
@@ -193,7 +193,7 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> Action {
     let mut registers = call.registers;
     registers.set_argument(1, call.argument(1) + written);
     registers.set_argument(2, (length - written).min(PIPE_BUF as u64));
-    Action::Instead(registers, After::Write)
+    Action::Instead(registers, Continuation::Write)
 }
 
 pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> Action {
@@ -280,7 +280,7 @@ fn opened(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> Action 
         let mut registers = call.registers;
         registers.set_call(SYS_memfd_create);
         registers.set_arguments([address, closes.into(), 0, 0, 0, 0]);
-        return Action::Instead(registers, After::Fill(text));
+        return Action::Instead(registers, Continuation::Fill(text));
     } else if machine::lacks(&name) {
         return Action::Return(-i64::from(ENOENT));
     } else if flags & O_DSYNC != 0 {

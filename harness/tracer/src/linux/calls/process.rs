@@ -1,7 +1,7 @@
 //! Processes and threads: signals between them, their ends, and on which processor they run.
 
 use super::*;
-use crate::system::thread::{After, State};
+use crate::system::thread::{Continuation, State};
 
 /// Threads and processes are born natively, until a node has more than any machine would stand.
 pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> Action {
@@ -54,7 +54,7 @@ fn wait_for_child(call: &Call, flags: usize) -> Action {
     if wanted & WNOHANG as u64 != 0 {
         return Action::Native;
     }
-    instead(call, flags, wanted | WNOHANG as u64, After::Child)
+    instead(call, flags, wanted | WNOHANG as u64, Continuation::Child)
 }
 
 /// Asks for a lock without waiting.
@@ -62,7 +62,12 @@ pub(super) fn flock(_: &mut Tracer, call: &Call) -> Action {
     if call.number(1) & LOCK_NB != 0 {
         return Action::Native;
     }
-    instead(call, 1, call.argument(1) | LOCK_NB as u64, After::Lock)
+    instead(
+        call,
+        1,
+        call.argument(1) | LOCK_NB as u64,
+        Continuation::Lock,
+    )
 }
 
 pub(super) fn fcntl(_: &mut Tracer, call: &Call) -> Action {
@@ -71,11 +76,11 @@ pub(super) fn fcntl(_: &mut Tracer, call: &Call) -> Action {
         F_OFD_SETLKW => F_OFD_SETLK,
         _ => return Action::Native,
     };
-    instead(call, 1, at_once as u64, After::Lock)
+    instead(call, 1, at_once as u64, Continuation::Lock)
 }
 
 /// Makes the call with another argument.
-pub(super) fn instead(call: &Call, argument: usize, value: u64, after: After) -> Action {
+pub(super) fn instead(call: &Call, argument: usize, value: u64, after: Continuation) -> Action {
     let mut registers = call.registers;
     registers.set_argument(argument, value);
     Action::Instead(registers, after)
@@ -140,7 +145,7 @@ pub(super) fn getcpu(_: &mut Tracer, call: &Call) -> Action {
 }
 
 pub(super) fn uname(_: &mut Tracer, _: &Call) -> Action {
-    Action::Then(After::HostName)
+    Action::Then(Continuation::HostName)
 }
 
 /// Puts the machine's name in place of the real one, into what `uname` has told.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::system::proc;
-use crate::system::thread::After;
+use crate::system::thread::Continuation;
 use crate::system::timers::{Id, Name};
 
 /// What happens when a timer ends.
@@ -76,7 +76,7 @@ pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> Action {
 
 /// The kernel makes it, and never hears when it is to end.
 pub(super) fn timer_create(_: &mut Tracer, _: &Call) -> Action {
-    Action::Then(After::TimerMade)
+    Action::Then(Continuation::TimerMade)
 }
 
 /// A timer was made: what is it to do?

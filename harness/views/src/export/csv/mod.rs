@@ -91,7 +91,7 @@ impl Series {
 ///
 /// # Errors
 /// What reading and writing give.
-pub fn write(source: &Source, series: Series, out: impl Write) -> io::Result<Vec<String>> {
+pub fn write(source: &Source, series: Series, out: &mut dyn Write) -> io::Result<Vec<String>> {
     let mut table = Table::new(out);
     let mut notes = Vec::new();
     match series {

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use swelkie_checkers::{Figure, Nanos};
 use swelkie_nodes::Time;
-use swelkie_record::archive::{Fate, NONE, Role};
+use swelkie_record::archive::{MessageOutcome, NONE, Role};
 
 use super::{Cell, Table};
 use crate::export::Source;
@@ -64,12 +64,15 @@ pub(super) fn operations<W: Write>(source: &Source, table: Out<W>) -> io::Result
 }
 
 /// What became of a message: a word, the reason of a drop, the fault behind it.
-fn fate<'a>(source: &'a Source, fate: Fate) -> (&'static str, Option<&'a str>, Option<&'a str>) {
+fn fate<'a>(
+    source: &'a Source,
+    fate: MessageOutcome,
+) -> (&'static str, Option<&'a str>, Option<&'a str>) {
     let messages = &source.messages;
     match fate {
-        Fate::InFlight => ("in-flight", None, None),
-        Fate::Delivered => ("delivered", None, None),
-        Fate::Dropped { why, fault } => {
+        MessageOutcome::InFlight => ("in-flight", None, None),
+        MessageOutcome::Delivered => ("delivered", None, None),
+        MessageOutcome::Dropped { why, fault } => {
             let fault = (fault != NONE).then(|| &*messages.faults[fault as usize]);
             ("dropped", Some(&messages.reasons[why as usize]), fault)
         }
@@ -194,8 +197,8 @@ pub(super) fn links<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> 
         link.messages += u64::from(!row.copy);
         link.bytes += if row.copy { 0 } else { u64::from(row.size) };
         link.copies += u64::from(row.copy);
-        link.delivered += u64::from(row.fate == Fate::Delivered);
-        link.dropped += u64::from(matches!(row.fate, Fate::Dropped { .. }));
+        link.delivered += u64::from(row.fate == MessageOutcome::Delivered);
+        link.dropped += u64::from(matches!(row.fate, MessageOutcome::Dropped { .. }));
     }
     for ((src, dest), link) in links {
         let client = |end: u32| messages.roles[end as usize] == Role::Client;

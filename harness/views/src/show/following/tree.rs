@@ -1,8 +1,9 @@
 //! The arrivals of an element, each below the one that its sender had it from.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use swelkie_record::propagation::{Arrival, Path};
 use swelkie_text::counted;
 use swelkie_text::units::short_duration;
@@ -82,7 +83,7 @@ pub(super) fn draw(
 /// Who told whom, each below the arrival that it had it from, and which arrival that is.
 /// Ways may be thousands of hops long, so this does not recurse.
 fn rows(path: &Path, kept: &BTreeSet<usize>, limbs: [&'static str; 3]) -> Vec<(String, usize)> {
-    let mut children: BTreeMap<Option<usize>, Vec<usize>> = BTreeMap::new();
+    let mut children: FxHashMap<Option<usize>, Vec<usize>> = FxHashMap::default();
     for &arrival in kept {
         let parent = path.arrivals[arrival].parent;
         children.entry(parent).or_default().push(arrival);

@@ -54,7 +54,8 @@ pub(super) fn messages(
 }
 
 fn sent(at: Nanos, message: &Message) -> Sent {
-    let header = (message.body).and_then(|body| serde_json::from_slice::<Header>(body).ok());
+    let header = (message.body)
+        .and_then(|body| serde_json::from_str::<Header>(str::from_utf8(body).ok()?).ok());
     Sent {
         at,
         src: message.src.to_string(),

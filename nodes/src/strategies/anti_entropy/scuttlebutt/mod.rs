@@ -35,10 +35,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rand::Rng as _;
 use rand::RngExt as _;
+use rustc_hash::FxHashSet;
 
 use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary};
 use crate::parameters::{Promises, Settings};
@@ -205,7 +206,7 @@ impl Digest for Scuttlebutt {
     }
 
     fn start(&mut self, cx: &mut Context<Entropy<Self>>) {
-        let numbered: BTreeSet<Rumor> = self.logs.values().flatten().copied().collect();
+        let numbered: FxHashSet<Rumor> = self.logs.values().flatten().copied().collect();
         let not = |rumor: &Rumor| !numbered.contains(rumor);
         let rumors: Vec<Rumor> = cx.known().filter(not).collect();
         if !rumors.is_empty() {

@@ -1,7 +1,7 @@
 //! Who is there: retries, deadlines, suspicions, and asking after those who are missed.
 
 use super::link::Link;
-use super::{Config, Fresh, Leader, Message, organisation};
+use super::{Config, Leader, Message, organisation};
 use crate::node::Time;
 use crate::strategy::{Context, Peer, Priority, Tag};
 
@@ -16,7 +16,7 @@ impl Leader {
         if self.suspected.remove(&peer) {
             link.ask = None;
             let missed = self.links[&peer].unacknowledged();
-            self.tell(Fresh::from([(peer, missed)]), cx);
+            self.tell([(peer, missed)], cx);
             self.reconsider(cx);
         }
     }
@@ -103,7 +103,7 @@ impl Leader {
             }
             let overdue = link.overdue(now, retry);
             if !overdue.is_empty() {
-                self.tell(Fresh::from([(peer, overdue)]), cx);
+                self.tell([(peer, overdue)], cx);
             }
         }
         let link = self.links.entry(peer).or_default();

@@ -46,7 +46,7 @@ fn on_acknowledgement_who_is_silent_is_told_again_when_the_retry_has_passed() {
     assert_eq!(probe.receive(2, stored(&[5])), []);
     assert_eq!(
         probe.records,
-        ["Grown { with: Peer(2), rumors: [Rumor(5)] }"]
+        ["SetUpdate { with: Peer(2), rumors: [Rumor(5)] }"]
     );
     let silence = Vec::new();
     assert_eq!(
@@ -92,7 +92,7 @@ fn a_restarted_node_tells_only_those_who_are_not_in_the_stored_sets() {
     for rumor in [5, 6] {
         probe.known.insert(Peer(0), Rumor(rumor));
     }
-    let grown = |with: u32, rumors: &[u32]| Grown {
+    let grown = |with: u32, rumors: &[u32]| SetUpdate {
         with: Peer(with),
         rumors: rumors.iter().copied().map(Rumor).collect(),
     };

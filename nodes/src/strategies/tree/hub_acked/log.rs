@@ -13,7 +13,7 @@ use crate::strategy::{Peer, Rumor};
 
 /// The hub's log. See the module.
 #[derive(Clone, Debug, Default)]
-pub struct Log {
+pub struct HubLog {
     rumors: Vec<Rumor>,
     base: u64,
     flushed: u64,
@@ -30,7 +30,7 @@ pub struct Part {
     pub rumors: Vec<Rumor>,
 }
 
-impl Log {
+impl HubLog {
     /// Takes rumors over; whether nothing waited to be flushed before and something does now.
     pub fn take(&mut self, rumors: impl IntoIterator<Item = Rumor>, size: u32) -> bool {
         let idle = self.end() == self.flushed;
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn a_peer_misses_what_was_flushed_and_not_acknowledged() {
-        let mut log = Log::default();
+        let mut log = HubLog::default();
         assert!(log.take(rumors(0..3), 3));
         assert!(!log.take(rumors(3..5), 3));
         assert_eq!(log.flush().rumors, rumors(0..5));
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn what_all_acknowledged_is_forgotten_and_positions_stay() {
-        let mut log = Log::default();
+        let mut log = HubLog::default();
         log.take(rumors(0..6), 3);
         log.flush();
         log.acknowledge(Peer(1), 6);

@@ -4,7 +4,7 @@ use crate::strategy::{Reader, Rumor, Wire, Writer};
 
 /// Up to where a node has a hub's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Upto {
+pub struct LogPosition {
     /// Which life of the hub's.
     pub epoch: u64,
     /// Everything before this position.
@@ -15,11 +15,11 @@ pub struct Upto {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     /// To a hub: take these over. And: I have your log up to here.
-    Up(Vec<Rumor>, Upto),
+    Up(Vec<Rumor>, LogPosition),
     /// To a hub: I have your log up to here; if `more`, tell me what follows.
     Ack {
         /// Up to where.
-        upto: Upto,
+        upto: LogPosition,
         /// Something follows that did not arrive.
         more: bool,
     },
@@ -76,9 +76,9 @@ impl Wire for Message {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         Some(match kind {
-            "up" => Message::Up(body.rumors("rumors")?, Upto::read(body)?),
+            "up" => Message::Up(body.rumors("rumors")?, LogPosition::read(body)?),
             "ack" => Message::Ack {
-                upto: Upto::read(body)?,
+                upto: LogPosition::read(body)?,
                 more: body.flag("more")?,
             },
             "taken" => Message::Taken(body.rumors("rumors")?),
@@ -101,14 +101,14 @@ impl Wire for Message {
     }
 }
 
-impl Upto {
+impl LogPosition {
     fn write(self, out: &mut Writer) {
         out.number("epoch", self.epoch);
         out.number("have", self.have);
     }
 
-    fn read(body: &mut Reader) -> Option<Upto> {
-        Some(Upto {
+    fn read(body: &mut Reader) -> Option<LogPosition> {
+        Some(LogPosition {
             epoch: body.number("epoch")?,
             have: body.number("have")?,
         })

@@ -49,9 +49,9 @@ use rand::RngExt as _;
 use crate::node::Time;
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
-use log::Log;
+use log::HubLog;
 
-pub use message::{Message, Upto, WasHub};
+pub use message::{LogPosition, Message, WasHub};
 
 /// The hub that everybody turns to first.
 const FIRST: Peer = Peer(0);
@@ -80,7 +80,7 @@ pub struct HubAcked {
     /// How many answers it missed in a row.
     missed: u32,
     /// As a hub.
-    log: Log,
+    log: HubLog,
     epoch: u64,
     /// In this life or an earlier one.
     was_hub: bool,
@@ -95,7 +95,7 @@ pub struct HubAcked {
 /// Where a node is in a hub's log.
 #[derive(Clone, Copy, Debug, Default)]
 struct Cursor {
-    upto: Upto,
+    upto: LogPosition,
     /// Since when it owes an acknowledgement.
     owed: Option<Time>,
 }
@@ -128,7 +128,7 @@ impl HubAcked {
 
     fn tell_hub(&mut self, hub: Peer, rumors: Vec<Rumor>, cx: &mut Context<Self>) {
         let heard = self.heard.get_mut(&hub);
-        let upto = heard.map_or_else(Upto::default, |heard| {
+        let upto = heard.map_or_else(LogPosition::default, |heard| {
             heard.owed = None;
             heard.upto
         });
@@ -212,7 +212,7 @@ impl HubAcked {
     }
 
     /// As a hub: a peer has the log up to here.
-    fn acknowledged(&mut self, from: Peer, upto: Upto, more: bool, cx: &mut Context<Self>) {
+    fn acknowledged(&mut self, from: Peer, upto: LogPosition, more: bool, cx: &mut Context<Self>) {
         if upto.epoch == self.epoch {
             self.log.acknowledge(from, upto.have);
         }
@@ -239,7 +239,7 @@ impl HubAcked {
         self.let_go(rumors);
         let heard = self.heard.entry(from).or_default();
         if heard.upto.epoch != *epoch {
-            heard.upto = Upto {
+            heard.upto = LogPosition {
                 epoch: *epoch,
                 have: 0,
             };

@@ -1,4 +1,5 @@
-//! What is wrong in a file that a user wrote (a schedule of faults, a suite), said so that it can be put right at once:
+//! What is wrong in a file that a user wrote (a schedule, a suite, an experiment), said so that it
+//! can be put right at once:
 //! the place, the line, what was expected there and what was probably meant.
 //!
 //! ```text
@@ -10,6 +11,8 @@
 
 use std::fmt;
 use std::ops::Range;
+
+use crate::Arrange as _;
 
 /// Everything that is wrong in a file, in the order of the file. Never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +38,8 @@ pub struct Mistake {
     title: String,
     label: String,
     help: Option<String>,
+    /// What is wrong in another file that is named here.
+    cause: Option<Box<str>>,
 }
 
 impl Mistake {
@@ -46,6 +51,7 @@ impl Mistake {
             title: title.into(),
             label: String::new(),
             help: None,
+            cause: None,
         }
     }
 
@@ -54,6 +60,17 @@ impl Mistake {
         Mistake {
             span,
             ..Mistake::at(0..0, title)
+        }
+    }
+
+    /// A mistake from a message that ends with what was `expected`. Further lines stand below.
+    #[must_use]
+    pub fn of(span: Range<usize>, message: &str) -> Mistake {
+        let (line, rest) = message.split_once('\n').unwrap_or((message, ""));
+        let (title, label) = line.split_at(line.find(" expected ").unwrap_or(line.len()));
+        Mistake {
+            cause: (!rest.is_empty()).then(|| rest.into()),
+            ..Mistake::at(span, title.trim_end_matches([',', ';', ':'])).label(label.trim())
         }
     }
 
@@ -101,13 +118,20 @@ pub struct Source {
 const WINDOW: usize = 100;
 
 impl Source {
+    /// The text of the file that messages call `name`.
+    #[must_use]
+    pub fn new(name: &str, text: &str) -> Source {
+        let (name, text) = (name.to_owned(), text.to_owned());
+        Source { name, text }
+    }
+
     /// Splits mistakes into errors and warnings, each in the order of the file:
     /// the warnings if there is no error, the errors otherwise.
     ///
     /// # Errors
     /// If there is an error among them.
     pub fn judge(&self, mut found: Vec<Mistake>) -> Result<Vec<String>, Mistakes> {
-        found.sort_by_key(|mistake| mistake.span.as_ref().map_or(0, |span| span.start));
+        found.arrange_by_key(|mistake| mistake.span.as_ref().map_or(0, |span| span.start));
         let shown = |warning: bool| {
             let wanted = found.iter().filter(|m| m.warning == warning);
             wanted.map(|m| self.show(m)).collect::<Vec<_>>()
@@ -151,6 +175,9 @@ impl Source {
         };
         if let Some(help) = &mistake.help {
             text += &format!("\n    = {}", printable(help));
+        }
+        if let Some(cause) = &mistake.cause {
+            text += &format!("\n{}", crate::printable(cause));
         }
         text
     }
@@ -205,13 +232,5 @@ impl Source {
 
 /// Names in a message may come from a file's escapes: they must not reach a terminal.
 fn printable(text: &str) -> String {
-    let mut clean = String::with_capacity(text.len());
-    for c in text.chars() {
-        if c.is_control() {
-            clean.extend(c.escape_default());
-        } else {
-            clean.push(c);
-        }
-    }
-    clean
+    crate::printable(text).replace('\n', "\\n")
 }

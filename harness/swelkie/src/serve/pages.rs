@@ -13,10 +13,10 @@ use swelkie_record::archive::State;
 use swelkie_text::{excerpt, grouped, printable};
 
 use super::files::Files;
-use crate::listing::{COLUMNS, RunRow, word};
+use swelkie_views::listing::{COLUMNS, RunRow, word};
 
 /// The style of all pages.
-pub const STYLE: &str = include_str!("style.css");
+pub const STYLE: &str = swelkie_views::LIST_STYLE;
 /// The script of all pages.
 pub const SCRIPT: &str = include_str!("serve.js");
 

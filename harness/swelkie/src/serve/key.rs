@@ -13,8 +13,6 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, Read as _};
 
-use data_encoding::HEXLOWER;
-
 /// A secret of this server.
 pub struct Key {
     /// Browsers send a cookie to every port of a host: each server has a name of its own.
@@ -39,7 +37,7 @@ impl Key {
         File::open("/dev/urandom")?.read_exact(&mut bytes)?;
         Ok(Key {
             cookie: format!("swelkie-{port}"),
-            token: HEXLOWER.encode(&bytes),
+            token: bytes.map(|byte| format!("{byte:02x}")).concat(),
         })
     }
 

@@ -24,9 +24,9 @@ use swelkie_text::units::{Unit, parse_duration};
 use super::answer::{Answer, Body, HTML, Problem, TEXT, answer, shown};
 use super::files::{self, Files};
 use super::{guard, pages};
-use crate::listing::RunRow;
-use crate::page::{self, PageOptions};
-use crate::show::{self, Screen};
+use swelkie_views::listing::RunRow;
+use swelkie_views::page::{self, PageOptions};
+use swelkie_views::show::{self, Screen};
 
 /// So many runs are on a page.
 const RUNS: usize = 100;

@@ -103,7 +103,7 @@ impl Server {
             .max_blocking_threads(READERS)
             .build()?;
         self.listener.set_nonblocking(true)?;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ServerState {
             listening: self.listening,
             key: self.key,
             note: Mutex::new(note),
@@ -117,14 +117,17 @@ impl Server {
 }
 
 #[derive(Debug)]
-struct Shared {
+struct ServerState {
     listening: Listening,
     key: Key,
     note: Mutex<Option<TempPath>>,
     handler: Arc<Handler>,
 }
 
-async fn accept(listener: tokio::net::TcpListener, shared: Arc<Shared>) -> io::Result<Infallible> {
+async fn accept(
+    listener: tokio::net::TcpListener,
+    shared: Arc<ServerState>,
+) -> io::Result<Infallible> {
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     loop {
         let place = Arc::clone(&places).acquire_owned().await;
@@ -142,7 +145,7 @@ async fn accept(listener: tokio::net::TcpListener, shared: Arc<Shared>) -> io::R
 }
 
 /// Answers the requests of a connection, until none comes for so long.
-async fn converse(stream: tokio::net::TcpStream, shared: Arc<Shared>, patience: Duration) {
+async fn converse(stream: tokio::net::TcpStream, shared: Arc<ServerState>, patience: Duration) {
     let service = service_fn(move |request| {
         let shared = Arc::clone(&shared);
         async move { Ok::<Answer, Infallible>(respond(&shared, &request).await) }
@@ -155,7 +158,7 @@ async fn converse(stream: tokio::net::TcpStream, shared: Arc<Shared>, patience: 
     let _ = connection.await;
 }
 
-async fn respond(shared: &Shared, request: &Request<Incoming>) -> Answer {
+async fn respond(shared: &ServerState, request: &Request<Incoming>) -> Answer {
     if let Err(refusal) = admit(&shared.listening, request) {
         return refused(refusal);
     }
@@ -181,7 +184,7 @@ async fn respond(shared: &Shared, request: &Request<Incoming>) -> Answer {
     answer.unwrap_or_else(Answer::from)
 }
 
-impl Shared {
+impl ServerState {
     /// Leaves the token with the browser and sends it on to an address without one.
     fn let_in(&self, request: &Request<Incoming>) -> Answer {
         let note = self
@@ -262,7 +265,7 @@ mod tests {
         let mut client = TcpStream::connect(server.listening.address).expect("connected");
         let (stream, _) = server.listener.accept().expect("accepted");
         stream.set_nonblocking(true).expect("set");
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ServerState {
             listening: server.listening,
             key: server.key,
             note: Mutex::default(),
