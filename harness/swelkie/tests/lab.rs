@@ -242,7 +242,10 @@ fn what_cannot_be_played_or_kept_is_answered_in_one_message() {
     let place = "wrong.toml:2:1: error: unknown key `trails` in the file\n";
     assert!(said(&output).starts_with(place), "{}", said(&output));
     for (condition, expected) in [
-        ("nodes = 4_000_000_000", ": error: nodes is `4000000000`"),
+        (
+            "nodes = 4_000_000_000",
+            "large.toml:1:37: error: nodes is `4000000000`",
+        ),
         (
             "nodes = 10_000, broadcasts = 1_000_000",
             "expected at most 1000000000",

@@ -158,9 +158,7 @@ fn every_built_in_node_is_valid_at_its_own_workloads_unless_it_leaves_that_to_ch
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
                 options.rate = Rate::PerSecond(50.0);
-                // What circulates is the same in every second, and much.
-                let seconds = if entry.name == "circulate" { 1 } else { 8 };
-                options.time_limit = Duration::from_secs(seconds);
+                options.time_limit = Duration::from_secs(8);
                 // Without latency what circulates would never let time pass.
                 options.latency = Latency::constant(Duration::from_millis(20));
             });

@@ -576,23 +576,23 @@ fn the_schema_knows_every_key_of_the_example() {
     assert_eq!(status, 0);
     let schema = json(&out);
     let text = include_str!("suites/builtin.toml");
-    let (file, mistakes) = swelkie::suite::file::parse("", text);
-    assert!(mistakes.is_empty());
+    let file = swelkie_text::toml::DeTable::parse(text)
+        .expect("TOML")
+        .into_inner();
     let properties = &schema["properties"];
     let rung = &properties["rung"]["items"]["properties"];
-    assert!(properties["suite"]["properties"]["name"].is_object());
-    for key in file.defaults.options.keys() {
-        assert!(
-            properties["defaults"]["properties"][key.to_string()].is_object(),
-            "{key}"
-        );
+    for place in ["suite", "defaults"] {
+        for key in file[place].get_ref().as_table().expect("a table").keys() {
+            assert!(
+                properties[place]["properties"][key.to_string()].is_object(),
+                "{place} {key}"
+            );
+        }
     }
-    let options = file.rungs.iter().flat_map(|block| block.options.keys());
-    for key in options
-        .map(|key| key.get_ref().as_ref())
-        .chain(["name", "seeds", "expect", "needs"])
-    {
-        assert!(rung[key]["description"].is_string(), "{key}");
+    for table in file["rung"].get_ref().as_array().expect("rungs").iter() {
+        for key in table.get_ref().as_table().expect("a table").keys() {
+            assert!(rung[key.to_string()]["description"].is_string(), "{key}");
+        }
     }
     assert!(rung["json"].is_null() && rung["test-count"].is_null());
 }

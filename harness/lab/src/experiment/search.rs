@@ -43,8 +43,12 @@ impl SearchBlock {
         let keys = ["seek", "of", "target", "resolution", "trials", "expect"];
         let table = toml.table(value, "[[threshold]]", &keys)?;
         let (Some(seek), Some(target)) = (table.get("seek"), table.get("target")) else {
-            let why = r#"[[threshold]] lacks `seek` or `target`, expected such as seek = "fanout", target = 0.99"#;
-            toml.wrong(Mistake::of(value.span(), why));
+            for (key, example) in [("seek", r#""fanout""#), ("target", "0.99")] {
+                if !table.contains_key(key) {
+                    let mistake = Mistake::at(value.span(), format!("[[threshold]] lacks `{key}`"));
+                    toml.wrong(mistake.help(format!("add {key} = {example}")));
+                }
+            }
             return None;
         };
         let mut of = table

@@ -85,7 +85,7 @@ fn a_mistake_is_answered_with_where_it_is_and_what_was_expected() {
         ),
         (
             "all = { strategy = \"flood\", nodes = 0 }",
-            "test:1:37: error: nodes is `0`",
+            "test:1:37: error: nodes is `0`\n  1 | all = { strategy = \"flood\", nodes = 0 }\n    |                                     ^ expected a whole number from 1",
         ),
         (
             "all = { strategy = \"flood\", origin = \"n25\" }",

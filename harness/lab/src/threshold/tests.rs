@@ -125,7 +125,7 @@ fn a_mistake_in_a_question_is_answered_with_what_was_expected() {
     for (text, expected) in [
         (fanout("target = 1.5"), "target is `1.5`"),
         (fanout("target = 0"), "between 0 and 1"),
-        (fanout(""), "lacks `seek` or `target`"),
+        (fanout(""), "lacks `target`"),
         (
             asks("share", "sample", "target = 0.9"),
             "has no {share} in it",
@@ -138,7 +138,10 @@ fn a_mistake_in_a_question_is_answered_with_what_was_expected() {
             asks("k", "smple:k={k}", "target = 0.9"),
             "did you mean `sample`?",
         ),
-        (fanout("target = 0.9\ntrials = 50"), "trials is 50"),
+        (
+            fanout("target = 0.9\ntrials = 50"),
+            "trials is 50\n  1 | [[threshold]]\n    | ^^^^^^^^^^^^^ expected at least",
+        ),
         (
             fanout("target = 0.9\nresolution = 0.1"),
             "a resolution is for shares",

@@ -111,8 +111,8 @@ impl Page {
         self.paint(&format!("{label:<LABELS$}"), FAINT) + text
     }
 
-    /// Rows in columns: `left` of them aligned left, the others right. The first
-    /// row is the heading. Columns that the page has no room for
+    /// Rows in columns: `left` of them aligned left, the others right. The first row is the heading.
+    /// Columns that the page has no room for
     /// stand below, beside the first one again.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
         let widths = table::widths(rows);
