@@ -130,7 +130,7 @@ pub struct NodeRecord {
     /// state is then not judged here.
     pub judged: bool,
     /// When the last request was invoked that it answered; if it answered one that was
-    /// given up, when it did; if it has answered none, when it came up.
+    /// given up, just before it did; if it has answered none, when it came up.
     pub served: Nanos,
 }
 

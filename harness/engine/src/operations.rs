@@ -286,7 +286,8 @@ impl Engine {
         let body = &packet.payload.body;
         let late = self.is_late(packet);
         if late {
-            self.served(packet.src, now.nanos());
+            // It is no answer to a request that is invoked in this very instant.
+            self.served(packet.src, now.nanos().saturating_sub(1));
         }
         let name = &self.config.nodes[node];
         let client = self.directory.name(packet.dest);

@@ -325,6 +325,17 @@ fn after_a_pause_up_to_the_end_a_node_is_asked_until_it_answers_or_is_known_to_h
 }
 
 #[test]
+fn a_late_reply_in_the_instant_of_the_next_request_does_not_hide_that_a_node_hangs() {
+    // The pause ends together with the fifth time-out.
+    let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
+    let run = patient("hang").schedule(pause).with(|options| {
+        options.sim = true;
+        options.time_limit = Duration::from_secs(1);
+    });
+    assert!(says(&run.report(), "silent").contains("no fault explains it"));
+}
+
+#[test]
 fn a_child_that_holds_the_pipe_does_not_keep_the_run() {
     expect(
         "child-holds-pipe",
