@@ -12,6 +12,7 @@
 //! no violation. The figure `<prefix>.backward-reads` counts those that were, on
 //! one node in one incarnation.
 
+use swelkie_text::Arrange as _;
 use swelkie_text::units::moment;
 
 use crate::catalogue::{Catalogue, Quantity};
@@ -173,7 +174,7 @@ impl Sums {
         }
         let indeterminate = maybe.len();
         // Small deltas first: what they fill stays one interval under larger ones.
-        maybe.sort_unstable_by_key(|delta| delta.abs());
+        maybe.arrange_by_key(|delta| delta.abs());
         let mut intervals = vec![(base, base)];
         for delta in maybe {
             intervals = union(&intervals, delta);

@@ -32,4 +32,5 @@ mod unique_ids;
 mod workload;
 
 pub use keys::KeyRange;
+pub use reply::ReplyFields;
 pub use workload::{Invocation, Malformed, Output, Reply, Turn, Workload};

@@ -7,13 +7,76 @@ use std::borrow::Cow;
 use std::fmt;
 
 use serde::Deserialize;
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
+use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use swelkie_checkers::{Element, Elements, Value};
 use swelkie_nodes::Body;
 use swelkie_text::short;
 
 use crate::workload::{Malformed, Output};
+
+/// The fields of a reply as its author wrote them, read once for engine and workload. Of a
+/// repeated field the last one counts.
+#[derive(Debug, Default)]
+pub struct ReplyFields<'a> {
+    kind: Option<&'a RawValue>,
+    in_reply_to: Option<&'a RawValue>,
+    /// Its own `msg_id`.
+    pub msg_id: Option<&'a RawValue>,
+    /// What not every reply has.
+    pub others: Vec<(Cow<'a, str>, &'a RawValue)>,
+}
+
+impl<'a> ReplyFields<'a> {
+    /// Those of a body; none if it cannot be read.
+    #[must_use]
+    pub fn of(body: &'a Body) -> ReplyFields<'a> {
+        let mut reader = serde_json::Deserializer::from_str(body.text());
+        reader
+            .deserialize_map(ReplyFields::default())
+            .unwrap_or_default()
+    }
+
+    /// Its `type`: empty if it is missing, none if it is no text.
+    #[must_use]
+    pub fn kind(&self) -> Option<Cow<'a, str>> {
+        let json = self.kind.map_or("\"\"", RawValue::get);
+        match json.as_bytes() {
+            [b'"', inside @ .., _] if !inside.contains(&b'\\') => {
+                Some(json[1..=inside.len()].into())
+            }
+            _ => serde_json::from_str(json).ok(),
+        }
+    }
+
+    /// `in_reply_to` if it is a non-negative integer.
+    #[must_use]
+    pub fn in_reply_to(&self) -> Option<u64> {
+        self.in_reply_to?.get().parse().ok()
+    }
+}
+
+impl<'a> Visitor<'a> for ReplyFields<'a> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("a JSON object")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        #[derive(Deserialize)]
+        struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
+        while let Some((FieldName(name), value)) = map.next_entry()? {
+            match &*name {
+                "type" => self.kind = Some(value),
+                "msg_id" => self.msg_id = Some(value),
+                "in_reply_to" => self.in_reply_to = Some(value),
+                _ => self.others.push((name, value)),
+            }
+        }
+        Ok(self)
+    }
+}
 
 /// What a reply must look like.
 pub(crate) struct Form {
@@ -27,17 +90,18 @@ pub(crate) struct Form {
 
 impl Form {
     /// The text of the field in a reply of this form.
-    pub fn field<'a>(&self, body: &'a Body) -> Result<&'a RawValue, Malformed> {
+    pub fn field<'a>(&self, body: &ReplyFields<'a>) -> Result<&'a RawValue, Malformed> {
         let name = self.field.expect("a form with a field");
-        let fields = self.fields(body)?;
-        fields
-            .wanted
+        self.check_type(body)?;
+        let field = body.others.iter().rfind(|field| field.0 == name);
+        field
+            .map(|field| field.1)
             .ok_or_else(|| self.malformed(format!("`{name}` is missing")))
     }
 
     /// As [`Form::field`], for a field that a checker will read as JSON: nested no
     /// deeper than a parser follows.
-    pub fn readable_field<'a>(&self, body: &'a Body) -> Result<&'a str, Malformed> {
+    pub fn readable_field<'a>(&self, body: &ReplyFields<'a>) -> Result<&'a str, Malformed> {
         const DEPTH: usize = 127;
         let text = self.field(body)?.get();
         // What is shorter than that cannot be deeper.
@@ -52,7 +116,7 @@ impl Form {
     /// The text of the field and what it holds.
     pub fn parsed<'a, T: Deserialize<'a>>(
         &self,
-        body: &'a Body,
+        body: &ReplyFields<'a>,
     ) -> Result<(&'a str, T), Malformed> {
         let text = self.field(body)?.get();
         let value = serde_json::from_str(text);
@@ -62,8 +126,8 @@ impl Form {
     }
 
     /// What a reply returned that only has to have the right type.
-    pub fn acknowledgement(&self, body: &Body) -> Result<Output<'static>, Malformed> {
-        self.fields(body)?;
+    pub fn acknowledgement(&self, body: &ReplyFields) -> Result<Output<'static>, Malformed> {
+        self.check_type(body)?;
         Ok(Output {
             value: Value::Nothing,
             json: Cow::Borrowed("null"),
@@ -109,23 +173,12 @@ impl Form {
         })
     }
 
-    fn fields<'a>(&self, body: &'a Body) -> Result<Fields<'a>, Malformed> {
-        let mut reader = serde_json::Deserializer::from_str(body.text());
-        let wanted = Wanted(self.field.unwrap_or_default());
-        let fields = wanted
-            .deserialize(&mut reader)
-            .map_err(|error| self.malformed(format!("its body cannot be read: {error}")))?;
-        let Some(kind) = fields.kind else {
-            return Err(self.malformed("`type` is missing".to_owned()));
-        };
-        let plain =
-            matches!(kind.get().as_bytes(), [b'"', name @ .., _] if name == self.kind.as_bytes());
-        let right = plain
-            || serde_json::from_str::<Cow<str>>(kind.get()).is_ok_and(|kind| kind == self.kind);
-        if right {
-            return Ok(fields);
+    fn check_type(&self, body: &ReplyFields) -> Result<(), Malformed> {
+        match body.kind {
+            None => Err(self.malformed("`type` is missing".to_owned())),
+            Some(_) if body.kind().is_some_and(|kind| kind == self.kind) => Ok(()),
+            Some(kind) => Err(self.malformed(format!("`type` is {}", short(kind.get())))),
         }
-        Err(self.malformed(format!("`type` is {}", short(kind.get()))))
     }
 
     fn unlike(&self, text: &str) -> Malformed {
@@ -143,80 +196,6 @@ impl Form {
             expected: self.phrase.to_owned(),
             found,
         }
-    }
-}
-
-/// The fields of a reply that matter, as their author wrote them.
-struct Fields<'a> {
-    kind: Option<&'a RawValue>,
-    wanted: Option<&'a RawValue>,
-}
-
-/// Reads the `type` and the field of this name; of a repeated field the last one counts.
-struct Wanted<'w>(&'w str);
-
-impl<'de> DeserializeSeed<'de> for Wanted<'_> {
-    type Value = Fields<'de>;
-
-    fn deserialize<D: Deserializer<'de>>(self, reader: D) -> Result<Fields<'de>, D::Error> {
-        reader.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Wanted<'_> {
-    type Value = Fields<'de>;
-
-    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str("a JSON object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields<'de>, A::Error> {
-        let mut fields = Fields {
-            kind: None,
-            wanted: None,
-        };
-        while let Some(key) = map.next_key_seed(Name { wanted: self.0 })? {
-            match key {
-                Key::Type => fields.kind = Some(map.next_value()?),
-                Key::Wanted => fields.wanted = Some(map.next_value()?),
-                Key::Other => drop(map.next_value::<IgnoredAny>()?),
-            }
-        }
-        Ok(fields)
-    }
-}
-
-enum Key {
-    Type,
-    Wanted,
-    Other,
-}
-
-struct Name<'w> {
-    wanted: &'w str,
-}
-
-impl<'de> DeserializeSeed<'de> for Name<'_> {
-    type Value = Key;
-
-    fn deserialize<D: Deserializer<'de>>(self, reader: D) -> Result<Key, D::Error> {
-        reader.deserialize_str(self)
-    }
-}
-
-impl Visitor<'_> for Name<'_> {
-    type Value = Key;
-
-    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str("a field name")
-    }
-
-    fn visit_str<E>(self, name: &str) -> Result<Key, E> {
-        Ok(match name {
-            "type" => Key::Type,
-            name if name == self.wanted => Key::Wanted,
-            _ => Key::Other,
-        })
     }
 }
 
@@ -256,12 +235,35 @@ mod tests {
     #[test]
     fn of_a_repeated_field_the_last_one_counts() {
         let body = body(r#"{"messages":[1],"type":"error","type":"read_ok","messages":[2]}"#);
-        assert_eq!(LIST.field(&body).unwrap().get(), "[2]");
+        assert_eq!(LIST.field(&ReplyFields::of(&body)).unwrap().get(), "[2]");
+    }
+
+    #[test]
+    fn a_reply_is_read_whatever_its_author_wrote_beside_what_counts() {
+        let text =
+            body(r#"{"t\u0079pe":"a\u005fok","x":[{}],"in_reply_to":7,"y":1,"msg_id":null,"z":2}"#);
+        let fields = ReplyFields::of(&text);
+        assert_eq!(
+            (fields.kind(), fields.in_reply_to()),
+            (Some("a_ok".into()), Some(7))
+        );
+        assert_eq!(fields.msg_id.map(RawValue::get), Some("null"));
+        assert!(
+            fields
+                .others
+                .iter()
+                .map(|field| &field.0)
+                .eq(["x", "y", "z"])
+        );
+        for odd in [r#"{"in_reply_to":"7"}"#, r#"{"in_reply_to":7.0}"#, "{}"] {
+            assert_eq!(ReplyFields::of(&body(odd)).in_reply_to(), None);
+        }
+        assert_eq!(ReplyFields::of(&body(r#"{"type":7}"#)).kind(), None);
     }
 
     #[test]
     fn an_escaped_field_name_is_the_field() {
         let body = body(r#"{"t\u0079pe":"re\u0061d_ok","messa\u0067es":[]}"#);
-        assert_eq!(LIST.field(&body).unwrap().get(), "[]");
+        assert_eq!(LIST.field(&ReplyFields::of(&body)).unwrap().get(), "[]");
     }
 }

@@ -59,8 +59,8 @@ pub struct Reply<'a, 'b> {
     pub node: usize,
     /// What was asked.
     pub invocation: &'a Invocation,
-    /// What came back, a JSON object.
-    pub body: &'b Body,
+    /// What came back.
+    pub body: &'a crate::ReplyFields<'b>,
     /// The elements of the run.
     pub elements: &'a mut Elements,
 }

@@ -12,7 +12,7 @@ use swelkie_nodes::strategy::{Priority, Sensitivity};
 use swelkie_nodes::{Body, Rng, Seed};
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::{self, Options};
-use swelkie_workloads::{Invocation, Malformed, Reply, Turn, Workload};
+use swelkie_workloads::{Invocation, Malformed, Reply, ReplyFields, Turn, Workload};
 
 /// A workload with what it is called with.
 struct Run {
@@ -63,7 +63,7 @@ impl Run {
         let output = self.workload.interpret(Reply {
             node: 0,
             invocation: &invocation,
-            body: &body,
+            body: &ReplyFields::of(&body),
             elements: &mut self.elements,
         })?;
         Ok((output.value, output.json.into_owned()))
@@ -495,7 +495,7 @@ fn judged(name: &str, replies: &[(&str, &str)]) -> (Verdict, History, Run) {
         let reply = Reply {
             node: 0,
             invocation: &invocation,
-            body: &text,
+            body: &ReplyFields::of(&text),
             elements: &mut run.elements,
         };
         let output = run.workload.interpret(reply).unwrap().value;

@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
+use swelkie_text::Arrange as _;
 
 use super::{Call, Model, Position};
 
@@ -309,7 +310,7 @@ impl<'a, M: Model, const W: usize> Search<'a, M, W> {
                 if self.possible.is_empty() {
                     let states = before.all.into_iter().flatten().map(|one| one.state);
                     let mut states: Vec<_> = states.collect();
-                    states.sort();
+                    states.arrange_by(Ord::cmp);
                     states.dedup();
                     let call = event.call as usize;
                     return Answer::Not(Contradiction { call, states });

@@ -15,6 +15,7 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny};
 use serde_json::value::RawValue;
+use swelkie_text::InsertAll as _;
 
 use crate::elements::{Element, Elements};
 use crate::history::Value;
@@ -134,13 +135,13 @@ impl PollReader {
                 let keys: Vec<Name> = parse(offsets)?;
                 keys.into_iter()
                     .map(|key| (key.0.into_owned(), 0))
-                    .collect()
+                    .insert_all()
             }
         };
         let next = next
             .into_iter()
             .map(|(key, offset)| (self.number(&key), offset));
-        let next = next.collect();
+        let next = next.insert_all();
         Ok(Assignment { next, goes_on })
     }
 

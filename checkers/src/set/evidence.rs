@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use swelkie_text::units::moment;
-use swelkie_text::{list, short};
+use swelkie_text::{InsertAll as _, list, short};
 
 use super::ledger::{Ledger, NONE, Read, Reads};
 use super::{LEAKED, Rules, Vanished, Violations};
@@ -43,7 +43,7 @@ impl VisibilityTable {
         let mut trace = VisibilityTable(
             elements
                 .map(|element| (element, vec![unseen; history.nodes.len()]))
-                .collect(),
+                .insert_all(),
         );
         if trace.0.is_empty() {
             return trace;

@@ -60,6 +60,7 @@ impl Engine {
     }
 
     /// A node sends a message.
+    #[inline(always)]
     pub(super) fn accept(
         &mut self,
         now: Time,
@@ -140,9 +141,18 @@ impl Engine {
     /// Looks at what is on its way to nodes, each time there is twice as much.
     fn look_for_storm(&mut self, now: Time) {
         let messages = self.network.in_flight().messages + self.outputs.len() as u64;
-        let Some(watch) = self.storm.as_mut().filter(|one| one.wants_to_see(messages)) else {
-            return;
-        };
+        if self
+            .storm
+            .as_ref()
+            .is_some_and(|one| one.wants_to_see(messages))
+        {
+            self.show_to_watch(now, messages);
+        }
+    }
+
+    #[cold]
+    fn show_to_watch(&mut self, now: Time, messages: u64) {
+        let Some(watch) = &mut self.storm else { return };
         let network = self.network.underway();
         let network = network.map(|packet| (packet.src, packet.dest, &packet.payload.body));
         // Without latency all of it waits for the driver.
@@ -251,6 +261,7 @@ impl Engine {
     }
 
     /// Gives a message to the driver.
+    #[inline(always)]
     fn hand_over(&mut self, now: Time, packet: Packet<Payload>, due: Time) {
         self.record_arrival(now, &packet);
         self.traffic
@@ -280,6 +291,7 @@ impl Engine {
         }
     }
 
+    #[inline(always)]
     fn record_arrival(&mut self, now: Time, packet: &Packet<Payload>) {
         // What starts a node brings nothing.
         if packet.src == self.control.client {

@@ -278,6 +278,7 @@ impl Engine {
     }
 
     /// The earliest of everything but messages; [`Time::MAX`] if there is nothing.
+    #[inline(always)]
     fn timer_deadline(&mut self) -> Time {
         let faults = self.nemesis.next_deadline();
         let timeout = self.clients.next_timeout().unwrap_or(Time::MAX);

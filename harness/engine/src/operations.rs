@@ -14,12 +14,11 @@ use swelkie_checkers::{Cause, Operation, Outcome, Phase, Value};
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, ErrorCode, Time};
 use swelkie_text::excerpt;
-use swelkie_workloads::{Invocation, Reply, Turn};
+use swelkie_workloads::{Invocation, Reply, ReplyFields, Turn};
 
 use super::clients::{Flight, interval};
 use super::config::Rate;
 use super::journal::OpLine;
-use super::reply::Head;
 use super::{DropReason, Engine, Offence, Packet, Payload, Stage};
 
 /// How long a generator without a rate waits when nothing could be sent.
@@ -147,15 +146,15 @@ impl Engine {
             return;
         }
         let body = &packet.payload.body;
-        let head = body.parse::<Head>().unwrap_or_default();
+        let fields = ReplyFields::of(body);
         let slot = self
             .clients
             .slot_of(self.directory.client_index(packet.dest));
         let awaiting = slot.filter(|&slot| {
             let slot = self.clients.slot(slot);
-            slot.flight.is_some() && head.in_reply_to() == Some(slot.last_msg_id)
+            slot.flight.is_some() && fields.in_reply_to() == Some(slot.last_msg_id)
         });
-        let Some(slot) = awaiting else {
+        let (Some(slot), Some(kind)) = (awaiting, fields.kind()) else {
             self.unawaited(now, packet);
             return;
         };
@@ -164,27 +163,33 @@ impl Engine {
         let flight = self.clients.slot(slot).flight.as_ref();
         let invoked = flight.map_or(0, |flight| self.history.operations[flight.op].invoked);
         self.served(packet.src, invoked);
-        if head.kind == "error" {
+        if kind == "error" {
             self.error_reply(now, slot, packet);
         } else {
-            self.good_reply(now, slot, packet, &head);
+            self.good_reply(now, slot, packet, &fields);
         }
         self.settle(now);
     }
 
-    fn good_reply(&mut self, now: Time, slot: usize, packet: &Packet<Payload>, head: &Head) {
+    fn good_reply(
+        &mut self,
+        now: Time,
+        slot: usize,
+        packet: &Packet<Payload>,
+        fields: &ReplyFields,
+    ) {
         let state = self.clients.slot(slot);
         let flight = state.flight.as_ref().expect("a reply is awaited");
         let op = flight.op;
         if flight.answer.is_some() {
             self.complete(now, slot, Outcome::Ok, None);
-            self.compare(now, packet, head, None);
+            self.compare(now, packet, fields, None);
             return;
         }
         let reply = Reply {
             node: state.node,
             invocation: &flight.invocation,
-            body: &packet.payload.body,
+            body: fields,
             elements: &mut self.history.elements,
         };
         match self.config.workload.interpret(reply) {
@@ -201,7 +206,7 @@ impl Engine {
                 self.succeed(now, slot, output.value, said.then_some(&*output.json));
                 let f = self.history.operations[op].f;
                 let listed = self.config.workload.answer(f);
-                self.compare(now, packet, head, listed);
+                self.compare(now, packet, fields, listed);
             }
             Err(malformed) => self.malformed(now, slot, packet, &malformed.to_string()),
         }

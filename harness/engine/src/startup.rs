@@ -14,6 +14,7 @@ use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Time};
 use swelkie_text::excerpt;
+use swelkie_workloads::ReplyFields;
 
 use super::fleet::NodeStatus;
 use super::{
@@ -74,6 +75,7 @@ impl Control {
     }
 
     /// When the next request times out.
+    #[inline]
     pub fn next_deadline(&mut self) -> Option<Time> {
         while let Some((deadline, request)) = self.deadlines.front() {
             if self
@@ -264,9 +266,7 @@ impl Engine {
         match step {
             NodeStatus::Init if kind == "init_ok" => self.initialised(now, node),
             NodeStatus::Topology if kind == "topology_ok" => {
-                if let Ok(head) = body.parse() {
-                    self.compare(now, packet, &head, None);
-                }
+                self.compare(now, packet, &ReplyFields::of(body), None);
                 self.up(now, node);
             }
             NodeStatus::Init => self.refused(now, node, Offence::InitRefused, "init", body),

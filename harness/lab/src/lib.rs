@@ -19,25 +19,19 @@
 //! ```
 
 mod calendar;
-mod cell;
+pub mod cell;
 mod chunks;
 mod cluster;
 mod conditions;
 mod counters;
 pub mod estimate;
-pub mod experiment;
-pub mod experiments;
 pub mod interval;
 pub mod measure;
 mod members;
 mod names;
 mod neighbourhoods;
-pub mod page;
 pub mod result;
 pub mod runner;
-pub mod shard;
-pub mod store;
-pub mod table;
 #[cfg(test)]
 mod tests;
 mod theory;
@@ -46,7 +40,6 @@ mod transport;
 mod trial;
 mod typed;
 
-pub use cell::{Cell, Expectation, Graph};
 pub use cluster::Cluster;
 pub use conditions::{Broadcast, Conditions, Origin};
 pub use neighbourhoods::Neighbourhoods;

@@ -7,12 +7,16 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use swelkie_nodes::Seed;
+use swelkie_text::InsertAll as _;
 
 use super::cell::Cell;
 use super::estimate::{Agreement, Estimate, Target};
 use super::interval::Confidence;
 use super::measure::{Figure, Measures, Scale};
-use super::store::Record;
+
+/// The version of results, and of the rules by which trials are played: what was played by
+/// others is not used again.
+pub const VERSION: u32 = 6;
 
 /// What came of a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -35,14 +39,6 @@ pub struct CellResult {
     pub measures: Measures,
 }
 
-impl Record for CellResult {
-    const FILE: &'static str = "cells.jsonl";
-
-    fn key(&self) -> &str {
-        &self.key
-    }
-}
-
 /// A figure, what it should be, and whether it is.
 #[derive(Clone, Debug)]
 pub struct Comparison {
@@ -63,7 +59,7 @@ impl CellResult {
     pub fn new(cell: &Cell, seed: Seed, measures: Measures) -> CellResult {
         let expect = cell.expect.iter();
         CellResult {
-            version: Self::VERSION,
+            version: VERSION,
             key: key(cell, seed, measures.reaching(0).trials),
             labels: cell.labels.clone(),
             strategy: cell.strategy.clone(),
@@ -71,7 +67,7 @@ impl CellResult {
             scale: cell.scale(),
             expect: expect
                 .map(|expectation| (expectation.figure, expectation.target.to_string()))
-                .collect(),
+                .insert_all(),
             measures,
         }
     }

@@ -16,8 +16,6 @@
 
 mod ladder;
 mod result;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeMap;
 
@@ -59,14 +57,16 @@ const FIRST: u64 = 1000;
 
 /// A candidate is tried so often if nobody says how often: about ten seconds of one core, or
 /// what suffices for small clusters.
-pub(super) fn usual_trials(nodes: u32, target: f64) -> u64 {
+#[must_use]
+pub fn usual_trials(nodes: u32, target: f64) -> u64 {
     let nodes = f64::from(nodes);
     let trials = 1e9 / (nodes * (nodes.ln() + 7.0));
     (trials.min(100_000.0) as u64).max(2 * least_trials(target))
 }
 
 /// So many successes in a row show that a target is reached.
-pub(super) fn least_trials(target: f64) -> u64 {
+#[must_use]
+pub fn least_trials(target: f64) -> u64 {
     ((EACH.0 / 2.0).ln() / target.ln()).ceil() as u64
 }
 
@@ -75,7 +75,8 @@ type Ended = Option<String>;
 
 impl Search {
     /// The cell of a candidate.
-    pub(super) fn at(&self, candidate: usize) -> Cell {
+    #[must_use]
+    pub fn at(&self, candidate: usize) -> Cell {
         let hole = format!("{{{}}}", self.seek);
         let value = self.ladder.text(candidate);
         Cell {
@@ -172,4 +173,16 @@ fn first(
         }
     }
     Ok(low)
+}
+
+#[test]
+fn the_first_that_holds_is_found_wherever_it_is() {
+    for from in 0..4 {
+        for to in from..40 {
+            for is in from..=to {
+                let found = first(from, to, |at| Ok(at >= is));
+                assert_eq!(found, Ok(is), "{from}..{to}");
+            }
+        }
+    }
 }

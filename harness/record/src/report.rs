@@ -234,7 +234,8 @@ impl Report {
     /// # Errors
     /// If it is none, or one of a newer version.
     pub fn from_json(json: &[u8]) -> Result<Report, serde_json::Error> {
-        let mut report: Report = serde_json::from_slice(json)?;
+        let json = str::from_utf8(json).map_err(serde::de::Error::custom)?;
+        let mut report: Report = serde_json::from_str(json)?;
         if report.version > 1 {
             let text = format!(
                 "it has version {}, and this Swelkie reads version 1",

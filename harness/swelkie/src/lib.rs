@@ -54,7 +54,7 @@
 //! ```
 //!
 //! [`options`] is what a user asks for, [`plan`] what that comes to, [`run`] carries it out;
-//! [`suite`] plays many runs. The crates beside
+//! [`suite`] plays many runs, [`experiment`] many clusters of the lab. The crates beside
 //! this one hold the rest, each knowing only those before it:
 //!
 //! | crate | holds |
@@ -69,6 +69,7 @@
 // Here and not in the program, which is compiled only when all else is done.
 #[doc(hidden)]
 pub mod cli;
+pub mod experiment;
 pub mod hunt;
 mod labels;
 mod netlog;

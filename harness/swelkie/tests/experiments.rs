@@ -3,14 +3,14 @@
 
 use std::sync::atomic::AtomicBool;
 
-use swelkie_lab::Cell;
+use swelkie::experiment::Experiment;
+use swelkie::experiment::shipped;
+use swelkie_lab::cell::Cell;
 use swelkie_lab::estimate::Agreement;
-use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiments;
 use swelkie_lab::runner::{self, Control};
 
 fn experiment(name: &str) -> Experiment {
-    experiments::find(name).unwrap_or_else(|error| panic!("{error}"))
+    shipped::find(name).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Plays the cells that are chosen so often, and expects each of their targets to agree.

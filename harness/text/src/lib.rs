@@ -14,7 +14,7 @@ pub mod units;
 use std::borrow::Borrow;
 use std::fmt::{Display, Write as _};
 
-pub use order::Arrange;
+pub use order::{Arrange, InsertAll};
 
 /// At most `max` characters of what a node wrote, on one line, with everything
 /// escaped that could act on a terminal (control characters, escapes, bidi marks) or

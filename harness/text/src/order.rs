@@ -29,6 +29,18 @@ impl<T> Arrange<T> for [T] {
     }
 }
 
+/// Makes a `BTreeMap` or a `BTreeSet` without a sort, of which each `collect` has its own.
+pub trait InsertAll: IntoIterator + Sized {
+    /// As [`Iterator::collect`].
+    fn insert_all<C: Default + Extend<Self::Item>>(self) -> C {
+        let mut all = C::default();
+        all.extend(self);
+        all
+    }
+}
+
+impl<I: IntoIterator> InsertAll for I {}
+
 /// Where each of so many items belongs.
 fn places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut order: Vec<usize> = (0..count).collect();

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 use swelkie_record::archive::{State, StoredRun};
 use swelkie_text::units::short_duration;
-use swelkie_text::{excerpt, grouped, three_digits};
+use swelkie_text::{InsertAll as _, excerpt, grouped, three_digits};
 
 use crate::summary::{BAD, FAINT, GOOD, HINT, Page, safe};
 
@@ -107,7 +107,7 @@ impl RunRow {
             target: plan.target.clone(),
             mode: plan.mode.clone().into_owned(),
             faults: plan.faults,
-            actions: actions.collect(),
+            actions: actions.insert_all(),
             seed: plan.seed,
         });
         listed

@@ -27,6 +27,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_text::InsertAll as _;
 
 use crate::node::{Context, Node, Timer};
 use crate::protocol::{ErrorCode, Message, NodeId};
@@ -155,7 +156,7 @@ impl Counter {
         };
         if sums != *own {
             *own = sums;
-            cx.store(&Counts::from([(self.own.clone(), sums)]));
+            cx.store(&[(self.own.clone(), sums)].insert_all::<Counts>());
             self.watch(cx);
         }
         requests::ok(cx, message, request.msg_id, "add_ok");
@@ -208,7 +209,7 @@ impl Node for Counter {
         } else {
             let store = cx.rng().random::<u32>();
             self.own = format!("{}-{store:08x}", cx.id());
-            cx.store(&Counts::from([(self.own.clone(), Sums::default())]));
+            cx.store(&[(self.own.clone(), Sums::default())].insert_all::<Counts>());
         }
         let me = cx.id().clone();
         let peer = |id: &NodeId| Peer {
@@ -266,7 +267,7 @@ impl Node for Counter {
         let lacking: Counts = peer
             .lacks(&self.counts)
             .map(|(key, sums)| (key.clone(), *sums))
-            .collect();
+            .insert_all();
         if !lacking.is_empty() {
             cx.send(
                 &peer.id,

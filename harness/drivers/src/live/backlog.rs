@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
 use swelkie_nodes::NodeId;
-use swelkie_text::Arrange as _;
+use swelkie_text::{Arrange as _, InsertAll as _};
 
 /// The bytes that wait for nodes.
 pub(super) struct Backlog {
@@ -80,7 +80,7 @@ impl Backlog {
         let over = self.nodes.iter().filter(|waiting| waiting.over);
         over.flat_map(|waiting| waiting.writers.keys())
             .filter_map(|name| self.index.get(name).copied())
-            .collect()
+            .insert_all()
     }
 
     /// Who does not read, who wrote, how much. For an overload.

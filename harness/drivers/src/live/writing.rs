@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use swelkie_engine::Input;
 use swelkie_nodes::{Body, NodeId, Time};
+use swelkie_text::InsertAll as _;
 
 use super::Core;
 use super::driver::{Driver, Source, polling};
@@ -125,7 +126,7 @@ impl<C: Core> Driver<'_, C> {
 
     fn choose_slowed(&mut self) -> Result<(), Error> {
         let slow: BTreeSet<usize> = if self.network_full {
-            (0..self.nodes.len()).collect()
+            (0..self.nodes.len()).insert_all()
         } else {
             self.backlog.writers_to_slow()
         };

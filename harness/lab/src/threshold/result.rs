@@ -9,7 +9,7 @@ use swelkie_nodes::Seed;
 use super::{Ladder, Search};
 use crate::estimate::{Agreement, Estimate, Target};
 use crate::interval::{Confidence, Proportion};
-use crate::store::Record;
+use crate::result::VERSION;
 
 /// A printed count is confirmed by a range of so many steps at most…
 const STEPS: usize = 2;
@@ -49,14 +49,6 @@ pub struct Threshold {
     pub trials: u64,
 }
 
-impl Record for Threshold {
-    const FILE: &'static str = "thresholds.jsonl";
-
-    fn key(&self) -> &str {
-        &self.key
-    }
-}
-
 /// `7`, `16…17`, `23 or none`, `none`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
@@ -72,7 +64,8 @@ impl fmt::Display for Threshold {
 
 impl Threshold {
     /// Puts together what came of a search.
-    pub(super) fn new(
+    #[must_use]
+    pub fn new(
         search: &Search,
         seed: Seed,
         range: [usize; 2],
@@ -80,7 +73,7 @@ impl Threshold {
     ) -> Threshold {
         let own = |label: &&(String, String)| label.0 != "nodes" && label.0 != "target";
         Threshold {
-            version: Self::VERSION,
+            version: VERSION,
             key: search.key(seed),
             labels: search.cell.labels.iter().filter(own).cloned().collect(),
             strategy: search.cell.strategy.clone(),

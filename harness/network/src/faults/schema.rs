@@ -2,6 +2,7 @@
 //! vocabulary that the reader uses.
 
 use serde_json::{Map, Value as Json, json};
+use swelkie_text::InsertAll as _;
 
 use super::file::Word;
 use super::kinds::Kind;
@@ -37,7 +38,7 @@ fn table(keys: &[Key]) -> Json {
             merge(&mut value, json!({ "description": key.doc }));
             (key.name.to_owned(), value)
         })
-        .collect();
+        .insert_all();
     let required: Vec<&str> = keys
         .iter()
         .filter(|key| key.required)

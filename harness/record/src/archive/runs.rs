@@ -1,11 +1,11 @@
 //! The runs of a store: one list, and how each of them stands.
 
-use std::cmp::Reverse;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use swelkie_text::Arrange as _;
 
 use super::Archive;
 
@@ -108,8 +108,7 @@ pub fn names(store: &Path) -> io::Result<Vec<String>> {
         }
     }
     // They begin with the time; a suffix tells runs of one second apart.
-    let key = |name: &String| name.split('/').next_back().map(str::to_owned);
-    names.sort_by_cached_key(|name| Reverse(key(name)));
+    names.arrange_by(|one, other| other.rsplit('/').next().cmp(&one.rsplit('/').next()));
     Ok(names)
 }
 
@@ -127,6 +126,6 @@ fn directories(parent: &Path) -> io::Result<Vec<String>> {
             names.push(entry.file_name().to_string_lossy().into_owned());
         }
     }
-    names.sort();
+    names.arrange_by(Ord::cmp);
     Ok(names)
 }

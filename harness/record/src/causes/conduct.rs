@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use swelkie_checkers::{Anomaly, History};
-use swelkie_text::list;
+use swelkie_text::{InsertAll as _, list};
 
 use super::Cause;
 
@@ -36,7 +36,7 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
                 Some(error) => format!("{kind}/{error}"),
                 None => kind.to_owned(),
             },
-            cases: BTreeMap::from([(kind.to_owned(), who.len() as u64)]),
+            cases: [(kind.to_owned(), who.len() as u64)].insert_all(),
             text,
             faults: Vec::new(),
             anomalies: who,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use swelkie_checkers::{History, Missing, Nanos, Outcome, Phase, Value};
 use swelkie_engine::FaultRecord;
 use swelkie_text::units::moment;
-use swelkie_text::{counted, list, short};
+use swelkie_text::{InsertAll as _, counted, list, short};
 
 use super::{ProvedCause, Records};
 use crate::propagation::{Path, Presence, is_concerned, tell};
@@ -213,7 +213,7 @@ fn ignored(cases: &[Case], last: &[Nanos]) -> String {
             let nodes = case.missing.nodes.iter().copied();
             nodes.filter(|&node| fate(&case.path, node, last[node]) == LossCause::Ignored)
         })
-        .collect();
+        .insert_all();
     let (case, place) = (&cases[0], |node: usize| {
         cases[0].path.places[node].name.as_str()
     });

@@ -25,7 +25,7 @@ use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::{Anomaly, Element, Figure, Figures, History, Missing, Verdict};
 use swelkie_engine::FaultRecord;
-use swelkie_text::Arrange as _;
+use swelkie_text::{Arrange as _, InsertAll as _};
 
 use crate::propagation::Propagation;
 use requests::Requests;
@@ -161,7 +161,7 @@ pub fn by_kind(mut causes: Vec<Cause>, anomalies: &[Anomaly], figures: &Figures)
             Some(cause) if open == 0 => cause.anomalies.extend(rest),
             _ => causes.push(Cause {
                 key: kind.to_owned(),
-                cases: BTreeMap::from([(kind.to_owned(), open)]),
+                cases: [(kind.to_owned(), open)].insert_all(),
                 text: String::new(),
                 faults: Vec::new(),
                 anomalies: rest,

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
 use swelkie_text::units::moment;
-use swelkie_text::{counted, list, short};
+use swelkie_text::{InsertAll as _, counted, list, short};
 
 use super::{Cause, count};
 use crate::journal::{Event, InFlight, Lines, Message};
@@ -188,7 +188,8 @@ impl Flight {
 
 impl RequestReader {
     fn sent(&mut self, at: Nanos, id: u64, message: &Message) {
-        let Some(Ok(body)) = message.body.map(serde_json::from_slice::<Body>) else {
+        let text = message.body.and_then(|body| str::from_utf8(body).ok());
+        let Some(Ok(body)) = text.map(serde_json::from_str::<Body>) else {
             return;
         };
         if body.msg_id.is_none() && body.in_reply_to.is_none() {
@@ -347,7 +348,7 @@ impl RequestReader {
         let first = |(node, waits): (String, BTreeMap<i64, Wait>)| {
             Some((node, waits.into_values().min_by_key(|wait| wait.at)?))
         };
-        self.found.waits = self.open.into_iter().filter_map(first).collect();
+        self.found.waits = self.open.into_iter().filter_map(first).insert_all();
         self.found
     }
 }
@@ -396,7 +397,7 @@ pub(super) fn silence(anomalies: &[Anomaly], requests: &Requests, history: &Hist
         );
         Cause {
             key: format!("{kind}/waits-for-ever"),
-            cases: BTreeMap::from([(kind.to_owned(), waiting.len() as u64)]),
+            cases: [(kind.to_owned(), waiting.len() as u64)].insert_all(),
             text,
             faults: wait.dropped.clone().flatten().into_iter().collect(),
             anomalies: waiting.iter().map(|&(index, _, _)| index).collect(),
@@ -440,7 +441,7 @@ pub(super) fn overwritten(verdict: &Verdict, requests: &Requests) -> Option<Caus
     Some(Cause {
         // What it leads to first is chance.
         key: "overwritten".to_owned(),
-        cases: cases.collect(),
+        cases: cases.insert_all(),
         text,
         faults: Vec::new(),
         anomalies,
@@ -474,7 +475,7 @@ pub(super) fn stale(verdict: &Verdict, requests: &Requests, history: &History) -
     );
     Some(Cause {
         key: "wrong-sum/old-value".to_owned(),
-        cases: BTreeMap::from([("wrong-sum".to_owned(), found.len() as u64)]),
+        cases: [("wrong-sum".to_owned(), found.len() as u64)].insert_all(),
         text,
         faults: Vec::new(),
         anomalies: found.iter().map(|&(index, ..)| index).collect(),

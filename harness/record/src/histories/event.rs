@@ -102,19 +102,24 @@ fn end_of_text(bytes: &[u8], at: usize) -> Option<usize> {
     (inside[length] == b'"').then_some(at + length + 2)
 }
 
-fn end_of_value(bytes: &[u8], mut at: usize, depth: u8) -> Option<usize> {
+#[inline(always)]
+fn end_of_value(bytes: &[u8], at: usize, depth: u8) -> Option<usize> {
     match &bytes[at..] {
         [b'0', ..] => Some(at + 1),
         rest @ [b'1'..=b'9', ..] => Some(at + rest.iter().position(|byte| !byte.is_ascii_digit())?),
         [b'n', b'u', b'l', b'l', ..] => Some(at + 4),
         [b'[', b']', ..] => Some(at + 2),
-        [b'[', ..] => loop {
-            at = end_of_value(bytes, at + 1, depth.checked_sub(1)?)?;
-            if *bytes.get(at)? != b',' {
-                break (bytes[at] == b']').then_some(at + 1);
-            }
-        },
+        [b'[', ..] => end_of_list(bytes, at, depth.checked_sub(1)?),
         _ => end_of_text(bytes, at),
+    }
+}
+
+fn end_of_list(bytes: &[u8], mut at: usize, depth: u8) -> Option<usize> {
+    loop {
+        at = end_of_value(bytes, at + 1, depth)?;
+        if *bytes.get(at)? != b',' {
+            return (bytes[at] == b']').then_some(at + 1);
+        }
     }
 }
 

@@ -59,7 +59,7 @@ pub(super) fn request<'a>(
     known: &Known,
     found: &mut Vec<Element>,
 ) -> Option<Request<'a>> {
-    let body: Body = serde_json::from_slice(body).ok()?;
+    let body: Body = serde_json::from_str(str::from_utf8(body).unwrap_or_default()).ok()?;
     let value = match &*body.kind {
         "init" => return Some(Request::Init),
         "topology" => return body.topology.map(Request::Topology),
@@ -73,7 +73,7 @@ pub(super) fn request<'a>(
 
 /// Adds the elements that a built-in node's message carries. False if it cannot be read.
 pub(super) fn builtin(body: &[u8], known: &Known, found: &mut Vec<Element>) -> bool {
-    let Ok(body) = serde_json::from_slice::<Body>(body) else {
+    let Ok(body) = serde_json::from_str::<Body>(str::from_utf8(body).unwrap_or_default()) else {
         return false;
     };
     if body.kind.ends_with("_ok") {

@@ -35,6 +35,7 @@ use rustc_hash::FxHashSet;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::Element;
+use swelkie_text::InsertAll as _;
 
 use super::elements::{Known, plain_integer};
 
@@ -187,7 +188,7 @@ pub(super) fn look(
         at: Fields::ROOT,
         top: true,
     };
-    let mut json = serde_json::Deserializer::from_slice(body);
+    let mut json = serde_json::Deserializer::from_str(str::from_utf8(body).unwrap_or_default());
     let read = walk.deserialize(&mut json).is_ok();
     found.kind = paths.kind(kind.as_deref().unwrap_or(""), service);
     read
@@ -438,7 +439,7 @@ impl Learner {
     /// What was learned.
     pub fn carriers(&self, paths: Fields) -> Carriers {
         let carriers = self.tallies.iter().filter(|(_, tally)| tally.is_carrier());
-        let fields: BTreeSet<Field> = carriers.map(|(&field, _)| field).collect();
+        let fields: BTreeSet<Field> = carriers.map(|(&field, _)| field).insert_all();
         Carriers {
             fields,
             paths,

@@ -11,11 +11,11 @@ mod threshold;
 
 use std::path::{Path, PathBuf};
 
+use crate::experiment::Experiment;
+use crate::experiment::shard::Shard;
+use crate::experiment::shipped;
 use clap::{Args, Subcommand};
-use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiments;
 use swelkie_lab::measure::Figure;
-use swelkie_lab::shard::Shard;
 
 use super::{Failure, print};
 
@@ -113,7 +113,7 @@ pub fn run(arguments: &LabArguments) -> Result<u8, Failure> {
         Some(LabCommand::Threshold(arguments)) => threshold::run(arguments),
         Some(LabCommand::List) => {
             let line = |(name, title)| format!("{name:<14} {title}\n");
-            print(&experiments::list().map(line).collect::<String>())?;
+            print(&shipped::list().map(line).collect::<String>())?;
             Ok(0)
         }
         None => match &arguments.file {
@@ -125,12 +125,12 @@ pub fn run(arguments: &LabArguments) -> Result<u8, Failure> {
 
 /// The experiments of these names, or in files of these names.
 fn named(names: &[String]) -> Result<Vec<Experiment>, Failure> {
-    let known = experiments::list().map(|(name, _)| name.to_owned());
+    let known = shipped::list().map(|(name, _)| name.to_owned());
     let names = match names {
         [all] if all == "all" => known.collect(),
         names => names.to_vec(),
     };
-    let one = |name: &String| match (experiments::find(name), Path::new(name)) {
+    let one = |name: &String| match (shipped::find(name), Path::new(name)) {
         (Err(_), file) if file.exists() => read(file),
         (found, _) => found.map_err(Failure::Usage),
     };

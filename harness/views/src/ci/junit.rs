@@ -17,21 +17,19 @@
 //! XML 1.0 cannot hold every character, not even escaped. Those that it cannot hold, and
 //! those that would act on who reads it, are written as `\u{1b}`.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::io;
 use std::time::Duration;
 
-use quick_xml::Writer;
-use quick_xml::events::{BytesDecl, BytesText, Event};
+use maud::{Markup, PreEscaped, html};
 use rustc_hash::FxHashMap;
 use swelkie_record::report::Report;
-use swelkie_text::printable;
+use swelkie_text::{Arrange as _, printable};
 
 use super::{Attached, Case, Outcome, Results, Status, head, shortened, troubles};
 use crate::summary::summary;
 
-type Xml = Writer<Vec<u8>>;
+/// Names and values, by name.
+type Properties = Vec<(String, String)>;
 
 /// So many faults.
 const FAULTS: usize = 30;
@@ -41,19 +39,6 @@ const LONGEST: usize = 64 << 10;
 /// The results as JUnit XML. `attached` is asked for each case, once.
 #[must_use]
 pub fn junit(results: &Results, attached: &dyn Fn(&Case) -> Attached) -> String {
-    let mut xml = Writer::new_with_indent(Vec::new(), b' ', 2);
-    document(&mut xml, results, attached).expect("memory takes everything");
-    let mut bytes = xml.into_inner();
-    bytes.push(b'\n');
-    String::from_utf8(bytes).expect("only text was written")
-}
-
-fn document(
-    xml: &mut Xml,
-    results: &Results,
-    attached: &dyn Fn(&Case) -> Attached,
-) -> io::Result<()> {
-    xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     let mut suites: Vec<(&str, Vec<(&Case, String)>)> = Vec::new();
     for (case, name) in results.cases.iter().zip(unique_names(&results.cases)) {
         match suites.iter_mut().find(|suite| suite.0 == case.suite) {
@@ -62,20 +47,18 @@ fn document(
         }
     }
     let all: Vec<&Case> = results.cases.iter().collect();
-    let root = xml.create_element("testsuites");
-    let root = root.with_attribute(("name", &*line(&results.name)));
-    root.with_attributes(
-        counts(&all)
-            .iter()
-            .map(|(key, value)| (*key, value.as_str())),
-    )
-    .write_inner_content(|xml| {
-        for (name, cases) in &suites {
-            suite(xml, name, cases, attached)?;
+    let document = html! {
+        (PreEscaped("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"))
+        testsuites name=(line(&results.name)) tests=(all.len())
+            failures=(count(&all, Status::Failed)) errors=(count(&all, Status::Error))
+            time=(seconds(&all))
+        {
+            @for (name, cases) in &suites { "\n  " (suite(name, cases, attached)) }
+            "\n"
         }
-        Ok(())
-    })?;
-    Ok(())
+        "\n"
+    };
+    document.into_string()
 }
 
 /// The names of the cases, told apart where class and name are the same.
@@ -94,61 +77,36 @@ fn unique_names(cases: &[Case]) -> Vec<String> {
     names
 }
 
-fn counts(cases: &[&Case]) -> Vec<(&'static str, String)> {
-    let count = |status| {
-        let alike = cases.iter().filter(|case| case.status() == status);
-        alike.count().to_string()
-    };
+fn count(cases: &[&Case], status: Status) -> usize {
+    cases.iter().filter(|case| case.status() == status).count()
+}
+
+fn seconds(cases: &[&Case]) -> String {
     let time: Duration = cases.iter().map(|case| case.duration).sum();
-    vec![
-        ("tests", cases.len().to_string()),
-        ("failures", count(Status::Failed)),
-        ("errors", count(Status::Error)),
-        ("time", seconds(time)),
-    ]
+    format!("{:.3}", time.as_secs_f64())
 }
 
-fn seconds(span: Duration) -> String {
-    format!("{:.3}", span.as_secs_f64())
-}
-
-fn suite(
-    xml: &mut Xml,
-    name: &str,
-    cases: &[(&Case, String)],
-    attached: &dyn Fn(&Case) -> Attached,
-) -> io::Result<()> {
-    let alone: Vec<&Case> = cases.iter().map(|(case, _)| *case).collect();
-    let mut attributes = vec![("name", line(name))];
-    attributes.extend(counts(&alone));
-    let skipped = alone.iter().filter(|case| case.status() == Status::Skipped);
-    attributes.push(("skipped", skipped.count().to_string()));
-    let began = alone.iter().find_map(|case| case.report());
-    attributes.extend(began.map(|report| ("timestamp", line(&report.run.started))));
-    attributes.extend(file(&alone).map(|file| ("file", line(&file))));
-    let properties: Vec<_> = alone.iter().filter_map(|case| case.report()).collect();
-    let properties: Vec<_> = properties.into_iter().map(properties_of).collect();
-    let shared = shared(&properties);
-    xml.create_element("testsuite")
-        .with_attributes(attributes.iter().map(|(key, value)| (*key, value.as_str())))
-        .write_inner_content(|xml| {
-            if !shared.is_empty() {
-                xml.create_element("properties")
-                    .write_inner_content(|xml| {
-                        for (name, value) in &shared {
-                            let property = xml.create_element("property");
-                            let pair = [("name", name.as_str()), ("value", value.as_str())];
-                            property.with_attributes(pair).write_empty()?;
-                        }
-                        Ok(())
-                    })?;
+fn suite(name: &str, cases: &[(&Case, String)], attached: &dyn Fn(&Case) -> Attached) -> Markup {
+    let all: Vec<&Case> = cases.iter().map(|(case, _)| *case).collect();
+    let reports = || all.iter().filter_map(|case| case.report());
+    let began = reports().next().map(|report| line(&report.run.started));
+    let shared = shared(reports());
+    html! {
+        testsuite name=(line(name)) tests=(all.len())
+            failures=(count(&all, Status::Failed)) errors=(count(&all, Status::Error))
+            time=(seconds(&all)) skipped=(count(&all, Status::Skipped))
+            timestamp=[began] file=[file(&all).as_deref().map(line)]
+        {
+            @if !shared.is_empty() {
+                "\n    " properties {
+                    @for (name, value) in &shared { "\n      " property name=(name) value=(value) {} }
+                    "\n    "
+                }
             }
-            for (case, name) in cases {
-                testcase(xml, case, name, &shared, &attached(case))?;
-            }
-            Ok(())
-        })?;
-    Ok(())
+            @for (case, name) in cases { "\n    " (testcase(case, name, &shared, &attached(case))) }
+            "\n  "
+        }
+    }
 }
 
 /// The program that all cases of a suite test.
@@ -160,22 +118,19 @@ fn file(cases: &[&Case]) -> Option<String> {
         .then_some(file)
 }
 
-/// What all have in common.
-fn shared(all: &[BTreeMap<String, String>]) -> BTreeMap<String, String> {
-    let Some((first, others)) = all.split_first() else {
-        return BTreeMap::new();
-    };
-    let same = |(name, value): &(&String, &String)| {
-        others.iter().all(|other| other.get(*name) == Some(*value))
-    };
-    let same = first.iter().filter(same);
-    same.map(|(name, value)| (name.clone(), value.clone()))
-        .collect()
+/// The properties that all runs have in common.
+fn shared<'a>(reports: impl Iterator<Item = &'a Report>) -> Properties {
+    let mut all = reports.map(properties_of);
+    let mut shared = all.next().unwrap_or_default();
+    for other in all {
+        shared.retain(|property| other.contains(property));
+    }
+    shared
 }
 
 /// What a machine may want of a run: the figures that assertions are made of most, under
 /// their names in `results.json`, times in milliseconds.
-fn properties_of(report: &Report) -> BTreeMap<String, String> {
+fn properties_of(report: &Report) -> Properties {
     let (plan, run) = (&report.plan, &report.run);
     let validity = format!("{:?}", report.validity).to_lowercase();
     let directory = run
@@ -206,7 +161,9 @@ fn properties_of(report: &Report) -> BTreeMap<String, String> {
         .filter_map(|(name, fact)| Some((name.to_owned(), line(&fact?))));
     let figures = report.figures.0.iter().filter(|(name, _)| is_told(name));
     let figures = figures.map(|(name, figure)| (line(name), figure.as_f64().to_string()));
-    facts.chain(figures).collect()
+    let mut all: Properties = facts.chain(figures).collect();
+    all.arrange_by(Ord::cmp);
+    all
 }
 
 /// Whether a figure is one of those: how operations ended, what a message cost, worst cases.
@@ -222,52 +179,26 @@ pub fn is_told(name: &str) -> bool {
     whole.contains(&name) || ends.iter().any(|end| name.ends_with(end))
 }
 
-fn testcase(
-    xml: &mut Xml,
-    case: &Case,
-    name: &str,
-    shared: &BTreeMap<String, String>,
-    attached: &Attached,
-) -> io::Result<()> {
-    let attributes = [
-        ("classname", line(&case.class)),
-        ("name", name.to_owned()),
-        ("time", seconds(case.duration)),
-    ];
-    let element = xml.create_element("testcase");
-    element
-        .with_attributes(attributes.iter().map(|(key, value)| (*key, value.as_str())))
-        .write_inner_content(|xml| {
-            judgement(xml, case)?;
-            let out = system_out(case, shared, attached);
-            let err = system_err(attached);
-            for (tag, text) in [("system-out", out), ("system-err", err)] {
-                if !text.is_empty() {
-                    xml.create_element(tag)
-                        .write_text_content(BytesText::new(&text))?;
-                }
+fn testcase(case: &Case, name: &str, shared: &Properties, attached: &Attached) -> Markup {
+    let (kind, message) = (line(case.kind()), line(case.headline()));
+    let why = || match &case.outcome {
+        Outcome::Judged(report) => paragraph(&story(report)),
+        Outcome::NotRun(why) | Outcome::Skipped(why) => paragraph(why),
+    };
+    let (out, err) = (system_out(case, shared, attached), system_err(attached));
+    html! {
+        testcase classname=(line(&case.class)) name=(name) time=(seconds(&[case])) {
+            @match case.status() {
+                Status::Passed => {}
+                Status::Failed => { "\n      " failure type=(kind) message=(message) { (why()) } }
+                Status::Error => { "\n      " error type=(kind) message=(message) { (why()) } }
+                Status::Skipped => { "\n      " skipped type=(kind) message=(message) { (why()) } }
             }
-            Ok(())
-        })?;
-    Ok(())
-}
-
-fn judgement(xml: &mut Xml, case: &Case) -> io::Result<()> {
-    let tag = match case.status() {
-        Status::Passed => return Ok(()),
-        Status::Failed => "failure",
-        Status::Error => "error",
-        Status::Skipped => "skipped",
-    };
-    let message = line(case.headline());
-    let text = match &case.outcome {
-        Outcome::Judged(report) => story(report),
-        Outcome::NotRun(why) | Outcome::Skipped(why) => why.clone(),
-    };
-    xml.create_element(tag)
-        .with_attributes([("type", &*line(case.kind())), ("message", &*message)])
-        .write_text_content(BytesText::new(&paragraph(&text)))?;
-    Ok(())
+            @if !out.is_empty() { "\n      " system-out { (out) } }
+            @if !err.is_empty() { "\n      " system-err { (err) } }
+            "\n    "
+        }
+    }
 }
 
 /// What went wrong, under which faults, and how to see it again.
@@ -308,7 +239,7 @@ fn story(report: &Report) -> String {
 
 /// The summary (of a valid run its headline), what is particular to this case, and the
 /// files that belong to it.
-fn system_out(case: &Case, shared: &BTreeMap<String, String>, attached: &Attached) -> String {
+fn system_out(case: &Case, shared: &Properties, attached: &Attached) -> String {
     let Some(report) = case.report() else {
         return String::new();
     };
@@ -318,7 +249,7 @@ fn system_out(case: &Case, shared: &BTreeMap<String, String>, attached: &Attache
     };
     text.push('\n');
     for (name, value) in properties_of(report) {
-        if !shared.contains_key(&name) {
+        if shared.iter().all(|property| property.0 != name) {
             let _ = writeln!(text, "{name} = {}", inert(&value));
         }
     }

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use swelkie_checkers::{Figure, Validity};
 use swelkie_record::report::Report;
-use swelkie_text::Arrange as _;
+use swelkie_text::{Arrange as _, InsertAll as _};
 
 pub use page::page;
 pub use plans::Difference;
@@ -108,7 +108,10 @@ pub fn compare(first: (&str, &Report), second: (&str, &Report), at_least: f64) -
 
 fn figures(first: &Report, second: &Report, at_least: f64) -> Vec<FigureRow> {
     let both = [&first.figures, &second.figures];
-    let names: BTreeSet<&String> = both.iter().flat_map(|figures| figures.0.keys()).collect();
+    let names: BTreeSet<&String> = both
+        .iter()
+        .flat_map(|figures| figures.0.keys())
+        .insert_all();
     let row = |name: &String| {
         let [first, second] = both.map(|figures| figures.get(name));
         let change = first.zip(second).map(|(one, other)| change(one, other));
@@ -172,7 +175,7 @@ fn evidence(first: &Report, second: &Report) -> Vec<Evidence> {
         kinds
     };
     let (first, second) = (count(first), count(second));
-    let kinds: BTreeSet<&String> = first.keys().chain(second.keys()).collect();
+    let kinds: BTreeSet<&String> = first.keys().chain(second.keys()).insert_all();
     let of = |kinds: &BTreeMap<String, u64>, kind| kinds.get(kind).copied().unwrap_or(0);
     kinds
         .into_iter()

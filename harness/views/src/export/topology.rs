@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use swelkie_record::archive::{MessageOutcome, Role};
+use swelkie_text::InsertAll as _;
 
 use super::Source;
 
@@ -65,7 +66,7 @@ pub(super) fn graph(source: &Source) -> Graph {
     let is_told = told.is_some();
     let links: BTreeSet<(usize, usize)> = match &told {
         Some(told) => told.clone(),
-        None => traffic.keys().copied().collect(),
+        None => traffic.keys().copied().insert_all(),
     };
     let directed = links.iter().any(|&(a, b)| !links.contains(&(b, a)));
     let all: BTreeSet<(usize, usize)> = (links.iter().copied())
@@ -78,7 +79,7 @@ pub(super) fn graph(source: &Source) -> Graph {
                 (a.min(b), a.max(b))
             }
         })
-        .collect();
+        .insert_all();
     let of = |link| traffic.get(&link).copied().unwrap_or_default();
     let edges = all.into_iter().map(|(from, to)| Edge {
         from,
@@ -132,5 +133,5 @@ fn reported(source: &Source, nodes: &[String]) -> Links {
         };
         (link.messages > 0).then_some((ends, traffic))
     });
-    links.collect()
+    links.insert_all()
 }

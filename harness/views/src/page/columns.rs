@@ -14,14 +14,12 @@
 //! half of what eight bytes each come to when compressed. The container stands in the page
 //! as base64, whose alphabet has no `<`: nothing that a node wrote can end its element.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use flate2::{Compress, Compression, FlushCompress, Status};
 use serde::Serialize;
 
 /// Fast: a run ends when its page is written.
-const LEVEL: u32 = 3;
+const LEVEL: u8 = 3;
 
 /// Fewer bytes are not worth waking other threads.
 const FEW: usize = 256 << 10;
@@ -145,12 +143,6 @@ impl Columns {
     }
 }
 
-thread_local! {
-    /// Its tables are larger than most columns: one is enough for all of them.
-    static COMPRESSOR: RefCell<Compress> =
-        RefCell::new(Compress::new(Compression::new(LEVEL), false));
-}
-
 /// Compresses each part by itself, large ones side by side.
 pub fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
     let mut packed = vec![Vec::new(); parts.len()];
@@ -167,18 +159,7 @@ pub fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
 
 /// Compresses, without any frame: `DecompressionStream("deflate-raw")` reads it.
 fn deflate(bytes: &[u8]) -> Vec<u8> {
-    COMPRESSOR.with_borrow_mut(|compressor| {
-        compressor.reset();
-        let mut out = Vec::with_capacity(bytes.len() / 4 + 64);
-        loop {
-            let rest = &bytes[compressor.total_in() as usize..];
-            let status = compressor.compress_vec(rest, &mut out, FlushCompress::Finish);
-            if status.expect("there is nothing that cannot be compressed") == Status::StreamEnd {
-                return out;
-            }
-            out.reserve(out.capacity());
-        }
-    })
+    miniz_oxide::deflate::compress_to_vec(bytes, LEVEL)
 }
 
 /// The sign in the lowest bit: 0, -1, 1, -2 are 0, 1, 2, 3.

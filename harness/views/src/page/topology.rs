@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use serde::Serialize;
 use swelkie_record::archive::{Archive, Messages, Window};
+use swelkie_text::InsertAll as _;
 
 use super::columns::Columns;
 use crate::layout::positions;
@@ -58,7 +59,7 @@ fn told(archive: &Archive, messages: &Messages) -> Option<BTreeSet<(usize, usize
     // The window may begin later.
     let of_beginning = || archive.messages(&Window::first(EARLY)).ok()?.topology();
     let links = messages.topology().or_else(of_beginning)?;
-    Some(links.into_iter().map(|(a, b)| link(a, b)).collect())
+    Some(links.into_iter().map(|(a, b)| link(a, b)).insert_all())
 }
 
 /// Who sent whom a message.
@@ -68,5 +69,5 @@ fn linked(archive: &Archive, nodes: &[String]) -> BTreeSet<(usize, usize)> {
     let ends = links.filter_map(|link| Some((*index.get(&*link.src)?, *index.get(&*link.dest)?)));
     ends.filter(|(a, b)| a != b)
         .map(|(a, b)| link(a, b))
-        .collect()
+        .insert_all()
 }

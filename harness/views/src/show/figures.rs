@@ -1,6 +1,7 @@
 //! Every figure of a run, or those whose names fit a pattern.
 
 use swelkie_checkers::Figures;
+use swelkie_text::InsertAll as _;
 
 use super::Screen;
 use crate::summary::{Page, safe, shown};
@@ -14,7 +15,10 @@ pub fn chosen(figures: &Figures, pattern: &str) -> Figures {
         false => name.contains(pattern),
     };
     let some = figures.0.iter().filter(|(name, _)| fit(name));
-    Figures(some.map(|(name, figure)| (name.clone(), *figure)).collect())
+    Figures(
+        some.map(|(name, figure)| (name.clone(), *figure))
+            .insert_all(),
+    )
 }
 
 /// Whether a name is spelled by a pattern.

@@ -12,6 +12,7 @@ use std::io::{self, BufRead, BufReader};
 
 use serde::Serialize;
 use swelkie_checkers::Nanos;
+use swelkie_text::Arrange as _;
 
 pub use page::page;
 
@@ -137,7 +138,7 @@ impl EventWindow {
             "ok" | "fail" | "info" | "end" => 2,
             _ => 1,
         };
-        events.sort_by_key(|event| (event.time_ns, rank(event)));
+        events.arrange_by_key(|event| (event.time_ns, rank(event)));
         for event in events {
             both.add(event);
         }

@@ -25,7 +25,6 @@
 //!   and 8 bytes for each of `leaf` keys.
 //! - Survives loss, cuts, kills and wiped stores.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use super::hash::{mix, weight};
@@ -37,8 +36,9 @@ use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
 /// The digest that is a tree of hashes. See the module.
 #[derive(Clone, Debug)]
 pub struct Merkle {
-    /// What the node has, by hashed key.
-    keys: BTreeMap<u64, (u64, Rumor)>,
+    /// What the node has in each part of the last level, by hashed key.
+    leaves: Vec<Vec<(u64, Rumor)>>,
+    count: usize,
     /// The hashes of all parts, from level 1 on.
     levels: Vec<Vec<u64>>,
     leaf: usize,
@@ -88,29 +88,42 @@ impl Merkle {
 
     fn add(&mut self, key: u64, rumor: Rumor) {
         let spot = mix(key);
-        self.keys.insert(spot, (key, rumor));
+        let at = part(spot, self.depth()) as usize;
+        let leaf = &mut self.leaves[at];
+        match leaf.binary_search_by_key(&spot, |own| mix(own.0)) {
+            Ok(at) => leaf[at] = (key, rumor),
+            Err(at) => {
+                leaf.insert(at, (key, rumor));
+                self.count += 1;
+            }
+        }
         for (level, hashes) in (1..).zip(&mut self.levels) {
             let hash = &mut hashes[part(spot, level) as usize];
             *hash = hash.wrapping_add(weight(key));
         }
-        let leaves = 1usize << (BITS * self.depth());
-        if self.keys.len() > self.leaf.saturating_mul(leaves) && self.depth() + 1 < DEEPEST {
+        if self.count > self.leaf.saturating_mul(self.leaves.len()) && self.depth() + 1 < DEEPEST {
             let level = self.depth() + 1;
             let mut hashes = vec![0u64; 1 << (BITS * level)];
-            for (&spot, &(key, _)) in &self.keys {
-                let hash = &mut hashes[part(spot, level) as usize];
-                *hash = hash.wrapping_add(weight(key));
+            let mut leaves = vec![Vec::new(); hashes.len()];
+            for &(key, rumor) in self.leaves.iter().flatten() {
+                let at = part(mix(key), level) as usize;
+                hashes[at] = hashes[at].wrapping_add(weight(key));
+                leaves[at].push((key, rumor));
             }
+            self.leaves = leaves;
             self.levels.push(hashes);
         }
     }
 
     /// What is in a part, by hashed key.
-    fn within(&self, level: u32, part: u64) -> impl Iterator<Item = (u64, Rumor)> {
-        let rest = u64::BITS - BITS * level;
-        let first = part.checked_shl(rest).unwrap_or(0);
-        let last = first | 1u64.checked_shl(rest).map_or(u64::MAX, |size| size - 1);
-        self.keys.range(first..=last).map(|(_, &own)| own)
+    #[inline]
+    fn within(&self, level: u32, which: u64) -> impl Iterator<Item = (u64, Rumor)> {
+        // A peer's tree may be deeper or flatter: the part is some of one leaf, or whole leaves.
+        let deeper = BITS * level.saturating_sub(self.depth());
+        let flatter = BITS * self.depth().saturating_sub(level);
+        let leaves = &self.leaves[(which >> deeper << flatter) as usize..][..1 << flatter];
+        let all = leaves.iter().flatten().copied();
+        all.filter(move |own| deeper == 0 || part(mix(own.0), level) == which)
     }
 
     /// The hash of a part.
@@ -215,7 +228,8 @@ impl Digest for Merkle {
 
     fn new(&leaf: &usize) -> Merkle {
         Merkle {
-            keys: BTreeMap::new(),
+            leaves: vec![Vec::new()],
+            count: 0,
             levels: Vec::new(),
             leaf,
         }

@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io::BufWriter;
 use std::path::Path;
 
+use crate::experiment::Experiment;
+use crate::experiment::page::page;
+use crate::experiment::table;
 use swelkie_lab::estimate::Agreement;
-use swelkie_lab::experiment::Experiment;
-use swelkie_lab::page::page;
 use swelkie_lab::result::CellResult;
-use swelkie_lab::table;
 use swelkie_lab::threshold::Threshold;
 
 use super::ExperimentFlags;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use swelkie_lab::experiment::Experiment;
+use crate::experiment::Experiment;
+use crate::experiment::shard::Shard;
+use crate::experiment::store::Store;
 use swelkie_lab::result::{self, CellResult};
-use swelkie_lab::shard::Shard;
-use swelkie_lab::store::Store;
 
 use super::conclude::{Results, conclude};
 use super::{ExperimentFlags, play};

@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
-use swelkie_lab::experiment::Experiment;
+use crate::experiment::Experiment;
+use crate::experiment::store::{Record, Store};
+use crate::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
-use swelkie_lab::store::{Record, Store};
-use swelkie_lab::table::Table;
 use swelkie_nodes::Seed;
 use swelkie_text::units::short_duration;
 

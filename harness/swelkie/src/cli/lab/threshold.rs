@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::experiment::{Block, Experiment, SearchBlock, Values};
 use clap::Args;
-use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_nodes::registry;
 use swelkie_text::toml::Spanned;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use swelkie_record::propagation::{Arrival, Path};
-use swelkie_text::counted;
 use swelkie_text::units::short_duration;
+use swelkie_text::{InsertAll as _, counted};
 
 use super::Following;
 use super::page::{moment, told};
@@ -21,7 +21,7 @@ const DEPTH: usize = 12;
 fn kept(following: &Following, path: &Path) -> BTreeSet<usize> {
     let all = 0..path.arrivals.len();
     let Some(node) = &following.node else {
-        return all.collect();
+        return all.insert_all();
     };
     let mut kept = BTreeSet::new();
     for arrival in all.filter(|&arrival| path.arrivals[arrival].to.as_str() == node) {

@@ -18,8 +18,8 @@ use swelkie_text::units::parse_fraction;
 use super::file::{Block, Refusal, expected};
 use super::matrix::{Combination, Values, combinations};
 use super::values::cell;
-use crate::cell::{Cell, Unfit};
-use crate::threshold::{Ladder, Search, least_trials, usual_trials};
+use swelkie_lab::cell::{Cell, Unfit};
+use swelkie_lab::threshold::{Ladder, Search, least_trials, usual_trials};
 
 /// Thresholds to be found, as an experiment file asks for them.
 #[derive(Clone, Debug, Default)]
@@ -141,3 +141,6 @@ impl SearchBlock {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;

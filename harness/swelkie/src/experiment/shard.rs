@@ -14,7 +14,7 @@ use std::str::FromStr;
 
 use swelkie_text::Arrange as _;
 
-use super::cell::Cell;
+use swelkie_lab::cell::Cell;
 
 /// A part of an experiment: number `part` of `of`, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

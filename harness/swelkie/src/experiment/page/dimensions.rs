@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_text::Arrange as _;
 
-use crate::result::CellResult;
+use swelkie_lab::result::CellResult;
 
 /// The number that was varied most, and the cells by the rest.
 pub struct Varied<'a> {

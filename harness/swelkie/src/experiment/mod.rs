@@ -5,12 +5,17 @@
 //! agree with it, miss it, or leave it open.
 //!
 //! ```text
-//!   experiment.toml ─► file ─► matrix ─► cells ─► runner ─► results
+//!   experiment.toml ─► file ─► matrix ─► cells ─► the lab ─► results ─► store, table, page
 //! ```
 
 mod file;
 mod matrix;
+pub mod page;
 mod search;
+pub mod shard;
+pub mod shipped;
+pub mod store;
+pub mod table;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -19,8 +24,8 @@ use std::path::Path;
 
 use swelkie_nodes::Seed;
 
-use super::cell::Cell;
-use super::threshold::Search;
+use swelkie_lab::cell::Cell;
+use swelkie_lab::threshold::Search;
 
 pub use file::Block;
 pub use matrix::Values;

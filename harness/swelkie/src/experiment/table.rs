@@ -3,11 +3,11 @@
 use std::fmt;
 use std::io::{self, Write};
 
-use super::estimate::{Agreement, Estimate, number};
-use super::interval::Confidence;
-use super::measure::Figure;
-use super::result::CellResult;
-use super::threshold::{Ladder, Threshold};
+use swelkie_lab::estimate::{Agreement, Estimate, number};
+use swelkie_lab::interval::Confidence;
+use swelkie_lab::measure::Figure;
+use swelkie_lab::result::CellResult;
+use swelkie_lab::threshold::{Ladder, Threshold};
 
 /// The figures of a table, if nobody asks for others: the usual ones, as far as trials say anything
 /// about them. Where everybody is seldom reached, how far rumors come says more.

@@ -1,8 +1,12 @@
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
 use super::*;
-use crate::estimate::Agreement;
 use crate::experiment::Experiment;
+use swelkie_lab::estimate::Agreement;
+use swelkie_lab::runner::Control;
+use swelkie_lab::threshold::Threshold;
+use swelkie_nodes::Seed;
 
 const SEED: Seed = Seed(7);
 
@@ -64,18 +68,6 @@ fn what_no_parameter_reaches_is_said() {
     let threshold = threshold(&lossy);
     assert_eq!(threshold.to_string(), "none");
     assert_eq!(threshold.values(), [None, None]);
-}
-
-#[test]
-fn the_first_that_holds_is_found_wherever_it_is() {
-    for from in 0..4 {
-        for to in from..40 {
-            for is in from..=to {
-                let found = first(from, to, |at| Ok(at >= is));
-                assert_eq!(found, Ok(is), "{from}..{to}");
-            }
-        }
-    }
 }
 
 #[test]

@@ -16,17 +16,17 @@ use std::collections::BTreeMap;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::SHARES;
-use super::estimate::Target;
-use super::experiment::Experiment;
-use super::interval::Confidence;
-use super::measure::Figure;
-use super::result::CellResult;
+use super::Experiment;
 use super::table::{self, Table, shown};
-use super::threshold::Threshold;
 use chart::{Chart, Point, Series};
 use dimensions::{Varied, varied};
 use histogram::{histogram, labels};
+use swelkie_lab::SHARES;
+use swelkie_lab::estimate::Target;
+use swelkie_lab::interval::Confidence;
+use swelkie_lab::measure::Figure;
+use swelkie_lab::result::CellResult;
+use swelkie_lab::threshold::Threshold;
 
 const STYLE: &str = include_str!("page/style.css");
 

@@ -3,7 +3,7 @@
 
 use maud::{Markup, html};
 
-use crate::result::CellResult;
+use swelkie_lab::result::CellResult;
 
 /// The height of the field for bars, in units of the drawing, which is 100 wide.
 const HIGH: f64 = 30.0;

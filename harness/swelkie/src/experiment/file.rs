@@ -15,9 +15,9 @@ use super::Experiment;
 use super::matrix::{Combination, Values, combinations};
 use super::search::SearchBlock;
 use super::values::cell;
-use crate::cell::{Cell, Expectation, Unfit};
-use crate::estimate::Target;
-use crate::threshold::Search;
+use swelkie_lab::cell::{Cell, Expectation, Unfit};
+use swelkie_lab::estimate::Target;
+use swelkie_lab::threshold::Search;
 
 const KEYS: [&str; 8] = [
     "title",

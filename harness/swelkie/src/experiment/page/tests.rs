@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use roxmltree::{Document, ParsingOptions};
 
 use super::*;
-use crate::runner::{self, Control};
+use swelkie_lab::runner::{self, Control};
 
 /// Samples of two sizes, told by fan-outs 1 to 3 at two losses, and flooding beside them.
 const MIXED: &str = r#"

@@ -12,17 +12,32 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use swelkie_lab::result::{CellResult, VERSION};
+use swelkie_lab::threshold::Threshold;
 
 /// What is kept.
 pub trait Record: Serialize + DeserializeOwned {
     /// The file's name.
     const FILE: &'static str;
-    /// The version of the format, and of the rules by which trials are played: what was played
-    /// by others is not used again.
-    const VERSION: u32 = 6;
 
     /// What determined it.
     fn key(&self) -> &str;
+}
+
+impl Record for CellResult {
+    const FILE: &'static str = "cells.jsonl";
+
+    fn key(&self) -> &str {
+        &self.key
+    }
+}
+
+impl Record for Threshold {
+    const FILE: &'static str = "thresholds.jsonl";
+
+    fn key(&self) -> &str {
+        &self.key
+    }
 }
 
 /// What a line of every version has.
@@ -122,13 +137,12 @@ fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<(BTreeMap<String, R>
         let other = |error| wrong(format!("is no result of the lab: {error}"));
         // Another version may have other fields.
         let Versioned { version } = serde_json::from_slice(line).map_err(other)?;
-        if version > R::VERSION {
-            let own = R::VERSION;
+        if version > VERSION {
             return Err(wrong(format!(
-                "is of version {version}, this program writes version {own}"
+                "is of version {version}, this program writes version {VERSION}"
             )));
         }
-        if version == R::VERSION {
+        if version == VERSION {
             let result: R = serde_json::from_slice(line).map_err(other)?;
             found.insert(result.key().to_owned(), result);
         }

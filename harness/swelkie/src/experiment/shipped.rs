@@ -1,13 +1,13 @@
-//! The experiments that come with Swelkie: the files under `harness/lab/experiments/`.
+//! The experiments that come with Swelkie: the files under `harness/swelkie/experiments/`.
 
 use swelkie_text::unknown;
 
-use super::experiment::Experiment;
+use super::Experiment;
 
 macro_rules! experiments {
     ($($name:literal,)*) => {
         const FILES: &[(&str, &str)] = &[
-            $(($name, include_str!(concat!("../experiments/", $name, ".toml"))),)*
+            $(($name, include_str!(concat!("../../experiments/", $name, ".toml"))),)*
         ];
     };
 }

@@ -14,8 +14,8 @@ use swelkie_text::units::{
 use swelkie_workloads::topology::{self, Topology, TopologyError};
 
 use super::matrix::{Combination, filled};
-use crate::cell::{Cell, Graph, Unfit, names};
-use crate::{Neighbourhoods, Origin};
+use swelkie_lab::cell::{Cell, Graph, Unfit, names};
+use swelkie_lab::{Neighbourhoods, Origin};
 
 /// A trial has no more nodes, and no more broadcasts.
 const MOST: u32 = 10_000_000;
