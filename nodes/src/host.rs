@@ -120,6 +120,7 @@ impl Host {
     }
 
     /// What the node asked for since the last call, in order.
+    #[inline]
     pub fn drain(&mut self) -> std::vec::Drain<'_, Effect> {
         self.context.effects.drain(..)
     }

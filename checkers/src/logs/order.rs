@@ -1,6 +1,7 @@
 //! The order of each key's log, from every offset that anybody got to know.
 
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
+use swelkie_text::Arrange as _;
 
 use super::reading::{Key, LogEntry};
 use crate::elements::Element;
@@ -10,7 +11,9 @@ pub(super) struct Order {
     /// One per key, offset and message, with the operation that showed it first.
     entries: Vec<LogEntry>,
     /// By message of a key: the first and the last of the log's steps that hold it.
-    steps: BTreeMap<(Key, Element), (usize, usize)>,
+    steps: FxHashMap<(Key, Element), (usize, usize)>,
+    /// The messages that several steps hold, sorted.
+    duplicates: Vec<(Key, Element)>,
     /// By step, over all keys: the first entry of that offset.
     heads: Vec<usize>,
 }
@@ -21,7 +24,8 @@ impl Order {
         entries.sort_unstable();
         entries.dedup_by_key(|entry| (entry.key, entry.offset, entry.message));
         let mut order = Order {
-            steps: BTreeMap::new(),
+            steps: FxHashMap::default(),
+            duplicates: Vec::new(),
             heads: Vec::new(),
             entries,
         };
@@ -32,8 +36,13 @@ impl Order {
             }
             let step = order.heads.len() - 1;
             let steps = order.steps.entry((entry.key, entry.message));
-            steps.or_insert((step, step)).1 = step;
+            let (first, last) = steps.or_insert((step, step));
+            if first == last && *last != step {
+                order.duplicates.push((entry.key, entry.message));
+            }
+            *last = step;
         }
+        order.duplicates.arrange_by(Ord::cmp);
         order
     }
 
@@ -67,8 +76,8 @@ impl Order {
 
     /// Messages with several offsets: the first and the last entry of each.
     pub fn duplicates(&self) -> impl Iterator<Item = (LogEntry, LogEntry)> {
-        let several = self.steps.iter().filter(|(_, steps)| steps.0 != steps.1);
-        several.map(|(&(_, message), &(first, last))| {
+        self.duplicates.iter().map(|&(key, message)| {
+            let (first, last) = self.steps[&(key, message)];
             (self.entry(first, message), self.entry(last, message))
         })
     }

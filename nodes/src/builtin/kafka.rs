@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::node::{Context, Node};
 use crate::protocol::{ErrorCode, Message, NodeId};
@@ -57,6 +57,41 @@ enum Request {
     ListCommittedOffsets { keys: Vec<String> },
 }
 
+/// What the service is asked.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum ServiceRequest<'a> {
+    Read {
+        key: &'a str,
+    },
+    Write {
+        key: &'a str,
+        value: Value,
+    },
+    Cas {
+        key: &'a str,
+        from: Value,
+        to: Value,
+        create_if_not_exists: bool,
+    },
+}
+
+/// What a client is answered.
+#[derive(Serialize)]
+#[serde(tag = "type")]
+enum ClientReply<'a> {
+    #[serde(rename = "send_ok")]
+    Sent { offset: &'a Value },
+    #[serde(rename = "poll_ok")]
+    Polled { msgs: &'a BTreeMap<String, Value> },
+    #[serde(rename = "commit_offsets_ok")]
+    Committed,
+    #[serde(rename = "list_committed_offsets_ok")]
+    Listed {
+        offsets: &'a BTreeMap<String, Value>,
+    },
+}
+
 /// What the service answers.
 #[derive(Deserialize)]
 struct Reply {
@@ -66,11 +101,11 @@ struct Reply {
 }
 
 fn log(key: &str) -> String {
-    format!("log/{key}")
+    ["log/", key].concat()
 }
 
 fn committed(key: &str) -> String {
-    format!("committed/{key}")
+    ["committed/", key].concat()
 }
 
 impl Kafka {
@@ -84,26 +119,13 @@ impl Kafka {
     }
 
     /// Asks the service something for a task.
-    fn call(&mut self, task: u64, key: &str, body: &impl Serialize, cx: &mut Context) {
+    fn call(&mut self, task: u64, key: &str, body: &ServiceRequest, cx: &mut Context) {
         let call = cx.request(&NodeId::from("lin-kv"), body);
         self.calls.insert(call, (task, key.to_owned()));
     }
 
     fn read(&mut self, task: u64, key: &str, place: &str, cx: &mut Context) {
-        #[derive(Serialize)]
-        struct Read<'a> {
-            key: &'a str,
-            r#type: &'a str,
-        }
-        self.call(
-            task,
-            key,
-            &Read {
-                key: place,
-                r#type: "read",
-            },
-            cx,
-        );
+        self.call(task, key, &ServiceRequest::Read { key: place }, cx);
     }
 
     fn begin(&mut self, request: &Message, asked: Request, cx: &mut Context) {
@@ -122,7 +144,10 @@ impl Kafka {
             }
             Request::CommitOffsets { offsets } => {
                 for (key, offset) in offsets {
-                    let write = json!({"type": "write", "key": committed(key), "value": offset});
+                    let write = ServiceRequest::Write {
+                        key: &committed(key),
+                        value: (*offset).into(),
+                    };
                     self.call(task, key, &write, cx);
                 }
                 offsets.len()
@@ -171,16 +196,18 @@ impl Kafka {
                 let mut after = before.as_array().cloned().unwrap_or_default();
                 task.found.insert(key.clone(), after.len().into());
                 after.push(msg.clone());
-                // Moved in: `json!` would copy the log.
-                let mut change = json!({"type": "write", "key": place});
-                if self.careless {
-                    change["value"] = after.into();
-                } else {
-                    change["type"] = "cas".into();
-                    change["from"] = before;
-                    change["to"] = after.into();
-                    change["create_if_not_exists"] = true.into();
-                }
+                let change = match self.careless {
+                    true => ServiceRequest::Write {
+                        key: &place,
+                        value: after.into(),
+                    },
+                    false => ServiceRequest::Cas {
+                        key: &place,
+                        from: before,
+                        to: after.into(),
+                        create_if_not_exists: true,
+                    },
+                };
                 self.call(number, &key, &change, cx);
                 return;
             }
@@ -199,26 +226,28 @@ impl Kafka {
         let Task {
             request,
             asked,
-            found,
+            mut found,
             ..
         } = self.tasks.remove(&number).expect("just seen");
         let body = match asked {
-            Request::Send { key, .. } => json!({"type": "send_ok", "offset": found[&key]}),
+            Request::Send { key, .. } => ClientReply::Sent {
+                offset: &found[&key],
+            },
             Request::Poll { offsets } => {
-                let mut shown = json!({"type": "poll_ok", "msgs": {}});
+                let mut shown = BTreeMap::new();
                 for (key, log) in found {
-                    let log = log.as_array().map_or(&[][..], Vec::as_slice);
-                    let from: Vec<_> = log.iter().enumerate().skip(offsets[&key]).collect();
-                    if !from.is_empty() {
-                        shown["msgs"][key] = json!(from);
+                    let Value::Array(log) = log else { continue };
+                    if log.len() > offsets[&key] {
+                        let rest = log.into_iter().enumerate().skip(offsets[&key]);
+                        let rest = rest.map(|(offset, msg)| Value::Array(vec![offset.into(), msg]));
+                        shown.insert(key, rest.collect());
                     }
                 }
-                shown
+                found = shown;
+                ClientReply::Polled { msgs: &found }
             }
-            Request::CommitOffsets { .. } => json!({"type": "commit_offsets_ok"}),
-            Request::ListCommittedOffsets { .. } => {
-                json!({"type": "list_committed_offsets_ok", "offsets": found})
-            }
+            Request::CommitOffsets { .. } => ClientReply::Committed,
+            Request::ListCommittedOffsets { .. } => ClientReply::Listed { offsets: &found },
         };
         cx.reply(&request, &body);
     }

@@ -38,7 +38,7 @@ impl<'a> Reader<'a> {
     /// The message's `type`; none if it has none.
     pub fn kind(&mut self) -> Option<Cow<'a, str>> {
         let plain = after(self.text, KIND).and_then(|rest| {
-            let end = memchr::memchr2(b'"', b'\\', rest.as_bytes())?;
+            let end = rest.bytes().position(|byte| matches!(byte, b'"' | b'\\'))?;
             (rest.as_bytes()[end] == b'"').then(|| &rest[..end])
         });
         if let Some(kind) = plain {

@@ -22,7 +22,7 @@ use crate::platform;
 
 /// Descriptors per packet: stdin, stdout, stderr.
 const MOST_FDS: usize = 3;
-/// The longest packet; the kernel's own bound for a packet is below it.
+/// The longest packet; the kernel's own bound may be below or above it.
 const LONGEST: usize = 512 * 1024;
 
 /// One side of the channel: sends `S`, receives `R`.
@@ -83,6 +83,9 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
     /// on), or the other side is gone.
     pub(super) fn send(&mut self, message: &S, fds: Vec<OwnedFd>) -> io::Result<()> {
         let text = serde_json::to_vec(message)?;
+        if text.len() > LONGEST {
+            return Err(Errno::MSGSIZE.into());
+        }
         let packet = Packet { text, fds };
         if !self.unsent.is_empty() || !self.transmit(&packet)? {
             self.unsent.push_back(packet);

@@ -11,7 +11,6 @@
 //! descendants outside the group, found in the process table. A kill is repeated
 //! until none of them lives, so that a fork in between does not escape.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -43,10 +42,10 @@ pub(super) struct Keeper {
     /// The nodes' main processes by number, kept until their tree is gone.
     mains: FxHashMap<i32, Life>,
     /// Main processes that have not been reaped: their numbers are surely theirs.
-    running: BTreeSet<i32>,
-    names: BTreeMap<Life, String>,
+    running: Vec<i32>,
+    names: Vec<(Life, String)>,
     /// Trees that are being killed.
-    dying: BTreeSet<Life>,
+    dying: Vec<Life>,
     /// Signals whose tree has not been walked yet, in order.
     walks: Vec<(Life, Signal)>,
 }
@@ -62,9 +61,9 @@ impl Keeper {
             traced,
             child_signals: platform::signal_stream(signal_hook::consts::SIGCHLD)?,
             mains: FxHashMap::default(),
-            running: BTreeSet::new(),
-            names: BTreeMap::new(),
-            dying: BTreeSet::new(),
+            running: Vec::new(),
+            names: Vec::new(),
+            dying: Vec::new(),
             walks: Vec::new(),
         })
     }
@@ -139,7 +138,9 @@ impl Keeper {
                 }
                 match signal {
                     Signal::Kill => {
-                        self.dying.insert(life);
+                        if !self.dying.contains(&life) {
+                            self.dying.push(life);
+                        }
                     }
                     Signal::Stop | Signal::Continue => self.walks.push((life, signal)),
                     Signal::Terminate => {}
@@ -174,8 +175,8 @@ impl Keeper {
         let child = start(&mut command)?;
         let pid = child.id().cast_signed();
         self.mains.insert(pid, spawn.life);
-        self.running.insert(pid);
-        self.names.insert(spawn.life, spawn.name);
+        self.running.push(pid);
+        self.names.push((spawn.life, spawn.name));
         Ok(pid)
     }
 
@@ -183,9 +184,10 @@ impl Keeper {
     fn reap(&mut self) -> io::Result<()> {
         while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
             let pid = pid.as_raw_nonzero().get();
-            if !self.running.remove(&pid) {
+            let Some(at) = self.running.iter().position(|&main| main == pid) else {
                 continue;
-            }
+            };
+            self.running.remove(at);
             let exit = match (status.exit_status(), status.terminating_signal()) {
                 (Some(code), _) => Exit::Code(code),
                 (None, signal) => Exit::Signal(signal.unwrap_or(0)),
@@ -234,8 +236,8 @@ impl Keeper {
     }
 
     fn forget(&mut self, life: Life) {
-        self.dying.remove(&life);
-        self.names.remove(&life);
+        self.dying.retain(|&of| of != life);
+        self.names.retain(|(of, _)| *of != life);
         self.mains.retain(|_, of| *of != life);
     }
 
@@ -244,7 +246,7 @@ impl Keeper {
             let name = platform::variable_of(pid, NODE)?;
             let incarnation: u32 = platform::variable_of(pid, INCARNATION)?.parse().ok()?;
             let mut lives = self.names.iter();
-            let owner = lives.find(|(life, of)| **of == name && life.incarnation == incarnation);
+            let owner = lives.find(|(life, of)| *of == name && life.incarnation == incarnation);
             owner.map(|(life, _)| *life)
         };
         let own = std::process::id().cast_signed();

@@ -24,8 +24,10 @@ pub(super) fn merge(recordings: &[Recording], names: &[NodeId]) -> String {
 
 /// Names a process or a thread.
 fn label(what: &str, process: usize, thread: u32, name: &str) -> String {
-    let args = serde_json::json!({ "name": name });
-    format!(r#"{{"name":"{what}","ph":"M","pid":{process},"tid":{thread},"args":{args}}}"#)
+    let name = serde_json::Value::from(name);
+    format!(
+        r#"{{"name":"{what}","ph":"M","pid":{process},"tid":{thread},"args":{{"name":{name}}}}}"#
+    )
 }
 
 #[cfg(test)]

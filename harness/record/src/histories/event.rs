@@ -83,7 +83,10 @@ impl<'a> HistoryEvent<'a> {
             kind: text(kind?)?,
             f: text(f?)?,
             value,
-            time: time.map(str::parse).transpose().ok()?,
+            time: match time {
+                Some(time) => Some(time.parse().ok()?),
+                None => None,
+            },
             node: name(node)?,
             client: name(client)?,
             error,
@@ -91,14 +94,25 @@ impl<'a> HistoryEvent<'a> {
     }
 }
 
+/// By byte: a quotation mark, a backslash or a control character.
+static ENDS_PLAIN_TEXT: [bool; 256] = {
+    let (mut ends, mut byte) = ([false; 256], 0);
+    while byte < ends.len() {
+        ends[byte] = matches!(byte as u8, b'"' | b'\\' | ..b' ');
+        byte += 1;
+    }
+    ends
+};
+
 #[inline(always)]
 fn end_of_text(bytes: &[u8], at: usize) -> Option<usize> {
     let [b'"', inside @ ..] = &bytes[at..] else {
         return None;
     };
-    let length = inside
-        .iter()
-        .position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))?;
+    let mut length = 0;
+    while !ENDS_PLAIN_TEXT[usize::from(*inside.get(length)?)] {
+        length += 1;
+    }
     (inside[length] == b'"').then_some(at + length + 2)
 }
 

@@ -55,12 +55,15 @@ fn a_program_that_cannot_be_started_is_reported_in_the_systems_words() {
 
 #[test]
 fn arguments_too_long_to_hand_over_are_a_failed_start() {
-    let node = NodeCommand {
-        args: vec!["x".repeat(1 << 20).into()],
-        ..sh("")
-    };
-    let words = run(vec![node], until_exit).words();
-    assert!(words[0].contains("too long"), "{words:?}");
+    // The shorter one is too long for us, but not for every kernel.
+    for length in [600 << 10, 1 << 20] {
+        let node = NodeCommand {
+            args: vec!["x".repeat(length).into()],
+            ..sh("")
+        };
+        let words = run(vec![node], until_exit).words();
+        assert!(words[0].contains("too long"), "{words:?}");
+    }
 }
 
 #[test]

@@ -74,8 +74,8 @@ impl<S: Strategy> Typed<S> {
 /// Reads a message or a record.
 fn read<T: Wire>(text: &str, shared: &mut Shared) -> Option<T> {
     let mut reader = Reader::new(text, &mut shared.heard);
-    let kind = reader.kind().unwrap_or_default();
-    let read = T::read(&kind, &mut reader);
+    let kind = reader.kind();
+    let read = T::read(kind.as_deref().unwrap_or_default(), &mut reader);
     shared.make_room();
     read
 }
