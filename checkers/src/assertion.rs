@@ -17,7 +17,7 @@ use crate::verdict::{Anomaly, Figure, Figures};
 
 /// How a figure is to compare with the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
+pub enum Relation {
     /// `<`
     Less,
     /// `<=`
@@ -32,25 +32,25 @@ pub enum Comparison {
     NotEqual,
 }
 
-impl Comparison {
+impl Relation {
     /// Longer spellings first.
-    const SPELLINGS: [(&str, Comparison); 6] = [
-        ("<=", Comparison::AtMost),
-        (">=", Comparison::AtLeast),
-        ("==", Comparison::Equal),
-        ("!=", Comparison::NotEqual),
-        ("<", Comparison::Less),
-        (">", Comparison::Greater),
+    const SPELLINGS: [(&str, Relation); 6] = [
+        ("<=", Relation::AtMost),
+        (">=", Relation::AtLeast),
+        ("==", Relation::Equal),
+        ("!=", Relation::NotEqual),
+        ("<", Relation::Less),
+        (">", Relation::Greater),
     ];
 
     fn holds(self, left: f64, right: f64) -> bool {
         match self {
-            Comparison::Less => left < right,
-            Comparison::AtMost => left <= right,
-            Comparison::Greater => left > right,
-            Comparison::AtLeast => left >= right,
-            Comparison::Equal => left == right,
-            Comparison::NotEqual => left != right,
+            Relation::Less => left < right,
+            Relation::AtMost => left <= right,
+            Relation::Greater => left > right,
+            Relation::AtLeast => left >= right,
+            Relation::Equal => left == right,
+            Relation::NotEqual => left != right,
         }
     }
 }
@@ -79,7 +79,7 @@ const UNITS: [(&str, f64); 7] = [
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assertion {
     name: String,
-    comparison: Comparison,
+    comparison: Relation,
     operand: Operand,
     /// As the user wrote it.
     text: String,
@@ -107,7 +107,7 @@ impl FromStr for Assertion {
             .find(['<', '>', '=', '!'])
             .ok_or_else(|| wrong(example.to_owned()))?;
         let (name, rest) = (text[..begin].trim(), &text[begin..]);
-        let spelled = Comparison::SPELLINGS
+        let spelled = Relation::SPELLINGS
             .iter()
             .find(|(spelling, _)| rest.starts_with(spelling));
         let Some(&(spelling, comparison)) = spelled else {

@@ -88,7 +88,7 @@ pub fn names(catalogue: &mut Catalogue) {
 type Message = (Key, Element);
 
 /// Who sent a message, and what became of it.
-struct Sent {
+struct SendRecord {
     operation: usize,
     outcome: Outcome,
     /// Its place among the completions.
@@ -110,7 +110,7 @@ struct Consumer {
 struct Check<'a> {
     history: &'a History,
     reader: PollReader,
-    sends: BTreeMap<Message, Sent>,
+    sends: BTreeMap<Message, SendRecord>,
     /// By key and offset: how many operations had completed when the last poll from there
     /// began that showed nothing of the key.
     empty: BTreeMap<(Key, i64), usize>,
@@ -189,7 +189,7 @@ impl<'a> Check<'a> {
             }
             offset = entry.offset;
         }
-        let send = Sent {
+        let send = SendRecord {
             operation: index,
             outcome: operation.outcome,
             ended,
@@ -402,7 +402,7 @@ impl<'a> Check<'a> {
         self.sends = sends;
     }
 
-    fn never_shown(&mut self, message: Message, send: &Sent, highest: Option<&LogEntry>) {
+    fn never_shown(&mut self, message: Message, send: &SendRecord, highest: Option<&LogEntry>) {
         let acknowledged = format!(
             "{} was acknowledged at offset {} by {}",
             self.message(message),

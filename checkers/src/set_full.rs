@@ -93,7 +93,7 @@ pub fn set_full(history: &History, rules: &Rules) -> SetFull {
 
 /// Per element, over all nodes. Operations are given as index + 1; 0 is none.
 #[derive(Clone, Copy, Default)]
-struct State {
+struct ElementState {
     /// When its add was invoked first.
     tracked: Option<Nanos>,
     acknowledged: bool,
@@ -110,7 +110,7 @@ pub(crate) fn judge(
     reads: &Reads,
     audiences: &Audiences,
 ) -> SetFull {
-    let mut states = vec![State::default(); history.elements.len()];
+    let mut states = vec![ElementState::default(); history.elements.len()];
     for operation in history
         .operations
         .iter()
@@ -134,7 +134,7 @@ pub(crate) fn judge(
     summary(history, &states, audiences)
 }
 
-impl State {
+impl ElementState {
     fn know(&mut self, at: Nanos) {
         self.known = Some(self.known.map_or(at, |known| known.min(at)));
     }
@@ -159,7 +159,7 @@ impl Pool {
         &mut self,
         reads: impl Iterator<Item = Read<'a>>,
         meant: impl Fn(Element) -> bool,
-        states: &mut [State],
+        states: &mut [ElementState],
     ) {
         self.completed.clear();
         self.latest.clear();
@@ -196,7 +196,7 @@ impl Pool {
     }
 
     /// Ends the range in which an element was on show, or was not.
-    fn turn(&mut self, element: Element, state: &mut State) {
+    fn turn(&mut self, element: Element, state: &mut ElementState) {
         let index = element as usize;
         let shown = self.shown[index];
         self.shown[index] = !shown;
@@ -231,7 +231,7 @@ impl Pool {
     }
 }
 
-fn summary(history: &History, states: &[State], audiences: &Audiences) -> SetFull {
+fn summary(history: &History, states: &[ElementState], audiences: &Audiences) -> SetFull {
     let mut sum = SetFull {
         validity: Validity::Valid,
         attempt_count: 0,

@@ -38,7 +38,7 @@ use crate::verdict::{Anomaly, Validity, Verdict};
 use crate::{silence, stats};
 
 use evidence::{Anomalies, Evidence};
-use log::Log;
+use log::TransactionLog;
 use versions::Versions;
 
 pub use log::Data;
@@ -55,7 +55,7 @@ struct Analysis {
     undecided: bool,
 }
 
-fn analyse(log: &Log) -> Analysis {
+fn analyse(log: &TransactionLog) -> Analysis {
     let mut found = Anomalies::default();
     let mut versions = Versions::written(log);
     match log.data {
@@ -144,7 +144,7 @@ fn forbidden(models: &[Model], kind: &str) -> bool {
 
 /// What keeps the verdict from being valid though nothing is known to be wrong.
 fn unsettled(
-    log: &Log,
+    log: &TransactionLog,
     analysis: &Analysis,
     models: &[Model],
     unreadable: Option<(usize, String)>,
@@ -173,7 +173,12 @@ fn unsettled(
     unsettled
 }
 
-fn anomaly(history: &History, log: &Log, kind: &'static str, evidence: &Evidence) -> Anomaly {
+fn anomaly(
+    history: &History,
+    log: &TransactionLog,
+    kind: &'static str,
+    evidence: &Evidence,
+) -> Anomaly {
     let operation = |&one: &u32| log.transactions[one as usize].operation;
     let operations: Vec<usize> = evidence.transactions.iter().map(operation).collect();
     let last = operations.iter().map(|&index| &history.operations[index]);

@@ -25,7 +25,7 @@ pub use crate::parameters::{Kind, Parameter, Promises, Settings};
 pub use error::SpecError;
 
 /// One built-in node.
-pub struct Entry {
+pub struct NodeEntry {
     /// Its name in specs.
     pub name: &'static str,
     /// What it does, in a few words.
@@ -51,7 +51,7 @@ pub struct Entry {
 type Make = fn(&Settings) -> Result<Box<dyn Node>, String>;
 
 /// All built-in nodes: those that spread nothing, the strategies, the planted ones.
-pub fn entries() -> impl Iterator<Item = &'static Entry> {
+pub fn entries() -> impl Iterator<Item = &'static NodeEntry> {
     let strategies = families::STRATEGIES.iter();
     catalog::ENTRIES
         .iter()
@@ -68,7 +68,7 @@ pub fn good_for(strategy: &str) -> Option<&'static str> {
 
 /// The node of this name.
 #[must_use]
-pub fn find(name: &str) -> Option<&'static Entry> {
+pub fn find(name: &str) -> Option<&'static NodeEntry> {
     entries().find(|entry| entry.name == name)
 }
 
@@ -76,7 +76,7 @@ pub fn find(name: &str) -> Option<&'static Entry> {
 ///
 /// # Errors
 /// If the spec names no node or sets its parameters wrongly.
-pub fn resolve(spec: &str) -> Result<&'static Entry, SpecError> {
+pub fn resolve(spec: &str) -> Result<&'static NodeEntry, SpecError> {
     let (entry, settings) = parse(spec)?;
     (entry.make)(&settings).map_err(|why| SpecError::contradiction(spec, why))?;
     Ok(entry)
@@ -120,7 +120,7 @@ pub fn visit<V: Visitor>(spec: &str, visitor: V) -> Result<V::Output, SpecError>
     }
 }
 
-fn parse(spec: &str) -> Result<(&'static Entry, Settings), SpecError> {
+fn parse(spec: &str) -> Result<(&'static NodeEntry, Settings), SpecError> {
     let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));
     let name = name.trim();
     let entry = find(name).ok_or_else(|| SpecError::UnknownNode {

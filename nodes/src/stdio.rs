@@ -53,7 +53,7 @@ use crate::node::{Effect, Node, Time, Timer};
 use crate::protocol::{Body, Message, NodeId};
 use crate::rng::Seed;
 use lines::Lines;
-use store::Store;
+use store::NodeStore;
 use trace::SpanRecorder;
 
 /// The store, in a directory named after the node.
@@ -75,7 +75,7 @@ pub fn run(node: Box<dyn Node>) -> io::Result<()> {
     let tracer = SpanRecorder::from_environment()?;
     let data = std::env::var_os(DATA).filter(|name| !name.is_empty());
     let host = Host::new(node, seed, Vec::new());
-    let process = Process::new(host, data.map(PathBuf::from));
+    let process = StdioNode::new(host, data.map(PathBuf::from));
     match serve(process, tracer, input, output) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
         result => result,
@@ -96,7 +96,7 @@ fn seed() -> io::Result<Seed> {
 
 /// Runs a node on any input that can be waited for and any output.
 fn serve(
-    mut process: Process,
+    mut process: StdioNode,
     tracer: Option<SpanRecorder>,
     mut input: impl Read + AsFd,
     mut output: impl Write,
@@ -177,22 +177,22 @@ fn readable(input: BorrowedFd, patience: Option<Duration>) -> io::Result<bool> {
 }
 
 /// The node with its timers and what it queued.
-struct Process {
+struct StdioNode {
     host: Host,
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
     /// Where the store will be opened.
     data: Option<PathBuf>,
-    store: Option<Store>,
+    store: Option<NodeStore>,
     output: Vec<u8>,
     /// What every line of the node of this name begins with, up to the destination.
     opening: (NodeId, Vec<u8>),
     lines: u64,
 }
 
-impl Process {
+impl StdioNode {
     /// A node that keeps what it stores in a directory of its own in `data`, or nowhere.
-    fn new(host: Host, data: Option<PathBuf>) -> Process {
-        Process {
+    fn new(host: Host, data: Option<PathBuf>) -> StdioNode {
+        StdioNode {
             host,
             timers: BinaryHeap::new(),
             data,
@@ -232,7 +232,7 @@ impl Process {
             return Ok(());
         };
         if let Some(id) = host::named(message) {
-            let (store, stored) = Store::open(&data.join(id.file_name()).join(STORE))?;
+            let (store, stored) = NodeStore::open(&data.join(id.file_name()).join(STORE))?;
             self.host.restore(stored);
             self.store = Some(store);
             self.data = None;

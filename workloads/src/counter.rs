@@ -14,7 +14,7 @@ use swelkie_checkers::{Elements, History, Value, Verdict, counter, stats};
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 const ADDED: Form = Form {
     kind: "add_ok",
@@ -83,12 +83,12 @@ impl Workload for Counter {
         ))))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         if reply.invocation.f != READ.f {
             return ADDED.acknowledgement(reply.body);
         }
         let text = SHOWN.field(reply.body)?;
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::Int(SHOWN.integer(text)?),
             json: Cow::Borrowed(text.get()),
         })

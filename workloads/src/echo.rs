@@ -11,7 +11,7 @@ use swelkie_checkers::{Elements, History, Value, Verdict, echo, stats};
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 const ECHOED: Form = Form {
     kind: "echo_ok",
@@ -42,9 +42,9 @@ impl Workload for Echo {
         ))))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         let text = ECHOED.readable_field(reply.body)?;
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::Json(text.into()),
             json: Cow::Borrowed(text),
         })

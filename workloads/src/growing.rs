@@ -20,7 +20,7 @@ use swelkie_nodes::Body;
 use crate::labels::Labels;
 use crate::registry::Options;
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 /// The words in which a workload speaks of its set.
 pub(crate) struct Words {
@@ -111,13 +111,13 @@ impl Workload for Growing {
         Some(Body::from_json(Bytes::from(text)))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         if reply.invocation.f != self.rules.read {
             return self.words.added.acknowledgement(reply.body);
         }
         let text = self.words.shown.field(reply.body)?;
         let list = self.words.shown.list(text, reply.elements)?;
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::View(self.views.observe(reply.node, &list)),
             json: Cow::Borrowed(text.get()),
         })

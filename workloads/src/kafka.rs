@@ -27,7 +27,7 @@ use swelkie_nodes::Body;
 
 use crate::keys::{KeyRange, Keys};
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 /// One in so many operations makes a client forget, and one in so many assigns keys anew.
 const CRASHES: u32 = 100;
@@ -189,7 +189,7 @@ impl Workload for Kafka {
         f == "crash"
     }
 
-    fn follow_up(&self, invocation: &Invocation, output: &Output) -> Option<Body> {
+    fn follow_up(&self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
         let shown = (invocation.f == "poll").then(|| shown(&output.value))?;
         let highest = shown
             .iter()
@@ -199,7 +199,7 @@ impl Workload for Kafka {
             .then(|| Body::encode(&json!({"type": "commit_offsets", "offsets": offsets})))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         let json = match reply.invocation.f {
             "send" => {
                 let offset = SENT.integer(SENT.field(reply.body)?)?;
@@ -226,7 +226,7 @@ impl Workload for Kafka {
             }
         };
         let value = Value::Json(json.as_str().into());
-        Ok(Output {
+        Ok(ReplyValue {
             value,
             json: Cow::Owned(json),
         })

@@ -23,7 +23,7 @@ use std::fmt::Write as _;
 use rand::RngExt;
 use swelkie_checkers::set::Audiences;
 use swelkie_nodes::NodeId;
-use swelkie_nodes::strategies::hierarchy::{Organisation, Shape, Unit};
+use swelkie_nodes::strategies::hierarchy::{HierarchyShape, Organisation, Unit};
 use swelkie_nodes::strategy::{Peer, Priority, Sensitivity};
 use swelkie_text::Arrange as _;
 
@@ -37,7 +37,7 @@ pub struct Labels {
     /// What sensitivities are drawn from; empty for none.
     pub sensitivities: Vec<Sensitivity>,
     /// Who is in which team.
-    pub shape: Shape,
+    pub shape: HierarchyShape,
     /// The nodes' names.
     pub members: Vec<NodeId>,
 }

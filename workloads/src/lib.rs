@@ -33,4 +33,4 @@ mod workload;
 
 pub use keys::KeyRange;
 pub use reply::ReplyFields;
-pub use workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+pub use workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};

@@ -26,7 +26,7 @@ use swelkie_checkers::{Elements, History, Operation, Outcome, Value, Verdict, st
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 const READ: &str = "read";
 const WRITE: &str = "write";
@@ -183,7 +183,7 @@ impl Workload for LinKv {
         Some(Body::from_json(Bytes::from(body)))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         match reply.invocation.f {
             WRITE => return WRITTEN.acknowledgement(reply.body),
             CAS => return SET.acknowledgement(reply.body),
@@ -191,7 +191,7 @@ impl Workload for LinKv {
         }
         let (key, _) = parts(reply.invocation);
         let shown = format!("[{key},{}]", SHOWN.readable_field(reply.body)?);
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::Json(shown.as_str().into()),
             json: Cow::Owned(shown),
         })

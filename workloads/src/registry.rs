@@ -22,23 +22,23 @@ pub struct Options {
     /// Which keys `kafka` and transactions write to.
     pub keys: KeyRange,
     /// How transactions are made and judged.
-    pub transactions: Transactions,
+    pub transactions: TransactionOptions,
     /// Whether every write of `lin-kv` has a value of its own.
     pub unique_values: bool,
 }
 
 /// What the user may choose about transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Transactions {
+pub struct TransactionOptions {
     /// The most steps of one.
     pub length: usize,
     /// What they promise.
     pub models: Vec<Model>,
 }
 
-impl Default for Transactions {
-    fn default() -> Transactions {
-        Transactions {
+impl Default for TransactionOptions {
+    fn default() -> TransactionOptions {
+        TransactionOptions {
             length: 4,
             models: vec![Model::STRICT_SERIALIZABLE],
         }
@@ -51,14 +51,14 @@ impl Default for Options {
             duplicates: Duplicates::Forbid,
             labels: None,
             keys: KeyRange::default(),
-            transactions: Transactions::default(),
+            transactions: TransactionOptions::default(),
             unique_values: false,
         }
     }
 }
 
 /// A workload that can be built by name.
-pub struct Entry {
+pub struct WorkloadEntry {
     /// Its name on the command line.
     pub name: &'static str,
     /// What it demands of the nodes, in one line.
@@ -67,53 +67,53 @@ pub struct Entry {
 }
 
 /// Every workload, simplest first.
-pub const WORKLOADS: &[Entry] = &[
-    Entry {
+pub const WORKLOADS: &[WorkloadEntry] = &[
+    WorkloadEntry {
         name: "echo",
         summary: "a node sends back what it was sent",
         build: |_| Box::new(echo::Echo),
     },
-    Entry {
+    WorkloadEntry {
         name: "unique-ids",
         summary: "no id is given out twice, by any node",
         build: |_| Box::new(unique_ids::UniqueIds),
     },
-    Entry {
+    WorkloadEntry {
         name: "broadcast",
         summary: "a message given to one node reaches every node",
         build: |options| Box::new(broadcast::workload(options)),
     },
-    Entry {
+    WorkloadEntry {
         name: "g-set",
         summary: "a set that only grows and is the same on every node in the end",
         build: |options| Box::new(g_set::workload(options)),
     },
-    Entry {
+    WorkloadEntry {
         name: "g-counter",
         summary: "a counter that only grows: every node ends at the sum of what was added",
         build: |_| Box::new(counter::grow_only()),
     },
-    Entry {
+    WorkloadEntry {
         name: "pn-counter",
         summary: "a counter that goes up and down: every node ends at the sum of what was added",
         build: |_| Box::new(counter::positive_negative()),
     },
-    Entry {
+    WorkloadEntry {
         name: "lin-kv",
         summary: "a map that is read, written, compared and set as if there were one copy of it",
         build: |options| Box::new(lin_kv::LinKv::new(options.unique_values)),
     },
-    Entry {
+    WorkloadEntry {
         name: "kafka",
         summary: "logs that keep what was sent to them and show it in order",
         build: |options| Box::new(kafka::Kafka::new(options.keys)),
     },
-    Entry {
+    WorkloadEntry {
         name: "txn-list-append",
         summary: "transactions on lists are isolated as --consistency-models says",
         build: |options| Box::new(transactions::list_append(options)),
     },
-    Entry {
+    WorkloadEntry {
         name: "txn-rw-register",
         summary: "transactions on registers are isolated as --consistency-models says",
         build: |options| Box::new(transactions::rw_register(options)),

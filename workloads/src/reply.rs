@@ -13,7 +13,7 @@ use swelkie_checkers::{Element, Elements, Value};
 use swelkie_nodes::Body;
 use swelkie_text::short;
 
-use crate::workload::{Malformed, Output};
+use crate::workload::{Malformed, ReplyValue};
 
 /// The fields of a reply as its author wrote them, read once for engine and workload. Of a
 /// repeated field the last one counts.
@@ -126,9 +126,9 @@ impl Form {
     }
 
     /// What a reply returned that only has to have the right type.
-    pub fn acknowledgement(&self, body: &ReplyFields) -> Result<Output<'static>, Malformed> {
+    pub fn acknowledgement(&self, body: &ReplyFields) -> Result<ReplyValue<'static>, Malformed> {
         self.check_type(body)?;
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::Nothing,
             json: Cow::Borrowed("null"),
         })

@@ -23,7 +23,7 @@ use swelkie_text::short;
 use crate::keys::{KeyRange, Keys};
 use crate::registry::Options;
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 /// One in so many steps concerns a key that lasts, for so many writes.
 const LASTING: u32 = 16;
@@ -173,7 +173,7 @@ impl Workload for Transactions {
         Some(Body::concat(&["{\"type\":\"txn\",\"txn\":", &steps, "}"]))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         let answered = self.done.readable_field(reply.body)?;
         let asked = reply.invocation.json(reply.elements);
         if let Some(found) = self.wrong(&asked, answered) {
@@ -182,7 +182,7 @@ impl Workload for Transactions {
                 found,
             });
         }
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::Json(answered.into()),
             json: Cow::Borrowed(answered),
         })

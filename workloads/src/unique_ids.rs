@@ -10,7 +10,7 @@ use swelkie_checkers::{Elements, History, Value, Verdict, stats, unique_ids};
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Output, Reply, Turn, Workload};
+use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 const GENERATED: Form = Form {
     kind: "generate_ok",
@@ -39,9 +39,9 @@ impl Workload for UniqueIds {
         )))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         let text = GENERATED.field(reply.body)?;
-        Ok(Output {
+        Ok(ReplyValue {
             value: Value::Element(GENERATED.element(text, reply.elements)?),
             json: Cow::Borrowed(text.get()),
         })

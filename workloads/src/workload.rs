@@ -52,7 +52,7 @@ pub struct Turn<'a> {
 /// A reply to interpret. Its body's `type` is not `error`: those the engine
 /// handles for every workload alike.
 ///
-/// `'b` is the body's lifetime alone, so that an [`Output`] may borrow from the
+/// `'b` is the body's lifetime alone, so that a [`ReplyValue`] may borrow from the
 /// body while the history grows.
 pub struct Reply<'a, 'b> {
     /// The node that was asked, as an index.
@@ -67,7 +67,7 @@ pub struct Reply<'a, 'b> {
 
 /// What a reply returned.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Output<'a> {
+pub struct ReplyValue<'a> {
     /// For the checkers.
     pub value: Value,
     /// As JSON text for `history.jsonl`, borrowed from the reply where it can be.
@@ -138,7 +138,7 @@ pub trait Workload: Send {
 
     /// A second request of an operation that was answered well, which then ends ok whatever
     /// becomes of it: a consumer tells how far it has read.
-    fn follow_up(&self, invocation: &Invocation, output: &Output) -> Option<Body> {
+    fn follow_up(&self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
         let _ = (invocation, output);
         None
     }
@@ -147,7 +147,7 @@ pub trait Workload: Send {
     ///
     /// # Errors
     /// If the reply has the wrong type, or a field is missing or of the wrong shape.
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<Output<'b>, Malformed>;
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed>;
 
     /// An operation has ended: for workloads whose next operations depend on it.
     fn completed(&mut self, operation: &Operation) {

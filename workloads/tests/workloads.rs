@@ -7,7 +7,7 @@ use swelkie_checkers::{
     Cause, Elements, History, NodeRecord, Operation, Outcome, Phase, Validity, Value, Verdict,
     View, stats,
 };
-use swelkie_nodes::strategies::hierarchy::Shape;
+use swelkie_nodes::strategies::hierarchy::HierarchyShape;
 use swelkie_nodes::strategy::{Priority, Sensitivity};
 use swelkie_nodes::{Body, Rng, Seed};
 use swelkie_workloads::labels::Labels;
@@ -630,7 +630,7 @@ fn labelled(labels: impl FnOnce(&mut Labels)) -> Vec<(usize, String, Option<Vec<
     let mut drawn = Labels {
         priorities: Vec::new(),
         sensitivities: Vec::new(),
-        shape: Shape::default(),
+        shape: HierarchyShape::default(),
         members: (0..25).map(|node| format!("n{node}").into()).collect(),
     };
     labels(&mut drawn);

@@ -61,7 +61,7 @@ const NONE: u32 = u32::MAX;
 
 /// What is known of one value.
 #[derive(Clone, Copy)]
-struct Known {
+struct ValueFacts {
     /// The call that wrote it.
     writer: u32,
     /// Whether an answered operation needs it.
@@ -92,7 +92,7 @@ impl Zone {
 /// [`INITIAL`]; places begin with 1.
 pub struct Chains<'a> {
     calls: &'a [Call<Access>],
-    values: Vec<Known>,
+    values: Vec<ValueFacts>,
     /// Of each value.
     zones: Vec<Zone>,
     /// Of chains, in order.
@@ -105,7 +105,7 @@ impl<'a> Chains<'a> {
     /// None if some value was written, or may have been, more than once.
     #[must_use]
     pub fn new(calls: &'a [Call<Access>], values: usize) -> Option<Chains<'a>> {
-        let unknown = Known {
+        let unknown = ValueFacts {
             writer: NONE,
             needed: false,
             next: NONE,

@@ -42,7 +42,7 @@ pub(super) struct Broken {
 #[must_use]
 pub fn check(history: &History) -> Verdict {
     let mut accesses = Accesses::of(history);
-    let mut local = Numbers::new(accesses.values.len());
+    let mut local = ValueNumbers::new(accesses.values.len());
     let mut broken = Findings::default();
     let mut undecided = Findings::default();
     let mut keys = 0;
@@ -199,14 +199,14 @@ fn decide(calls: &[Call<Access>], values: usize, budget: &mut u64) -> Decision {
 
 /// Numbers the values of one key after the other from [`INITIAL`], so that what is known of them
 /// takes no more room than they are many.
-struct Numbers {
+struct ValueNumbers {
     of_value: Vec<Value>,
     values: Vec<Element>,
 }
 
-impl Numbers {
-    fn new(values: usize) -> Numbers {
-        Numbers {
+impl ValueNumbers {
+    fn new(values: usize) -> ValueNumbers {
+        ValueNumbers {
             of_value: vec![Value::MAX; values],
             values: Vec::new(),
         }

@@ -89,9 +89,9 @@ fn search_part<M: Model>(
     let (events, slots) = events(calls);
     // Most of the time is spent on these sets, and they are mostly small.
     match slots {
-        0..=64 => Search::<M, 1>::new(model, calls, budget).run(&events),
-        65..=512 => Search::<M, 8>::new(model, calls, budget).run(&events),
-        513..=4096 => Search::<M, 64>::new(model, calls, budget).run(&events),
+        0..=64 => OrderSearch::<M, 1>::new(model, calls, budget).run(&events),
+        65..=512 => OrderSearch::<M, 8>::new(model, calls, budget).run(&events),
+        513..=4096 => OrderSearch::<M, 64>::new(model, calls, budget).run(&events),
         _ => Answer::Unknown { before: 0 },
     }
 }
@@ -256,7 +256,7 @@ impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
     }
 }
 
-struct Search<'a, M: Model, const W: usize> {
+struct OrderSearch<'a, M: Model, const W: usize> {
     model: &'a M,
     calls: &'a [Call<M::Operation>],
     budget: &'a mut u64,
@@ -271,13 +271,13 @@ struct Search<'a, M: Model, const W: usize> {
     unanswered: Vec<(u32, Vec<u32>)>,
 }
 
-impl<'a, M: Model, const W: usize> Search<'a, M, W> {
+impl<'a, M: Model, const W: usize> OrderSearch<'a, M, W> {
     fn new(model: &'a M, calls: &'a [Call<M::Operation>], budget: &'a mut u64) -> Self {
         let first = Configuration {
             state: model.init(),
             burden: Slots::NONE,
         };
-        Search {
+        OrderSearch {
             model,
             calls,
             budget,

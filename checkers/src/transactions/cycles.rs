@@ -17,7 +17,7 @@ use petgraph::algo::kosaraju_scc;
 use swelkie_text::Arrange as _;
 
 use super::graph::{Graph, Rule, Visit, Walks, kind};
-use super::search::{Cycle, Search};
+use super::search::{Cycle, CycleSearch};
 use crate::verdict::EVIDENCE;
 
 /// Kinds by the edges they need, and orders that they may need besides.
@@ -122,7 +122,7 @@ pub(super) fn find(graph: &Graph) -> Findings {
             let mut own: Vec<&Vec<Visit>> = level.components.iter().filter(own).collect();
             own.arrange_by_key(|component| component.len());
             if !own.is_empty() {
-                let search = search.get_or_insert_with(|| Search::new(graph));
+                let search = search.get_or_insert_with(|| CycleSearch::new(graph));
                 examples(search, &own, order, relation, &mut findings);
             }
         }
@@ -200,7 +200,7 @@ fn level(graph: &Graph, order: usize, relation: usize, above: Option<&Level>) ->
 
 /// The shortest cycles of some components, the smallest ones first.
 fn examples(
-    search: &mut Search,
+    search: &mut CycleSearch,
     own: &[&Vec<Visit>],
     order: usize,
     relation: usize,

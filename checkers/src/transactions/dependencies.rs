@@ -13,12 +13,12 @@
 use crate::history::Outcome;
 
 use super::graph::{Edge, Graph, kind};
-use super::log::{Data, Log, NEVER};
+use super::log::{Data, NEVER, TransactionLog};
 use super::versions::{Id, NOBODY, UNKNOWN, Versions};
 
 /// The edges found so far.
 pub(super) struct Builder<'a> {
-    pub log: &'a Log,
+    pub log: &'a TransactionLog,
     pub versions: &'a Versions,
     edges: Vec<Edge>,
     /// How many there are so far.
@@ -26,7 +26,7 @@ pub(super) struct Builder<'a> {
 }
 
 /// The dependencies of all transactions that did not fail.
-pub(super) fn graph(log: &Log, versions: &Versions) -> Graph {
+pub(super) fn graph(log: &TransactionLog, versions: &Versions) -> Graph {
     let nodes = u32::try_from(log.transactions.len()).expect("fewer than 2^32 transactions");
     let edges = Vec::with_capacity(2 * log.steps.len() + 3 * log.transactions.len());
     let mut builder = Builder {

@@ -13,7 +13,7 @@ use crate::elements::Element;
 use crate::history::Outcome;
 
 use super::evidence::{Anomalies, Evidence};
-use super::log::Log;
+use super::log::TransactionLog;
 use super::versions::{Id, UNKNOWN, Versions};
 use super::visibility::aborted_read;
 
@@ -36,7 +36,7 @@ struct Order {
 
 /// Finds out what every read saw and in which order versions came, and what is wrong with
 /// the lists themselves.
-pub(super) fn order(log: &Log, versions: &mut Versions, found: &mut Anomalies) {
+pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
     let longest = longest_reads(log, versions);
     // Per version: its place in the longest list.
     let mut places = vec![UNSEEN; versions.list.len()];
@@ -66,7 +66,7 @@ pub(super) fn order(log: &Log, versions: &mut Versions, found: &mut Anomalies) {
 }
 
 /// Per key: the first of its longest reads.
-fn longest_reads(log: &Log, versions: &Versions) -> Vec<u32> {
+fn longest_reads(log: &TransactionLog, versions: &Versions) -> Vec<u32> {
     let mut longest = vec![NO_STEP; log.elements.len()];
     for (number, step) in (0..).zip(&log.steps) {
         let best = &mut longest[step.key as usize];
@@ -82,7 +82,7 @@ fn longest_reads(log: &Log, versions: &Versions) -> Vec<u32> {
 
 /// Takes the order of a key's versions from its longest read.
 fn append_order(
-    log: &Log,
+    log: &TransactionLog,
     versions: &mut Versions,
     key: Element,
     step: u32,
@@ -143,7 +143,13 @@ fn append_order(
     order
 }
 
-fn dirty_update(log: &Log, key: Element, value: Element, aborted: u32, writer: u32) -> Evidence {
+fn dirty_update(
+    log: &TransactionLog,
+    key: Element,
+    value: Element,
+    aborted: u32,
+    writer: u32,
+) -> Evidence {
     Evidence {
         text: format!(
             "{} appended {} to key {} on top of what {} had appended, which failed",
@@ -159,7 +165,13 @@ fn dirty_update(log: &Log, key: Element, value: Element, aborted: u32, writer: u
 
 /// An append that no read shows came after all that were shown, and after the unseen ones
 /// of its own transaction.
-fn append_unseen(log: &Log, versions: &mut Versions, step: usize, order: &Order, places: &[u32]) {
+fn append_unseen(
+    log: &TransactionLog,
+    versions: &mut Versions,
+    step: usize,
+    order: &Order,
+    places: &[u32],
+) {
     let version = versions.seen[step];
     if version == UNKNOWN || places[version as usize] != UNSEEN || versions.aborted(log, version) {
         return;
@@ -174,7 +186,7 @@ fn append_unseen(log: &Log, versions: &mut Versions, step: usize, order: &Order,
 
 /// What a transaction appended twice stands in the list in that order.
 fn in_order(
-    log: &Log,
+    log: &TransactionLog,
     versions: &Versions,
     step: usize,
     longest: &[u32],
@@ -216,7 +228,7 @@ fn in_order(
 
 /// What a read saw, and whether it could.
 fn read(
-    log: &Log,
+    log: &TransactionLog,
     versions: &mut Versions,
     step: usize,
     order: &Order,
@@ -241,7 +253,7 @@ fn read(
     }
 }
 
-fn incompatible(log: &Log, step: usize, longest: usize) -> Evidence {
+fn incompatible(log: &TransactionLog, step: usize, longest: usize) -> Evidence {
     let readers = [log.transaction_of(step), log.transaction_of(longest)];
     Evidence {
         text: format!(
@@ -259,7 +271,13 @@ fn incompatible(log: &Log, step: usize, longest: usize) -> Evidence {
 
 /// Whether a transaction sees its own appends, no earlier than it makes them, and otherwise
 /// what it saw before.
-fn within(log: &Log, versions: &Versions, step: usize, places: &[u32], found: &mut Anomalies) {
+fn within(
+    log: &TransactionLog,
+    versions: &Versions,
+    step: usize,
+    places: &[u32],
+    found: &mut Anomalies,
+) {
     let Some(earlier) = versions.earlier[step].map(|step| step as usize) else {
         return;
     };

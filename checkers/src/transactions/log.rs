@@ -73,7 +73,7 @@ pub(super) struct Step {
 
 /// Everything that clients saw of a transactional store.
 #[derive(Debug)]
-pub(super) struct Log {
+pub(super) struct TransactionLog {
     pub data: Data,
     pub transactions: Vec<Transaction>,
     pub steps: Vec<Step>,
@@ -82,9 +82,9 @@ pub(super) struct Log {
     values: Vec<Element>,
 }
 
-impl Log {
-    pub fn new(data: Data) -> Log {
-        Log {
+impl TransactionLog {
+    pub fn new(data: Data) -> TransactionLog {
+        TransactionLog {
             data,
             transactions: Vec::new(),
             steps: Vec::new(),
@@ -146,8 +146,8 @@ impl Log {
 
     /// The same, but for what one step read.
     #[cfg(test)]
-    pub fn with(&self, changed: usize, values: &[Element]) -> Log {
-        let mut log = Log::new(self.data);
+    pub fn with(&self, changed: usize, values: &[Element]) -> TransactionLog {
+        let mut log = TransactionLog::new(self.data);
         log.elements.clone_from(&self.elements);
         log.transactions.clone_from(&self.transactions);
         for (step, &Step { key, writes, .. }) in self.steps.iter().enumerate() {

@@ -7,7 +7,7 @@ use swelkie_text::short;
 use crate::elements::{Element, Elements};
 use crate::history::{History, Operation, Outcome, Value};
 
-use super::log::{Data, Log};
+use super::log::{Data, TransactionLog};
 
 /// A step as its author wrote it, `["r", 4, null]`; some leave out what is not known yet.
 #[derive(Deserialize)]
@@ -21,8 +21,8 @@ struct Written<'a> {
 }
 
 /// The transactions of a history, and the first operation that cannot be read, with why.
-pub(super) fn read(history: &History, data: Data) -> (Log, Option<(usize, String)>) {
-    let mut log = Log::new(data);
+pub(super) fn read(history: &History, data: Data) -> (TransactionLog, Option<(usize, String)>) {
+    let mut log = TransactionLog::new(data);
     let mut unreadable = None;
     let mut ends = vec![0; history.operations.len()];
     for (place, &operation) in (0..).zip(&history.completions) {

@@ -9,12 +9,12 @@
 use crate::elements::Element;
 
 use super::evidence::{Anomalies, Evidence};
-use super::log::Log;
+use super::log::TransactionLog;
 use super::versions::{Id, UNKNOWN, Versions};
 use super::visibility::aborted_read;
 
 /// Finds out what every read saw and what is known of the order of versions.
-pub(super) fn order(log: &Log, versions: &mut Versions, found: &mut Anomalies) {
+pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
     for reader in 0..log.transactions.len() {
         for step in log.steps_of(reader) {
             let key = log.steps[step].key;
@@ -30,7 +30,7 @@ pub(super) fn order(log: &Log, versions: &mut Versions, found: &mut Anomalies) {
     break_cycles(log, versions, found);
 }
 
-fn tell(log: &Log, step: usize, told: &str) -> Evidence {
+fn tell(log: &TransactionLog, step: usize, told: &str) -> Evidence {
     let transaction = log.transaction_of(step);
     Evidence {
         text: format!("{} {told}", log.name(transaction)),
@@ -40,12 +40,12 @@ fn tell(log: &Log, step: usize, told: &str) -> Evidence {
 }
 
 /// What a read shows, as it may be printed.
-fn shown(log: &Log, step: usize) -> String {
+fn shown(log: &TransactionLog, step: usize) -> String {
     let value = log.values(step).first();
     value.map_or_else(|| "null".to_owned(), |&value| log.text(value))
 }
 
-fn read(log: &Log, versions: &mut Versions, step: usize, found: &mut Anomalies) {
+fn read(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut Anomalies) {
     let key = log.steps[step].key;
     let version = match log.values(step).first() {
         None => Some(versions.initial(key)),
@@ -89,7 +89,7 @@ fn read(log: &Log, versions: &mut Versions, step: usize, found: &mut Anomalies) 
 
 /// The last write of a key in its transaction comes after what that read of the key before it
 /// wrote there. Those before it are no versions that anyone else should see.
-fn follow(log: &Log, versions: &mut Versions, step: usize, found: &mut Anomalies) {
+fn follow(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut Anomalies) {
     let (key, version) = (log.steps[step].key, versions.seen[step]);
     if version == UNKNOWN || versions.aborted(log, version) {
         return;
@@ -121,7 +121,7 @@ fn follow(log: &Log, versions: &mut Versions, step: usize, found: &mut Anomalies
 }
 
 /// Versions that come before one another: nothing is known of their order then.
-fn break_cycles(log: &Log, versions: &mut Versions, found: &mut Anomalies) {
+fn break_cycles(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
     // Per version: the walk that came by, towards the initial version.
     let mut walks: Vec<Id> = vec![UNKNOWN; versions.list.len()];
     for start in 0..versions.list.len() as Id {
@@ -146,7 +146,7 @@ fn break_cycles(log: &Log, versions: &mut Versions, found: &mut Anomalies) {
     }
 }
 
-fn cyclic(log: &Log, versions: &Versions, key: Element, cycle: &[Id]) -> Evidence {
+fn cyclic(log: &TransactionLog, versions: &Versions, key: Element, cycle: &[Id]) -> Evidence {
     let writers = cycle.iter().map(|&version| versions.list[version as usize]);
     let told = writers.clone().map(|version| {
         let value = version.value.map(|value| log.text(value));

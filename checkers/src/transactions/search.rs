@@ -9,7 +9,7 @@ const BUDGET: usize = 20_000_000;
 
 /// One transaction before the next; the last of a cycle leads to its first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Link {
+pub(super) struct CycleStep {
     pub from: u32,
     pub to: u32,
     pub kind: u16,
@@ -18,10 +18,10 @@ pub(super) struct Link {
 }
 
 /// Transactions each of which must come before the next.
-pub(super) type Cycle = Vec<Link>;
+pub(super) type Cycle = Vec<CycleStep>;
 
 /// Looks for cycles; its tables serve one search after the other.
-pub(super) struct Search<'a> {
+pub(super) struct CycleSearch<'a> {
     pub graph: &'a Graph,
     transactions: u32,
     /// Per place: the search that reached it last, its distance, the edge that led there and
@@ -39,9 +39,9 @@ struct Reached {
     from: Visit,
 }
 
-impl<'a> Search<'a> {
-    pub fn new(graph: &'a Graph) -> Search<'a> {
-        Search {
+impl<'a> CycleSearch<'a> {
+    pub fn new(graph: &'a Graph) -> CycleSearch<'a> {
+        CycleSearch {
             graph,
             transactions: graph.transactions,
             reached: vec![Reached::default(); 2 * graph.nodes as usize],
@@ -131,7 +131,7 @@ impl<'a> Search<'a> {
             let reached = self.reached[place as usize];
             let edge = self.graph.edges[reached.edge as usize];
             if edge.to < self.transactions {
-                links.push(Link {
+                links.push(CycleStep {
                     from: edge.from,
                     to: edge.to,
                     kind: edge.kind,

@@ -2,8 +2,8 @@
 
 use super::evidence::Evidence;
 use super::graph::kind;
-use super::log::Log;
-use super::search::{Cycle, Link};
+use super::log::TransactionLog;
+use super::search::{Cycle, CycleStep};
 use super::versions::{UNKNOWN, Versions};
 
 /// How many links of a long cycle are told.
@@ -16,7 +16,7 @@ const TOLD: usize = 12;
 /// no order of these transactions allows that
 /// T4 ─wr→ T7 ─rw→ T4
 /// ```
-pub(super) fn cycle(log: &Log, versions: &Versions, cycle: &Cycle) -> Evidence {
+pub(super) fn cycle(log: &TransactionLog, versions: &Versions, cycle: &Cycle) -> Evidence {
     let mut reasons: Vec<String> = (cycle.iter().take(TOLD))
         .map(|link| because(log, versions, link))
         .collect();
@@ -50,7 +50,7 @@ pub(super) fn cycle(log: &Log, versions: &Versions, cycle: &Cycle) -> Evidence {
     }
 }
 
-fn because(log: &Log, versions: &Versions, link: &Link) -> String {
+fn because(log: &TransactionLog, versions: &Versions, link: &CycleStep) -> String {
     let (from, to) = (log.name(link.from), log.name(link.to));
     if link.why == UNKNOWN {
         return match link.kind {
@@ -83,7 +83,7 @@ fn because(log: &Log, versions: &Versions, link: &Link) -> String {
 }
 
 /// Who read a version after another had been written: what proves that it is the newer one.
-fn later_reader(log: &Log, versions: &Versions, link: &Link) -> Option<u32> {
+fn later_reader(log: &TransactionLog, versions: &Versions, link: &CycleStep) -> Option<u32> {
     if link.kind & (kind::WW_PROCESS | kind::WW_REALTIME) == 0 {
         return None;
     }

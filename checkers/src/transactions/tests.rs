@@ -8,7 +8,7 @@ mod snapshots;
 
 use std::collections::BTreeSet;
 
-use super::log::{Data, Log};
+use super::log::{Data, TransactionLog};
 use super::models::Model;
 use super::{Analysis, analyse};
 
@@ -21,12 +21,12 @@ fn rules_out(analysis: &Analysis, name: &str) -> bool {
 }
 
 /// The kinds of anomalies that a log shows.
-fn kinds(log: &Log) -> BTreeSet<&'static str> {
+fn kinds(log: &TransactionLog) -> BTreeSet<&'static str> {
     analyse(log).found.0.into_keys().collect()
 }
 
 /// A log as text, for messages.
-fn text(log: &Log) -> String {
+fn text(log: &TransactionLog) -> String {
     let mut text = String::new();
     for (index, transaction) in log.transactions.iter().enumerate() {
         let steps = log.steps_of(index).map(|step| {

@@ -15,7 +15,7 @@
 use crate::elements::Element;
 use crate::history::Outcome;
 
-use super::log::Log;
+use super::log::TransactionLog;
 
 /// An index into [`Versions::list`].
 pub(super) type Id = u32;
@@ -60,7 +60,7 @@ pub(super) struct Versions {
 
 impl Versions {
     /// The versions that were written, without any order yet; of reads nothing is known yet.
-    pub fn written(log: &Log) -> Versions {
+    pub fn written(log: &TransactionLog) -> Versions {
         let mut list: Vec<Version> = Vec::new();
         let mut touched = vec![false; log.elements.len()];
         let mut last = vec![(NOBODY, 0); log.elements.len()];
@@ -112,7 +112,7 @@ impl Versions {
     }
 
     /// Finds each write's version, and those that their own writers replaced.
-    fn match_writes(&mut self, log: &Log) {
+    fn match_writes(&mut self, log: &TransactionLog) {
         for writer in 0..log.transactions.len() {
             for step in log.steps_of(writer).filter(|&step| log.steps[step].writes) {
                 let version = self.find(log.steps[step].key, log.values(step)[0]);
@@ -128,7 +128,7 @@ impl Versions {
     }
 
     /// The step that last wrote the same key in the same transaction before this one.
-    pub fn own_write_before(&self, log: &Log, step: usize) -> Option<usize> {
+    pub fn own_write_before(&self, log: &TransactionLog, step: usize) -> Option<usize> {
         let mut earlier = self.earlier[step].map(|step| step as usize);
         while let Some(step) = earlier.filter(|&step| !log.steps[step].writes) {
             earlier = self.earlier[step].map(|step| step as usize);
@@ -156,7 +156,7 @@ impl Versions {
 
     /// The version of the order that who saw this one saw: itself, or if its writer failed
     /// the one before it, as far as that is known.
-    pub fn settled(&self, log: &Log, version: Id) -> Id {
+    pub fn settled(&self, log: &TransactionLog, version: Id) -> Id {
         let known = version != UNKNOWN && self.list[version as usize].writer != NOBODY;
         match known.then(|| self.before[version as usize]) {
             Some(UNKNOWN) => UNKNOWN,
@@ -171,7 +171,7 @@ impl Versions {
     }
 
     /// Whether the writer of a version definitely failed.
-    pub fn aborted(&self, log: &Log, version: Id) -> bool {
+    pub fn aborted(&self, log: &TransactionLog, version: Id) -> bool {
         let writer = self.list[version as usize].writer;
         writer != NOBODY && log.transactions[writer as usize].outcome == Outcome::Fail
     }
@@ -180,7 +180,7 @@ impl Versions {
 /// Leaves one version of each value: an attempt that failed and was repeated is dropped. A
 /// key to which more than one transaction may have written the same value keeps only its
 /// initial version, and is returned.
-fn settle_retries(log: &Log, list: &mut Vec<Version>) -> Vec<Element> {
+fn settle_retries(log: &TransactionLog, list: &mut Vec<Version>) -> Vec<Element> {
     let failed = |version: &Version| {
         version.writer != NOBODY
             && log.transactions[version.writer as usize].outcome == Outcome::Fail

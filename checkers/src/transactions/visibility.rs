@@ -4,11 +4,11 @@
 use crate::history::Outcome;
 
 use super::evidence::{Anomalies, Evidence};
-use super::log::Log;
+use super::log::TransactionLog;
 use super::versions::{Id, NOBODY, UNKNOWN, Versions};
 
 /// Looks at every read, and at what was written after it.
-pub(super) fn check(log: &Log, versions: &Versions, found: &mut Anomalies) {
+pub(super) fn check(log: &TransactionLog, versions: &Versions, found: &mut Anomalies) {
     // Who read a version and then wrote the key.
     let mut updates: Vec<(Id, u32)> = Vec::new();
     for (reader, transaction) in (0..).zip(&log.transactions) {
@@ -43,13 +43,18 @@ pub(super) fn check(log: &Log, versions: &Versions, found: &mut Anomalies) {
     }
 }
 
-fn value(log: &Log, versions: &Versions, version: Id) -> String {
+fn value(log: &TransactionLog, versions: &Versions, version: Id) -> String {
     let value = versions.list[version as usize].value;
     value.map_or_else(|| "null".to_owned(), |value| log.text(value))
 }
 
 /// A read that shows a version whose writer failed.
-pub(super) fn aborted_read(log: &Log, versions: &Versions, step: usize, version: Id) -> Evidence {
+pub(super) fn aborted_read(
+    log: &TransactionLog,
+    versions: &Versions,
+    step: usize,
+    version: Id,
+) -> Evidence {
     let reader = log.transaction_of(step);
     let writer = versions.list[version as usize].writer;
     let key = log.steps[step].key;
@@ -66,7 +71,12 @@ pub(super) fn aborted_read(log: &Log, versions: &Versions, step: usize, version:
     }
 }
 
-fn intermediate_read(log: &Log, versions: &Versions, step: usize, version: Id) -> Evidence {
+fn intermediate_read(
+    log: &TransactionLog,
+    versions: &Versions,
+    step: usize,
+    version: Id,
+) -> Evidence {
     let reader = log.transaction_of(step);
     let writer = versions.list[version as usize].writer;
     let key = log.steps[step].key;
@@ -83,7 +93,7 @@ fn intermediate_read(log: &Log, versions: &Versions, step: usize, version: Id) -
     }
 }
 
-fn lost_update(log: &Log, versions: &Versions, group: &[(Id, u32)]) -> Evidence {
+fn lost_update(log: &TransactionLog, versions: &Versions, group: &[(Id, u32)]) -> Evidence {
     let version = group[0].0;
     let (key, writer) = (
         versions.list[version as usize].key,

@@ -26,10 +26,10 @@ use swelkie_tracer::{Halt, Random, Start, Tracer};
 
 use crate::platform;
 use crate::programs::{
-    Error, Fragment, Home, Hooks, LineReader, Places, Settings, make_data_dir, node_seed,
+    Error, Fragment, Home, Hooks, LineReader, Places, ProgramSettings, make_data_dir, node_seed,
     open_homes, push_line,
 };
-use crate::supervisor::{Event, Life, Supervisor};
+use crate::supervisor::{Life, ProcessEvent, Supervisor};
 
 /// How long nodes have to end by themselves after their stdin was closed, in virtual time.
 const FAREWELL: Duration = Duration::from_millis(200);
@@ -55,16 +55,16 @@ const RUNTIMES: [[&str; 2]; 4] = [
 const MOST_AT_ONCE: u64 = 1_000_000;
 
 /// A node over all its lives.
-struct Node {
+struct TracedNode {
     home: Home,
-    process: Option<Process>,
+    process: Option<TracedProcess>,
     paused: bool,
     /// By how much the time of day is ahead, and how much faster clocks are.
     clock: (Duration, f64),
 }
 
 /// One life of a node.
-struct Process {
+struct TracedProcess {
     life: u32,
     /// Its number with the tracer.
     number: usize,
@@ -81,7 +81,7 @@ struct Process {
 
 /// How a run went, apart from what the engine knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
+pub struct TracedReport {
     /// How far it can be repeated.
     pub time: VirtualTime,
     /// What may be otherwise in a repetition, who was slowed down, and why something that a node wrote to
@@ -91,12 +91,12 @@ pub struct Report {
 
 struct Driver<'a> {
     engine: &'a mut Engine,
-    settings: &'a Settings,
+    settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
     // Before the supervisor: it cannot end what is traced.
     tracer: Tracer,
     supervisor: Supervisor,
-    nodes: Vec<Node>,
+    nodes: Vec<TracedNode>,
     shared: PathBuf,
     /// By how much the time of day is ahead in all nodes.
     day: Duration,
@@ -116,15 +116,15 @@ struct Driver<'a> {
 /// fails.
 pub fn run<'a>(
     engine: &'a mut Engine,
-    settings: &'a Settings,
+    settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
-) -> Result<Report, Error> {
+) -> Result<TracedReport, Error> {
     let scratch = settings.temporary.then_some(&*settings.run_dir);
     let (homes, shared) = open_homes(settings)?;
     let run_dir = shared.parent().expect("the run's directory");
     let supervisor = Supervisor::start(scratch, Some(run_dir))
         .map_err(|error| Error::new("starting the supervisor of the node processes", error))?;
-    let nodes = homes.into_iter().map(|home| Node {
+    let nodes = homes.into_iter().map(|home| TracedNode {
         home,
         process: None,
         paused: false,
@@ -249,7 +249,7 @@ impl Driver<'_> {
                 src,
                 body,
             } => {
-                let Node { home, process, .. } = &mut self.nodes[node];
+                let TracedNode { home, process, .. } = &mut self.nodes[node];
                 if let Some(process) = process {
                     let mut line = Vec::new();
                     push_line(&mut line, id, &src, &home.dest, &body);
@@ -300,7 +300,7 @@ impl Driver<'_> {
             .map_err(|error| Error::at("making a place to work in at", data, error))?;
         let input = match self.spawn(life) {
             Ok(number) => {
-                self.nodes[node].process = Some(Process {
+                self.nodes[node].process = Some(TracedProcess {
                     life: incarnation,
                     number,
                     lines: LineReader::new(self.settings.line_limit),
@@ -374,8 +374,10 @@ impl Driver<'_> {
     fn wait_for_process(&mut self) -> io::Result<std::os::fd::OwnedFd> {
         loop {
             match self.supervisor.poll_event_and_handle()? {
-                Some((Event::Spawned { .. }, Some(handle))) => return Ok(handle),
-                Some((Event::SpawnFailed { error, .. }, _)) => return Err(io::Error::other(error)),
+                Some((ProcessEvent::Spawned { .. }, Some(handle))) => return Ok(handle),
+                Some((ProcessEvent::SpawnFailed { error, .. }, _)) => {
+                    return Err(io::Error::other(error));
+                }
                 // Of lives whose end the tracer has told.
                 Some(_) => {}
                 None => {
@@ -391,7 +393,7 @@ impl Driver<'_> {
 
     /// A node's clocks are set, or it has a new process that looks at them.
     fn set_clock(&mut self, node: usize) {
-        let Node { process, clock, .. } = &self.nodes[node];
+        let TracedNode { process, clock, .. } = &self.nodes[node];
         if let Some(process) = process {
             let ahead = (self.day + clock.0).as_nanos() as u64;
             let gain = (clock.1 * 1e6) as i64;
@@ -467,7 +469,13 @@ impl Driver<'_> {
     }
 
     /// Hands in what a node wrote, and its end if it has one.
-    fn hand_in(&mut self, node: usize, mut process: Process, exit: Option<Exit>, by_us: bool) {
+    fn hand_in(
+        &mut self,
+        node: usize,
+        mut process: TracedProcess,
+        exit: Option<Exit>,
+        by_us: bool,
+    ) {
         let incarnation = process.life;
         let output = self.tracer.take_output(process.number);
         if !output.is_empty() {
@@ -520,7 +528,7 @@ impl Driver<'_> {
     }
 
     /// Tells of what a node that goes on does not do any more.
-    fn look_closer(&mut self, node: usize, process: &mut Process) {
+    fn look_closer(&mut self, node: usize, process: &mut TracedProcess) {
         let incarnation = process.life;
         match (process.lines.unfinished(), process.half_line) {
             (None, _) => process.half_line = None,
@@ -580,7 +588,7 @@ impl Driver<'_> {
     }
 
     /// Ends the nodes: their stdin first, then a moment to end by themselves.
-    fn finish(mut self) -> Result<Report, Error> {
+    fn finish(mut self) -> Result<TracedReport, Error> {
         let end = self.now + FAREWELL;
         let mut patience = PATIENCE;
         for node in 0..self.nodes.len() {
@@ -629,7 +637,7 @@ impl Driver<'_> {
                 list(&endless, 5)
             )
         });
-        Ok(Report {
+        Ok(TracedReport {
             time: VirtualTime { level, processors },
             warnings: disturbed.chain(slowed).chain(self.unlogged).collect(),
         })

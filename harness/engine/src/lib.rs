@@ -43,7 +43,7 @@ mod wire;
 use std::collections::VecDeque;
 
 use swelkie_checkers::{History, NodeRecord};
-use swelkie_network::{Network, Packet, Settings};
+use swelkie_network::{Network, NetworkSettings, Packet};
 use swelkie_nodes::{Body, NodeId, Rng, Time};
 
 use crate::storm::Watch;
@@ -59,7 +59,7 @@ pub use directory::Directory;
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
 pub use nemesis::FaultRecord;
-pub use outcome::{Absence, Ended, Milestones, Outcome, Progress};
+pub use outcome::{Absence, Ended, FinishedRun, Milestones, Progress};
 pub use traffic::{DropReason, Traffic, Volume};
 
 /// What a packet carries: the body, and the sender it gives if that is not who wrote it.
@@ -126,7 +126,7 @@ impl Engine {
             .collect();
         let mut directory = Directory::new(&config.nodes, &services);
         let layout = directory.layout();
-        let settings = Settings {
+        let settings = NetworkSettings {
             layout,
             latency: config.network.latency,
             client_latency: config.network.client_latency,

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use swelkie_network::faults::{Action, Edge, ProcessFault, Schedule, Scope};
+use swelkie_network::faults::{Action, FaultEdge, ProcessFault, Schedule, Scope};
 use swelkie_network::{Endpoint, FaultId, LinkFault, Links, Network};
 use swelkie_nodes::Time;
 
@@ -53,7 +53,7 @@ pub struct FaultRecord {
 pub struct Nemesis {
     schedule: Schedule,
     /// What [`Schedule::steps`] says.
-    steps: Vec<(u64, Edge, usize)>,
+    steps: Vec<(u64, FaultEdge, usize)>,
     next: usize,
     zero: Option<Time>,
     records: Vec<FaultRecord>,
@@ -192,8 +192,8 @@ impl Engine {
         let (_, edge, fault) = self.nemesis.steps[self.nemesis.next];
         self.nemesis.next += 1;
         match edge {
-            Edge::Begin => self.begin_fault(now, fault),
-            Edge::End => self.end_fault(now, fault),
+            FaultEdge::Begin => self.begin_fault(now, fault),
+            FaultEdge::End => self.end_fault(now, fault),
         }
     }
 

@@ -47,7 +47,7 @@ impl Deliveries {
             bits[word] |= 1 << (number % 64);
         };
         let mut reader = serde_json::Deserializer::from_str(body.text());
-        let numbers = Numbers {
+        let numbers = NumberVisitor {
             name: 0,
             found: &mut found,
         };
@@ -63,12 +63,12 @@ fn hash(text: &(impl Hash + ?Sized)) -> u64 {
 
 /// Hands over every whole number of a JSON text with a hash of the name it stands under;
 /// digits in quotes are numbers too, and so are names of digits.
-struct Numbers<'a> {
+struct NumberVisitor<'a> {
     name: u64,
     found: &'a mut dyn FnMut(u64, u64),
 }
 
-impl<'de> DeserializeSeed<'de> for Numbers<'_> {
+impl<'de> DeserializeSeed<'de> for NumberVisitor<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -76,7 +76,7 @@ impl<'de> DeserializeSeed<'de> for Numbers<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Numbers<'_> {
+impl<'de> Visitor<'de> for NumberVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
@@ -112,9 +112,9 @@ impl<'de> Visitor<'de> for Numbers<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        let Numbers { name, found } = self;
+        let NumberVisitor { name, found } = self;
         let mut next = || {
-            list.next_element_seed(Numbers {
+            list.next_element_seed(NumberVisitor {
                 name,
                 found: &mut *found,
             })
@@ -138,7 +138,7 @@ impl<'de> Visitor<'de> for Numbers<'_> {
             if let Ok(number) = number {
                 (self.found)(name, number);
             }
-            map.next_value_seed(Numbers {
+            map.next_value_seed(NumberVisitor {
                 name,
                 found: &mut *self.found,
             })?;

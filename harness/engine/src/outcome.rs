@@ -94,7 +94,7 @@ pub struct Absence {
 }
 
 /// A run that is over.
-pub struct Outcome {
+pub struct FinishedRun {
     /// What clients did; it knows how to judge.
     pub workload: Box<dyn Workload>,
     /// The nodes' names.
@@ -191,10 +191,10 @@ impl Engine {
 
     /// What the run left.
     #[must_use]
-    pub fn into_outcome(self) -> Outcome {
+    pub fn into_outcome(self) -> FinishedRun {
         let complete = self.ended == Some(Ended::Complete);
         let recovers = self.config.workload.final_invocation(0, 0).is_some();
-        Outcome {
+        FinishedRun {
             nodes: self.config.nodes,
             workload: self.config.workload,
             history: self.history,

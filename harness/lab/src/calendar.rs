@@ -37,21 +37,21 @@ const BITS: u32 = 6;
 const DAYS_PER_DELAY: u64 = 64;
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Entry<T> {
+struct CalendarEntry<T> {
     due: u64,
     item: T,
 }
 
 /// What is due within a stretch of time, in the order of entry.
 #[derive(Clone, Copy, Debug)]
-struct Page {
+struct CalendarPage {
     list: List,
     /// The earliest due time on it.
     next: u64,
 }
 
-impl Page {
-    const EMPTY: Page = Page {
+impl CalendarPage {
+    const EMPTY: CalendarPage = CalendarPage {
         list: List::EMPTY,
         next: u64::MAX,
     };
@@ -65,7 +65,7 @@ pub struct Calendar<T> {
     /// The day that time has reached: due time >> shift.
     today: u64,
     /// What is due today, in order, from `at` on.
-    open: Vec<Entry<T>>,
+    open: Vec<CalendarEntry<T>>,
     at: usize,
     /// What was entered today for today: (due time, order of entry).
     late: BinaryHeap<Reverse<Late<T>>>,
@@ -73,15 +73,15 @@ pub struct Calendar<T> {
     /// The earliest due time of all, the maximum if there is none.
     next: u64,
     len: usize,
-    chunks: Chunks<Entry<T>>,
-    days: Box<[Page]>,
+    chunks: Chunks<CalendarEntry<T>>,
+    days: Box<[CalendarPage]>,
     /// Which days of the year have items, and which words of that are not 0.
     occupied: [u64; DAYS / 64],
     occupied_words: u64,
     /// The coarser pages, 64 a level; empty as long as nothing is due in another year.
-    coarse: Vec<Page>,
+    coarse: Vec<CalendarPage>,
     coarse_occupied: [u64; LEVELS],
-    scratch: Vec<Entry<T>>,
+    scratch: Vec<CalendarEntry<T>>,
 }
 
 const LEVELS: usize = 64usize.div_ceil(BITS as usize);
@@ -128,7 +128,7 @@ impl<T: Copy + Default> Calendar<T> {
             next: u64::MAX,
             len: 0,
             chunks: Chunks::default(),
-            days: vec![Page::EMPTY; DAYS].into_boxed_slice(),
+            days: vec![CalendarPage::EMPTY; DAYS].into_boxed_slice(),
             occupied: [0; DAYS / 64],
             occupied_words: 0,
             coarse: Vec::new(),
@@ -156,7 +156,7 @@ impl<T: Copy + Default> Calendar<T> {
         let due = due.0;
         self.len += 1;
         self.next = self.next.min(due);
-        let entry = Entry { due, item };
+        let entry = CalendarEntry { due, item };
         if due >> self.shift <= self.today {
             self.push_late(entry);
         } else {
@@ -183,7 +183,7 @@ impl<T: Copy + Default> Calendar<T> {
                     .is_none_or(|head| late.0.due < head.due) =>
             {
                 let Reverse(late) = self.late.pop().expect("it was peeked at");
-                Entry {
+                CalendarEntry {
                     due: late.due,
                     item: late.item,
                 }
@@ -229,8 +229,8 @@ impl<T: Copy + Default> Calendar<T> {
         self.page(self.next_page()).next
     }
 
-    fn push_late(&mut self, entry: Entry<T>) {
-        let Entry { due, item } = entry;
+    fn push_late(&mut self, entry: CalendarEntry<T>) {
+        let CalendarEntry { due, item } = entry;
         let order = self.entered_late;
         self.entered_late += 1;
         self.late.push(Reverse(Late { due, order, item }));
@@ -238,7 +238,7 @@ impl<T: Copy + Default> Calendar<T> {
 
     /// Writes an entry on the page of its day, or of its year, and so on.
     #[inline]
-    fn place(&mut self, entry: Entry<T>) {
+    fn place(&mut self, entry: CalendarEntry<T>) {
         let day = entry.due >> self.shift;
         let years_differ = (day ^ self.today) >> YEAR;
         let page = if years_differ == 0 {
@@ -248,7 +248,7 @@ impl<T: Copy + Default> Calendar<T> {
             &mut self.days[day]
         } else {
             if self.coarse.is_empty() {
-                self.coarse = vec![Page::EMPTY; LEVELS << BITS];
+                self.coarse = vec![CalendarPage::EMPTY; LEVELS << BITS];
             }
             let level = years_differ.ilog2() / BITS;
             let digit = (day >> YEAR >> (level * BITS)) as usize % (1 << BITS);
@@ -276,7 +276,7 @@ impl<T: Copy + Default> Calendar<T> {
     }
 
     #[inline]
-    fn page(&self, index: usize) -> &Page {
+    fn page(&self, index: usize) -> &CalendarPage {
         if index < DAYS {
             &self.days[index]
         } else {
@@ -285,7 +285,7 @@ impl<T: Copy + Default> Calendar<T> {
     }
 
     /// Takes a page out, which leaves an empty one.
-    fn take(&mut self, index: usize) -> Page {
+    fn take(&mut self, index: usize) -> CalendarPage {
         let page = if index < DAYS {
             self.occupied[index / 64] &= !(1 << (index % 64));
             if self.occupied[index / 64] == 0 {
@@ -297,7 +297,7 @@ impl<T: Copy + Default> Calendar<T> {
             self.coarse_occupied[index >> BITS] &= !(1 << (index % (1 << BITS)));
             &mut self.coarse[index]
         };
-        std::mem::replace(page, Page::EMPTY)
+        std::mem::replace(page, CalendarPage::EMPTY)
     }
 
     /// Time reaches the next day on which something is due.
@@ -343,7 +343,7 @@ impl<T: Copy + Default> Calendar<T> {
 /// Up to this many items are sorted by insertion.
 const FEW: usize = 40;
 
-fn insertion_sort<T: Copy>(entries: &mut [Entry<T>]) {
+fn insertion_sort<T: Copy>(entries: &mut [CalendarEntry<T>]) {
     for end in 1..entries.len() {
         let entry = entries[end];
         let mut at = end;
@@ -357,17 +357,17 @@ fn insertion_sort<T: Copy>(entries: &mut [Entry<T>]) {
 
 /// Sorts by the lowest `bits` bits of the due time, DIGIT bits at a time.
 fn radix_sort<T: Copy + Default, const DIGIT: u32>(
-    entries: &mut Vec<Entry<T>>,
-    scratch: &mut Vec<Entry<T>>,
+    entries: &mut Vec<CalendarEntry<T>>,
+    scratch: &mut Vec<CalendarEntry<T>>,
     bits: u32,
 ) {
-    scratch.resize(entries.len(), Entry::default());
+    scratch.resize(entries.len(), CalendarEntry::default());
     let mut starts = [0u32; 1 << 11];
     let starts = &mut starts[..1 << DIGIT];
     for shift in (0..bits).step_by(DIGIT as usize) {
         // The day's number is above: it is the same for all, and so is the digit's rest.
         let width = DIGIT.min(bits - shift);
-        let digit = |entry: &Entry<T>| (entry.due >> shift) as usize & ((1 << width) - 1);
+        let digit = |entry: &CalendarEntry<T>| (entry.due >> shift) as usize & ((1 << width) - 1);
         starts.fill(0);
         entries.iter().for_each(|entry| starts[digit(entry)] += 1);
         let mut sum = 0;

@@ -5,14 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::seq::SliceRandom as _;
-use swelkie_network::faults::{self, Action, Cluster as Roster, Fault, File, ProcessFault, Scope};
+use swelkie_network::faults::{
+    self, Action, Fault, File, Participants as Roster, ProcessFault, Scope,
+};
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::strategy::Peer;
 use swelkie_nodes::{NodeId, Seed, registry};
 use swelkie_text::units::exact_duration;
 use swelkie_workloads::topology::{Shape, TopologyError};
 
-use super::estimate::Target;
+use super::estimate::ExpectedValue;
 use super::interval::Moments;
 use super::measure::{Figure, Scale};
 use super::{Broadcast, Conditions, Neighbourhoods, Origin, typed};
@@ -25,7 +27,7 @@ pub struct Cell {
     /// How many nodes.
     pub nodes: u32,
     /// Who is whose neighbour.
-    pub topology: Graph,
+    pub topology: CellTopology,
     /// How long a message takes.
     pub latency: Latency,
     /// Whether all nodes begin their rounds together.
@@ -68,7 +70,7 @@ pub struct Cell {
 
 /// Who is whose neighbour.
 #[derive(Clone, Debug)]
-pub enum Graph {
+pub enum CellTopology {
     /// A shape by name.
     Shape(Shape),
     /// What a file says.
@@ -82,11 +84,11 @@ pub enum Graph {
     },
 }
 
-impl fmt::Display for Graph {
+impl fmt::Display for CellTopology {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {
-            Graph::Shape(shape) => shape.fmt(f),
-            Graph::File { name, .. } => f.write_str(name),
+            CellTopology::Shape(shape) => shape.fmt(f),
+            CellTopology::File { name, .. } => f.write_str(name),
         }
     }
 }
@@ -97,7 +99,7 @@ pub struct Expectation {
     /// Which.
     pub figure: Figure,
     /// What it should be.
-    pub target: Target,
+    pub target: ExpectedValue,
 }
 
 /// Trials longer than this many messages and timers are storms.
@@ -162,7 +164,7 @@ impl Cell {
             span(self.round),
         );
         // Named only where they are there, so that what is played without them stays as it is.
-        if let Graph::File { digest, .. } = self.topology {
+        if let CellTopology::File { digest, .. } = self.topology {
             let _ = write!(key, " graph={digest:x}");
         }
         let numbers = [
@@ -236,7 +238,7 @@ impl Cell {
     pub fn is_random(&self) -> bool {
         let topology = matches!(
             self.topology,
-            Graph::Shape(
+            CellTopology::Shape(
                 Shape::RandomRegular { .. } | Shape::SmallWorld { .. } | Shape::ScaleFree { .. }
             )
         );
@@ -266,9 +268,9 @@ impl Cell {
             origin: self.origin,
         });
         let neighbours = match &self.topology {
-            Graph::Shape(Shape::Total) => None,
-            Graph::File { neighbours, .. } => Some(neighbours.clone()),
-            Graph::Shape(shape) => {
+            CellTopology::Shape(Shape::Total) => None,
+            CellTopology::File { neighbours, .. } => Some(neighbours.clone()),
+            CellTopology::Shape(shape) => {
                 let mut rng = seed.fork("topology");
                 let topology = shape.build(self.nodes as usize, &mut rng);
                 let topology = topology.map_err(|error: TopologyError| error.to_string())?;

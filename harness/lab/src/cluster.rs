@@ -23,8 +23,8 @@ use swelkie_nodes::strategy::Peer;
 use swelkie_nodes::{Rng, Seed, Time};
 
 use super::conditions::{Broadcast, Conditions, Origin};
-use super::members::{Event, Members, Nodes};
-use super::transport::{Access, Faulty, Random, Rounds, Transport};
+use super::members::{MemberInput, Members, Nodes};
+use super::transport::{ClientAccess, Faulty, Random, Rounds, Transport};
 use super::trial::{End, Trial};
 use super::typed;
 
@@ -147,7 +147,7 @@ impl Simulation {
             self.origins = seed.fork("origins");
         }
         // All are there before the first hears who its neighbours are.
-        for event in [Event::Start, Event::Neighbours] {
+        for event in [MemberInput::Start, MemberInput::Neighbours] {
             let (mut next, size) = (0, self.members.shared.size);
             while let Some(node) = self.members.handle(next..size, event) {
                 transport.send(&mut self.members, node);
@@ -222,12 +222,12 @@ impl Simulation {
         self.next_broadcast += 1;
         let rumor = members.counters.begin(members.shared.now);
         match transport.accept(origin, rumor) {
-            Access::Open => {
+            ClientAccess::Open => {
                 members.broadcast(origin, rumor);
                 self.send(transport, origin);
             }
-            Access::Waits => {}
-            Access::Refused => members.counters.refuse(),
+            ClientAccess::Waits => {}
+            ClientAccess::Refused => members.counters.refuse(),
         }
     }
 }

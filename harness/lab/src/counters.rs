@@ -11,7 +11,7 @@ use swelkie_nodes::strategy::{Peer, Rumor};
 use swelkie_nodes::{Seed, Time};
 
 use super::conditions::Conditions;
-use super::trial::{End, Reach, SHARES, Traffic, Trial};
+use super::trial::{End, Reach, SHARES, Trial, TrialTraffic};
 
 /// What happens in a trial, counted.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl Counters {
                 nodes: conditions.nodes,
                 audience: conditions.nodes,
                 rumors: Vec::with_capacity(rumors),
-                traffic: Traffic::default(),
+                traffic: TrialTraffic::default(),
                 peak_load: 0,
                 end: End::Quiet,
                 ended: Time::ZERO,
@@ -107,7 +107,7 @@ impl Counters {
         trial.audience = trial.nodes;
         trial.rumors.clear();
         trial.rumors.resize(rumors, Reach::default());
-        trial.traffic = Traffic::default();
+        trial.traffic = TrialTraffic::default();
         trial.peak_load = 0;
         self.stopped.clear();
         self.over = false;

@@ -22,7 +22,7 @@ mod target;
 mod tests;
 
 pub use number::{number, outward};
-pub use target::{Agreement, Target, TargetError};
+pub use target::{Agreement, ExpectedValue, TargetError};
 
 /// A measured value and the interval around it.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -43,4 +43,4 @@ mod typed;
 pub use cluster::Cluster;
 pub use conditions::{Broadcast, Conditions, Origin};
 pub use neighbourhoods::Neighbourhoods;
-pub use trial::{End, Reach, SHARES, Traffic, Trial};
+pub use trial::{End, Reach, SHARES, Trial, TrialTraffic};

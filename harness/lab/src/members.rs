@@ -21,7 +21,7 @@ use super::names::Numbered;
 
 /// What a node is told, apart from messages.
 #[derive(Clone, Copy, Debug)]
-pub enum Event {
+pub enum MemberInput {
     /// The cluster is there.
     Start,
     /// Its neighbours are known.
@@ -41,7 +41,12 @@ pub trait Nodes {
     fn reset(&mut self, count: u32);
 
     /// Lets these nodes act, up to the first that asks for something: that one.
-    fn handle(&mut self, shared: &mut Shared, nodes: Range<u32>, event: Event) -> Option<Peer>;
+    fn handle(
+        &mut self,
+        shared: &mut Shared,
+        nodes: Range<u32>,
+        event: MemberInput,
+    ) -> Option<Peer>;
 
     /// Another incarnation of a node starts, with what the one before stored.
     fn restart(&mut self, shared: &mut Shared, node: Peer, records: &[String]);
@@ -80,7 +85,7 @@ pub struct Received {
 
 /// What a handler asked for.
 #[derive(Debug, Default)]
-pub struct Requests {
+pub struct MemberEffects {
     pub messages: Vec<Multicast>,
     /// The destinations of all messages, one after the other.
     pub dests: Vec<Peer>,
@@ -92,7 +97,7 @@ pub struct Requests {
     pub records: Vec<String>,
 }
 
-impl Requests {
+impl MemberEffects {
     #[inline]
     fn is_empty(&self) -> bool {
         let lists = self.messages.len() | self.timers.len();
@@ -117,7 +122,7 @@ pub struct Shared {
     pub clocks: Clocks,
     pub rng: Rng,
     pub scratch: Scratch,
-    pub requests: Requests,
+    pub requests: MemberEffects,
     /// Whether the sizes of messages are measured.
     pub sizes: bool,
     /// Bytes that each rumor adds to a message.
@@ -126,7 +131,7 @@ pub struct Shared {
 
 /// A timer that was set.
 #[derive(Clone, Copy, Debug)]
-pub struct Timer {
+pub struct MemberTimer {
     pub node: Peer,
     pub tag: Tag,
     /// Which incarnation of the node set it.
@@ -138,7 +143,7 @@ pub struct Members {
     pub nodes: Box<dyn Nodes>,
     pub shared: Shared,
     pub counters: Counters,
-    pub timers: Queue<Timer>,
+    pub timers: Queue<MemberTimer>,
     in_step: bool,
 }
 
@@ -155,7 +160,7 @@ impl Members {
                 clocks: Clocks::InStep,
                 rng: Seed(0).rng(),
                 scratch: Scratch::default(),
-                requests: Requests::default(),
+                requests: MemberEffects::default(),
                 sizes: conditions.sizes(),
                 payload: conditions.payload,
             },
@@ -189,7 +194,7 @@ impl Members {
     /// Lets these nodes act, up to the first that asks for something: that one. What it
     /// delivers without being told just then it learned from itself.
     #[inline]
-    pub fn handle(&mut self, nodes: Range<u32>, event: Event) -> Option<Peer> {
+    pub fn handle(&mut self, nodes: Range<u32>, event: MemberInput) -> Option<Peer> {
         let acts = self.nodes.handle(&mut self.shared, nodes, event)?;
         self.count_delivered(acts, acts);
         Some(acts)
@@ -224,15 +229,18 @@ impl Members {
     pub fn broadcast(&mut self, node: Peer, rumor: Rumor) {
         if self.shared.known.insert(node, rumor) {
             self.counters.accepted(self.shared.now, node, rumor);
-            self.handle(node.0..node.0 + 1, Event::Broadcast(rumor));
+            self.handle(node.0..node.0 + 1, MemberInput::Broadcast(rumor));
         }
     }
 
     /// A timer fires.
     #[inline]
-    pub fn fire(&mut self, timer: Timer) {
+    pub fn fire(&mut self, timer: MemberTimer) {
         self.counters.fired();
-        self.handle(timer.node.0..timer.node.0 + 1, Event::Timer(timer.tag));
+        self.handle(
+            timer.node.0..timer.node.0 + 1,
+            MemberInput::Timer(timer.tag),
+        );
     }
 
     #[inline(always)]
@@ -249,7 +257,7 @@ impl Members {
         let Members { shared, timers, .. } = self;
         for &(after, tag) in &shared.requests.timers {
             let due = Time(shared.now.0.saturating_add(after));
-            let timer = Timer {
+            let timer = MemberTimer {
                 node,
                 tag,
                 incarnation,

@@ -10,7 +10,7 @@ use swelkie_nodes::Seed;
 use swelkie_text::InsertAll as _;
 
 use super::cell::Cell;
-use super::estimate::{Agreement, Estimate, Target};
+use super::estimate::{Agreement, Estimate, ExpectedValue};
 use super::interval::Confidence;
 use super::measure::{Figure, Measures, Scale};
 
@@ -89,7 +89,7 @@ impl CellResult {
     pub fn comparisons(&self) -> Vec<Comparison> {
         let compare = |(figure, target): (&Figure, &String)| {
             let estimate = self.estimate(*figure, Confidence::P999);
-            let agreement = match (target.parse::<Target>(), &estimate) {
+            let agreement = match (target.parse::<ExpectedValue>(), &estimate) {
                 (Ok(target), Some(estimate)) => target.judge(estimate),
                 (Err(error), _) => Agreement::Undecided(error.to_string()),
                 (_, None) => Agreement::Undecided("no trial said anything about it".to_owned()),

@@ -45,7 +45,7 @@ fn a_rumor_that_runs_down_a_line_is_measured_to_the_node() {
     assert_eq!((reach.last, reach.last_hop), (90 * MS, 9));
     assert_eq!((trial.end, trial.ended), (End::Quiet, Time::ZERO + 90 * MS));
     assert_eq!(trial.peak_load, 1);
-    let Traffic {
+    let TrialTraffic {
         sent,
         carrying,
         copies,

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use swelkie_nodes::{Seed, registry};
 
 use super::cell::Cell;
-use super::estimate::Target;
+use super::estimate::ExpectedValue;
 use super::interval::{Confidence, Interval, Proportion};
 use super::runner::{self, Control};
 use super::theory;
@@ -44,7 +44,7 @@ pub struct Search {
     /// Trials of each candidate at most.
     pub trials: u64,
     /// What to compare the answer with.
-    pub expect: Option<Target>,
+    pub expect: Option<ExpectedValue>,
 }
 
 /// So many intervals hold together.

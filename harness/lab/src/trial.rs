@@ -25,7 +25,7 @@ pub struct Trial {
     /// What became of each of the conditions' broadcasts, in their order.
     pub rumors: Vec<Reach>,
     /// What was said.
-    pub traffic: Traffic,
+    pub traffic: TrialTraffic,
     /// The most messages that any one node received in a stretch of
     /// [`Conditions::closely`](super::Conditions::closely).
     pub peak_load: u32,
@@ -69,7 +69,7 @@ pub struct Reach {
 
 /// What was said between nodes. All but `bytes` is always counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Traffic {
+pub struct TrialTraffic {
     /// Messages sent, lost ones included; one for each destination.
     pub sent: u64,
     /// Those of them that carried a rumor at least.
@@ -131,7 +131,7 @@ impl Trial {
     /// 2007: m/(n − 1) − 1, n being the nodes reached). None if nobody learned anything.
     #[must_use]
     pub fn redundancy(&self) -> Option<f64> {
-        let Traffic {
+        let TrialTraffic {
             copies, learned, ..
         } = self.traffic;
         (learned > 0).then(|| copies as f64 / learned as f64 - 1.0)

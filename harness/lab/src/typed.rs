@@ -14,7 +14,7 @@ use swelkie_nodes::strategy::{
 use super::Neighbourhoods;
 use super::conditions::Conditions;
 use super::counters::Multicast;
-use super::members::{Event, Nodes, Received, Shared};
+use super::members::{MemberInput, Nodes, Received, Shared};
 
 /// The nodes of a strategy, `sample:fanout=7`, under these conditions.
 ///
@@ -37,14 +37,14 @@ pub struct Typed<S: Strategy> {
     neighbours: Option<Arc<Neighbourhoods>>,
     nodes: Vec<S>,
     effects: Effects<S>,
-    messages: Vec<InFlight<S::Message>>,
+    messages: Vec<SharedMessage<S::Message>>,
     /// Numbers of messages that have arrived everywhere, to be used again.
     free: Vec<u32>,
     text: Vec<u8>,
 }
 
 /// A message, once however many it is for.
-struct InFlight<M> {
+struct SharedMessage<M> {
     message: M,
     from: Peer,
     /// How many copies are on their way.
@@ -92,7 +92,7 @@ impl<S: Strategy> Typed<S> {
                 let payload = carried.saturating_mul(shared.payload);
                 bytes = payload.saturating_add(self.text.len() as u32);
             }
-            let underway = InFlight {
+            let underway = SharedMessage {
                 message,
                 from,
                 copies,
@@ -152,13 +152,18 @@ impl<S: Strategy> Nodes for Typed<S> {
         self.nodes.extend((0..count).map(|_| S::new(config)));
     }
 
-    fn handle(&mut self, shared: &mut Shared, nodes: Range<u32>, event: Event) -> Option<Peer> {
+    fn handle(
+        &mut self,
+        shared: &mut Shared,
+        nodes: Range<u32>,
+        event: MemberInput,
+    ) -> Option<Peer> {
         for node in nodes.map(Peer) {
             self.call(shared, node, |strategy, cx| match event {
-                Event::Start => strategy.start(cx),
-                Event::Neighbours => strategy.on_neighbours(cx),
-                Event::Broadcast(rumor) => strategy.on_broadcast(rumor, cx),
-                Event::Timer(tag) => strategy.on_timer(tag, cx),
+                MemberInput::Start => strategy.start(cx),
+                MemberInput::Neighbours => strategy.on_neighbours(cx),
+                MemberInput::Broadcast(rumor) => strategy.on_broadcast(rumor, cx),
+                MemberInput::Timer(tag) => strategy.on_timer(tag, cx),
             });
             if !self.effects.is_empty() {
                 self.hand_over(shared, node);

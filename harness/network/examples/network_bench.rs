@@ -10,8 +10,8 @@
 use std::time::{Duration, Instant};
 
 use swelkie_network::{
-    Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network, Packet,
-    Settings,
+    Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
+    NetworkSettings, Packet,
 };
 use swelkie_nodes::{Seed, Time};
 
@@ -30,7 +30,7 @@ struct Payload([u64; 4]);
 
 fn network(latency: Latency) -> Network<Payload> {
     let client_latency = Latency::ZERO;
-    let settings = Settings {
+    let settings = NetworkSettings {
         layout: LAYOUT,
         latency,
         client_latency,

@@ -18,12 +18,12 @@ pub struct Latency {
     /// The mean. If it is zero every message takes no time, whatever the shape.
     pub mean: Duration,
     /// The shape around the mean.
-    pub shape: Shape,
+    pub shape: LatencyShape,
 }
 
 /// The shape of a latency distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Shape {
+pub enum LatencyShape {
     /// Always the mean.
     Constant,
     /// Uniform on 0…2·mean.
@@ -48,7 +48,7 @@ pub enum Shape {
     },
 }
 
-impl Shape {
+impl LatencyShape {
     /// The names, in the order in which they are documented.
     pub const NAMES: [&'static str; 6] = [
         "constant",
@@ -66,12 +66,12 @@ impl Shape {
     #[must_use]
     pub fn name(self) -> &'static str {
         let index = match self {
-            Shape::Constant => 0,
-            Shape::Uniform => 1,
-            Shape::Exponential => 2,
-            Shape::Normal { .. } => 3,
-            Shape::LogNormal { .. } => 4,
-            Shape::Pareto { .. } => 5,
+            LatencyShape::Constant => 0,
+            LatencyShape::Uniform => 1,
+            LatencyShape::Exponential => 2,
+            LatencyShape::Normal { .. } => 3,
+            LatencyShape::LogNormal { .. } => 4,
+            LatencyShape::Pareto { .. } => 5,
         };
         Self::NAMES[index]
     }
@@ -81,18 +81,22 @@ impl Shape {
     ///
     /// # Errors
     /// If the name is unknown or a parameter is none of the shape or out of range.
-    pub fn parse(text: &str, mean: Duration, bare: Option<Unit>) -> Result<Shape, UnitError> {
+    pub fn parse(
+        text: &str,
+        mean: Duration,
+        bare: Option<Unit>,
+    ) -> Result<LatencyShape, UnitError> {
         let mut words = text.split_whitespace();
         let name = words.next().unwrap_or_default();
         let quarter = mean / 4;
         let alpha = Self::DEFAULT_ALPHA;
         let mut shape = match name {
-            "constant" => Shape::Constant,
-            "uniform" => Shape::Uniform,
-            "exponential" => Shape::Exponential,
-            "normal" => Shape::Normal { sd: quarter },
-            "lognormal" => Shape::LogNormal { sd: quarter },
-            "pareto" => Shape::Pareto { alpha },
+            "constant" => LatencyShape::Constant,
+            "uniform" => LatencyShape::Uniform,
+            "exponential" => LatencyShape::Exponential,
+            "normal" => LatencyShape::Normal { sd: quarter },
+            "lognormal" => LatencyShape::LogNormal { sd: quarter },
+            "pareto" => LatencyShape::Pareto { alpha },
             _ => return Err(unknown_shape(name)),
         };
         for word in words {
@@ -105,10 +109,10 @@ impl Shape {
     fn set(&mut self, word: &str, bare: Option<Unit>) -> Result<(), UnitError> {
         let (key, value) = word.split_once('=').unwrap_or((word, ""));
         match (key, &mut *self) {
-            ("sd", Shape::Normal { sd } | Shape::LogNormal { sd }) => {
+            ("sd", LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd }) => {
                 *sd = parse_duration(value, bare)?;
             }
-            ("alpha", Shape::Pareto { alpha }) => {
+            ("alpha", LatencyShape::Pareto { alpha }) => {
                 *alpha = parse_alpha(value)?;
             }
             _ => {
@@ -121,17 +125,17 @@ impl Shape {
 
     fn parameters(self) -> &'static str {
         match self {
-            Shape::Constant | Shape::Uniform | Shape::Exponential => "none",
-            Shape::Normal { .. } | Shape::LogNormal { .. } => {
+            LatencyShape::Constant | LatencyShape::Uniform | LatencyShape::Exponential => "none",
+            LatencyShape::Normal { .. } | LatencyShape::LogNormal { .. } => {
                 r#"the standard deviation, such as "sd=25ms""#
             }
-            Shape::Pareto { .. } => r#"the tail index, such as "alpha=3""#,
+            LatencyShape::Pareto { .. } => r#"the tail index, such as "alpha=3""#,
         }
     }
 }
 
 fn unknown_shape(name: &str) -> UnitError {
-    let suggestion = closest(name, Shape::NAMES).map(|known| format!("{known:?}"));
+    let suggestion = closest(name, LatencyShape::NAMES).map(|known| format!("{known:?}"));
     let expected = "constant, uniform, exponential, normal, lognormal or pareto";
     UnitError::new(
         format!("{name:?} is not a distribution"),
@@ -155,14 +159,14 @@ impl Latency {
     /// Always the same.
     #[must_use]
     pub const fn constant(mean: Duration) -> Latency {
-        let shape = Shape::Constant;
+        let shape = LatencyShape::Constant;
         Latency { mean, shape }
     }
 
     /// Exponential with this mean.
     #[must_use]
     pub const fn exponential(mean: Duration) -> Latency {
-        let shape = Shape::Exponential;
+        let shape = LatencyShape::Exponential;
         Latency { mean, shape }
     }
 
@@ -177,8 +181,8 @@ impl Latency {
         let (mean, shape) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let mean = parse_duration(mean, bare)?;
         let shape = match shape.trim() {
-            "" => Shape::Constant,
-            shape => Shape::parse(shape, mean, bare)?,
+            "" => LatencyShape::Constant,
+            shape => LatencyShape::parse(shape, mean, bare)?,
         };
         Ok(Latency { mean, shape })
     }
@@ -195,25 +199,29 @@ impl Latency {
             return constant;
         }
         match self.shape {
-            Shape::Constant => constant,
-            Shape::Uniform => {
+            LatencyShape::Constant => constant,
+            LatencyShape::Uniform => {
                 let high = u64::try_from(2 * self.mean.as_nanos()).unwrap_or(u64::MAX);
                 Sampler::Uniform(Uniform::new_inclusive(0, high).expect("0 is not above high"))
             }
-            Shape::Exponential => Sampler::Exponential(Exp::new(1.0 / mean).expect("mean > 0")),
-            Shape::Normal { sd } | Shape::LogNormal { sd } if sd.is_zero() => constant,
-            Shape::Normal { sd } => {
+            LatencyShape::Exponential => {
+                Sampler::Exponential(Exp::new(1.0 / mean).expect("mean > 0"))
+            }
+            LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } if sd.is_zero() => {
+                constant
+            }
+            LatencyShape::Normal { sd } => {
                 let sd = sd.as_nanos() as f64;
                 Sampler::Normal(Normal::new(mean, sd).expect("finite"))
             }
-            Shape::LogNormal { sd } => {
+            LatencyShape::LogNormal { sd } => {
                 // sd² = (e^σ² − 1)·mean² and mean = e^(μ + σ²/2).
                 let ratio = sd.as_nanos() as f64 / mean;
                 let variance = (ratio * ratio).ln_1p();
                 let mu = mean.ln() - variance / 2.0;
                 Sampler::LogNormal(LogNormal::new(mu, variance.sqrt()).expect("finite"))
             }
-            Shape::Pareto { alpha } => {
+            LatencyShape::Pareto { alpha } => {
                 assert!(alpha > 1.0, "a Pareto latency has alpha > 1, not {alpha}");
                 // mean = scale·α/(α − 1).
                 let scale = mean * (alpha - 1.0) / alpha;
@@ -228,12 +236,14 @@ impl fmt::Display for Latency {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&exact_duration(self.mean))?;
         match self.shape {
-            Shape::Constant => Ok(()),
-            shape @ (Shape::Uniform | Shape::Exponential) => write!(f, " {}", shape.name()),
-            shape @ (Shape::Normal { sd } | Shape::LogNormal { sd }) => {
+            LatencyShape::Constant => Ok(()),
+            shape @ (LatencyShape::Uniform | LatencyShape::Exponential) => {
+                write!(f, " {}", shape.name())
+            }
+            shape @ (LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd }) => {
                 write!(f, " {} sd={}", shape.name(), exact_duration(sd))
             }
-            shape @ Shape::Pareto { alpha } => write!(f, " {} alpha={alpha}", shape.name()),
+            shape @ LatencyShape::Pareto { alpha } => write!(f, " {} alpha={alpha}", shape.name()),
         }
     }
 }
@@ -375,7 +385,7 @@ mod tests {
     #[test]
     fn a_zero_mean_is_no_latency_for_every_shape() {
         let mut rng = Seed(1).rng();
-        for name in Shape::NAMES {
+        for name in LatencyShape::NAMES {
             let sampler = Latency::parse(&format!("0s {name}"), None)
                 .unwrap()
                 .sampler();

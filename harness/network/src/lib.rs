@@ -47,9 +47,9 @@ use slab::Slab;
 use swelkie_nodes::{Rng, Seed, Time};
 
 use gates::{Gates, Passage, Passing};
-use sending::{Effect, Route, SendFaults, Sending};
+use sending::{Route, SendEffect, SendFaults, Sending};
 
-pub use latency::{Latency, Sampler, Shape};
+pub use latency::{Latency, LatencyShape, Sampler};
 pub use links::{Endpoint, EndpointSet, Layout, Links, Role, node_names};
 pub use queue::Queue;
 
@@ -130,7 +130,7 @@ pub enum LinkFault {
 
 /// The network as it is before any fault.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Settings {
+pub struct NetworkSettings {
     /// Who is what.
     pub layout: Layout,
     /// Latency of links without a client at either end.
@@ -141,7 +141,7 @@ pub struct Settings {
 
 /// What is on its way: sent, and neither delivered nor dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct InFlight {
+pub struct InFlightTotals {
     /// How many messages; a duplicate counts as one more.
     pub messages: u64,
     /// The sum of their sizes.
@@ -195,7 +195,7 @@ impl<P> Underway<P> {
 impl<P: Clone> Network<P> {
     /// An empty network without a fault. All it draws comes from `seed`.
     #[must_use]
-    pub fn new(settings: Settings, seed: Seed) -> Network<P> {
+    pub fn new(settings: NetworkSettings, seed: Seed) -> Network<P> {
         let line = |latency: Latency, name| LatencySource {
             latency: latency.sampler(),
             rng: seed.fork(name),
@@ -312,16 +312,16 @@ impl<P: Clone> Network<P> {
                 let waiting = waiting.map(|&(_, slot)| self.packets[slot as usize].passing());
                 return self.gates.begin_hold(id, links, waiting);
             }
-            LinkFault::Loss(probability) => Effect::Loss(chance(probability)),
-            LinkFault::Duplicate(probability) => Effect::Duplicate(chance(probability)),
+            LinkFault::Loss(probability) => SendEffect::Loss(chance(probability)),
+            LinkFault::Duplicate(probability) => SendEffect::Duplicate(chance(probability)),
             LinkFault::Reorder { probability, delay } => {
-                Effect::Reorder(chance(probability), delay.sampler())
+                SendEffect::Reorder(chance(probability), delay.sampler())
             }
-            LinkFault::Delay(latency) => Effect::Delay(latency.sampler()),
-            LinkFault::Latency(latency) => Effect::Latency(latency.sampler()),
+            LinkFault::Delay(latency) => SendEffect::Delay(latency.sampler()),
+            LinkFault::Latency(latency) => SendEffect::Latency(latency.sampler()),
             LinkFault::Bandwidth(rate) => {
                 assert!(rate > 0.0, "fault {} has the bandwidth {rate}", id.0);
-                Effect::Bandwidth(rate)
+                SendEffect::Bandwidth(rate)
             }
         };
         let rng = self.seed.fork(&format!("fault {}", id.0));
@@ -365,8 +365,8 @@ impl<P: Clone> Network<P> {
 
     /// What is on its way, held messages included.
     #[must_use]
-    pub fn in_flight(&self) -> InFlight {
-        InFlight {
+    pub fn in_flight(&self) -> InFlightTotals {
+        InFlightTotals {
             messages: self.packets.len() as u64,
             bytes: self.bytes,
         }

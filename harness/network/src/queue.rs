@@ -30,13 +30,13 @@ use swelkie_nodes::Time;
 /// A queue by due time, stable for equal due times.
 #[derive(Clone, Debug)]
 pub struct Queue<T> {
-    first: VecDeque<Entry<T>>,
-    fifo: VecDeque<Entry<T>>,
+    first: VecDeque<QueueEntry<T>>,
+    fifo: VecDeque<QueueEntry<T>>,
     wheel: Wheel<T>,
 }
 
 #[derive(Clone, Debug)]
-struct Entry<T> {
+struct QueueEntry<T> {
     due: u64,
     item: T,
 }
@@ -55,7 +55,7 @@ impl<T> Queue<T> {
     /// Enters an item behind all that are due at the same time or earlier.
     #[inline]
     pub fn push(&mut self, due: Time, item: T) {
-        let entry = Entry { due: due.0, item };
+        let entry = QueueEntry { due: due.0, item };
         if self.fifo.back().is_none_or(|last| last.due <= entry.due) {
             self.fifo.push_back(entry);
         } else {
@@ -68,7 +68,7 @@ impl<T> Queue<T> {
     pub fn push_first(&mut self, due: Time, item: T) {
         let last = self.first.back().map_or(0, |last| last.due);
         let due = due.0.max(last);
-        self.first.push_back(Entry { due, item });
+        self.first.push_back(QueueEntry { due, item });
     }
 
     /// When the next item is due.
@@ -119,7 +119,7 @@ impl<T> Queue<T> {
 
 /// When the head of a lane is due, the maximum if there is none.
 #[inline]
-fn due<T>(lane: &VecDeque<Entry<T>>) -> u64 {
+fn due<T>(lane: &VecDeque<QueueEntry<T>>) -> u64 {
     lane.front().map_or(u64::MAX, |entry| entry.due)
 }
 
@@ -150,7 +150,7 @@ struct Wheel<T> {
 struct Slot<T> {
     /// The earliest due time in it.
     next: u64,
-    entries: Vec<Entry<T>>,
+    entries: Vec<QueueEntry<T>>,
 }
 
 impl<T> Default for Wheel<T> {
@@ -172,14 +172,14 @@ impl<T> Default for Wheel<T> {
 
 impl<T> Wheel<T> {
     #[inline]
-    fn push(&mut self, mut entry: Entry<T>) {
+    fn push(&mut self, mut entry: QueueEntry<T>) {
         entry.due = entry.due.max(self.last);
         self.next = self.next.min(entry.due);
         self.place(entry);
     }
 
     #[inline]
-    fn place(&mut self, entry: Entry<T>) {
+    fn place(&mut self, entry: QueueEntry<T>) {
         let differs = entry.due ^ self.last;
         if differs == 0 {
             self.current.push_back(entry.item);
@@ -196,7 +196,7 @@ impl<T> Wheel<T> {
 
     /// Takes the next item.
     #[inline]
-    fn pop(&mut self) -> Option<Entry<T>> {
+    fn pop(&mut self) -> Option<QueueEntry<T>> {
         let due = self.next;
         let item = match self.current.pop_front() {
             Some(item) => item,
@@ -207,7 +207,7 @@ impl<T> Wheel<T> {
                 .next_slot()
                 .map_or(u64::MAX, |slot| self.slots[slot].next);
         }
-        Some(Entry { due, item })
+        Some(QueueEntry { due, item })
     }
 
     fn clear(&mut self) {

@@ -15,7 +15,7 @@ use super::{Endpoint, FaultId, Links};
 
 /// What a fault does to a message that is sent, ready to be drawn.
 #[derive(Clone, Debug)]
-pub enum Effect {
+pub enum SendEffect {
     Loss(Bernoulli),
     Duplicate(Bernoulli),
     Reorder(Bernoulli, Sampler),
@@ -30,7 +30,7 @@ pub enum Effect {
 struct Active {
     id: FaultId,
     links: Links,
-    effect: Effect,
+    effect: SendEffect,
     rng: Rng,
     touched: u64,
     /// Whether it acted on the message at hand, or on its copy.
@@ -75,7 +75,7 @@ impl SendFaults {
         self.active.is_empty()
     }
 
-    pub fn begin(&mut self, id: FaultId, links: Links, effect: Effect, rng: Rng) {
+    pub fn begin(&mut self, id: FaultId, links: Links, effect: SendEffect, rng: Rng) {
         self.active.push(Active {
             id,
             links,
@@ -104,12 +104,12 @@ impl SendFaults {
         let Sending { src, dest, .. } = message;
         let (mut loss, mut copier) = (None, None);
         for (index, fault) in self.active.iter_mut().enumerate() {
-            let (Effect::Loss(chance) | Effect::Duplicate(chance)) = fault.effect else {
+            let (SendEffect::Loss(chance) | SendEffect::Duplicate(chance)) = fault.effect else {
                 continue;
             };
             if fault.links.contain(src, dest) && chance.sample(&mut fault.rng) {
                 fault.acted = true;
-                if let Effect::Loss(_) = fault.effect {
+                if let SendEffect::Loss(_) = fault.effect {
                     loss.get_or_insert(fault.id);
                 } else {
                     copier.get_or_insert((index, fault.id));
@@ -150,9 +150,9 @@ impl SendFaults {
             }
             let rng = stream.as_deref_mut().unwrap_or(&mut fault.rng);
             let delay = match &fault.effect {
-                Effect::Delay(delay) => delay.sample(rng),
-                Effect::Reorder(chance, delay) if chance.sample(rng) => delay.sample(rng),
-                Effect::Latency(sampler) => {
+                SendEffect::Delay(delay) => delay.sample(rng),
+                SendEffect::Reorder(chance, delay) if chance.sample(rng) => delay.sample(rng),
+                SendEffect::Latency(sampler) => {
                     latency = sampler.sample(rng);
                     replaced_by = Some(index);
                     0
@@ -173,7 +173,7 @@ impl SendFaults {
     fn through(&mut self, message: Sending) -> Time {
         let mut least: Option<(&mut bool, f64)> = None;
         for fault in &mut self.active {
-            if let Effect::Bandwidth(rate) = fault.effect
+            if let SendEffect::Bandwidth(rate) = fault.effect
                 && fault.links.contain(message.src, message.dest)
                 && least.as_ref().is_none_or(|(_, least)| rate < *least)
             {
@@ -194,7 +194,7 @@ impl SendFaults {
     fn count(&mut self, lost: bool) {
         for fault in &mut self.active {
             let acted = std::mem::take(&mut fault.acted);
-            if acted && (!lost || matches!(fault.effect, Effect::Loss(_))) {
+            if acted && (!lost || matches!(fault.effect, SendEffect::Loss(_))) {
                 fault.touched += 1;
             }
         }

@@ -43,7 +43,7 @@ fn between_nodes() -> Links {
 }
 
 fn network_of(latency: Latency, seed: u64) -> Network<()> {
-    let settings = Settings {
+    let settings = NetworkSettings {
         layout: LAYOUT,
         latency,
         client_latency: Latency::ZERO,
@@ -189,7 +189,7 @@ fn what_is_in_flight_is_counted_and_handed_out_at_the_end() {
     network.send(at(1), sized(2, 1, 0, 20));
     network.send(at(1), sized(3, CLIENT, 0, 40));
     network.send(at(5), sized(4, 1, 0, 80));
-    let counts = |messages, bytes| InFlight { messages, bytes };
+    let counts = |messages, bytes| InFlightTotals { messages, bytes };
     assert_eq!(network.in_flight(), counts(4, 150));
     assert_eq!(ids(&mut network, at(11)), [3, 2]);
     assert_eq!(network.in_flight(), counts(2, 90));
@@ -234,7 +234,7 @@ fn a_cut_both_ways_drops_what_crosses_it_and_nothing_else() {
     assert_eq!(passed, [5, 2, 3, 4, 6]);
     assert_eq!(dropped, [(0, cut), (1, cut)]);
     assert_eq!(network.touched(cut), 2);
-    assert_eq!(network.in_flight(), InFlight::default());
+    assert_eq!(network.in_flight(), InFlightTotals::default());
 }
 
 #[test]

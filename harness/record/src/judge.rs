@@ -14,7 +14,7 @@ use swelkie_checkers::availability::{self, Availability};
 use swelkie_checkers::{
     Anomaly, Figure, Figures, Outcome as Completion, Phase, Validity, Verdict, stats,
 };
-use swelkie_engine::{Absence, Ended, OffenceRecord, Outcome};
+use swelkie_engine::{Absence, Ended, FinishedRun, OffenceRecord};
 use swelkie_network::Role;
 use swelkie_text::printable;
 use swelkie_text::units::short_duration;
@@ -79,7 +79,7 @@ pub struct JournalFacts {
 /// Judges a run. `spread` is asked about what was found.
 #[must_use]
 pub fn judge(
-    outcome: &Outcome,
+    outcome: &FinishedRun,
     demands: &Demands,
     spread: impl FnOnce(&Verdict) -> JournalFacts,
 ) -> Judgement {
@@ -165,7 +165,7 @@ pub fn judge(
 
 /// When the run was interrupted, and what is not judged for that reason: `open` are the
 /// kinds of what more time could have mended.
-fn interruption(outcome: &Outcome, demands: &Demands, open: &[String]) -> Anomaly {
+fn interruption(outcome: &FinishedRun, demands: &Demands, open: &[String]) -> Anomaly {
     let stage = match (outcome.milestones.zero, outcome.milestones.healed) {
         (None, _) => "while nodes were starting",
         (_, None) => "before the time limit",
@@ -187,7 +187,7 @@ fn interruption(outcome: &Outcome, demands: &Demands, open: &[String]) -> Anomal
 }
 
 /// What nodes did that breaks a promise by itself.
-fn conduct(outcome: &Outcome, strict: bool) -> Verdict {
+fn conduct(outcome: &FinishedRun, strict: bool) -> Verdict {
     let mut verdict = Verdict::valid();
     for charge in outcome.conduct.charges() {
         let blamed = charge.kind.is_fatal() || (strict && charge.kind.is_offence());
@@ -218,7 +218,7 @@ fn story(charge: &OffenceRecord) -> String {
 }
 
 /// What the way the run ended says.
-fn ending(outcome: &Outcome) -> Verdict {
+fn ending(outcome: &FinishedRun) -> Verdict {
     let mut verdict = Verdict::valid();
     match &outcome.ended {
         Ended::Complete
@@ -250,7 +250,7 @@ fn ending(outcome: &Outcome) -> Verdict {
     verdict
 }
 
-fn exit_status(outcome: &Outcome, validity: Validity) -> u8 {
+fn exit_status(outcome: &FinishedRun, validity: Validity) -> u8 {
     match (&outcome.ended, validity) {
         (Ended::SpawnFailed { .. }, _) => 254,
         (Ended::Interrupted { signal }, _) => 128 + u8::try_from(*signal).unwrap_or(2),
@@ -285,7 +285,7 @@ fn tally(anomalies: &[Anomaly], figures: &Figures) -> Vec<String> {
     kinds.filter(|kind| seen.insert(*kind)).map(told).collect()
 }
 
-fn offences(outcome: &Outcome) -> Vec<OffenceReport> {
+fn offences(outcome: &FinishedRun) -> Vec<OffenceReport> {
     let minor = outcome
         .conduct
         .charges()
@@ -307,7 +307,7 @@ fn offences(outcome: &Outcome) -> Vec<OffenceReport> {
 /// `net.servers.msgs-per-op` is the reference's and counts its whole wait for recovery, in
 /// which nodes may gossip on; a run that ends sooner has none. What every run has is
 /// `net.until-recovery.msgs-per-op`.
-fn traffic(outcome: &Outcome, figures: &mut Figures) {
+fn traffic(outcome: &FinishedRun, figures: &mut Figures) {
     let traffic = &outcome.traffic;
     let judged = |phase| phase != Phase::Recovery;
     let operations = outcome.history.operations.iter();
@@ -348,7 +348,7 @@ fn traffic(outcome: &Outcome, figures: &mut Figures) {
     }
 }
 
-fn times(outcome: &Outcome, figures: &mut Figures) {
+fn times(outcome: &FinishedRun, figures: &mut Figures) {
     let milestones = &outcome.milestones;
     for (name, q) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
         let late = Figure::Duration(outcome.traffic.lateness(q));
@@ -371,7 +371,7 @@ fn times(outcome: &Outcome, figures: &mut Figures) {
     figures.count("nodes.crashed", crashed.len());
 }
 
-fn warnings(outcome: &Outcome, demands: &Demands) -> Vec<String> {
+fn warnings(outcome: &FinishedRun, demands: &Demands) -> Vec<String> {
     let mut warnings = Vec::new();
     fault_warnings(outcome, &mut warnings);
     warnings.extend(absences(&outcome.absences));
@@ -422,7 +422,7 @@ fn absences(absences: &[Absence]) -> Option<String> {
 }
 
 /// Faults that tested nothing; the table of faults says of each what it touched.
-fn fault_warnings(outcome: &Outcome, warnings: &mut Vec<String>) {
+fn fault_warnings(outcome: &FinishedRun, warnings: &mut Vec<String>) {
     let began = || outcome.faults.iter().filter(|fault| fault.began.is_some());
     let on_links: Vec<_> = began().filter(|fault| fault.on_links).collect();
     if !on_links.is_empty() && on_links.iter().all(|fault| fault.touched == 0) {
@@ -451,7 +451,7 @@ fn fault_warnings(outcome: &Outcome, warnings: &mut Vec<String>) {
 
 /// What every link between nodes and services carried.
 #[must_use]
-pub fn links(outcome: &Outcome) -> Vec<LinkReport> {
+pub fn links(outcome: &FinishedRun) -> Vec<LinkReport> {
     let name = |end| outcome.directory.name(end).to_string();
     outcome
         .traffic

@@ -16,7 +16,7 @@ use swelkie_record::report::Report;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
-use crate::shrink::{Limits, NEVER_SUCCEEDED, in_turn, reasons, trial};
+use crate::shrink::{NEVER_SUCCEEDED, ShrinkLimits, in_turn, reasons, trial};
 use crate::suite::lock;
 
 /// One cause, and the first run that failed for it.
@@ -61,7 +61,7 @@ pub struct Hunt {
 pub fn hunt(
     rungs: &[Options],
     first_seed: u64,
-    limits: &Limits,
+    limits: &ShrinkLimits,
     told: &(dyn Fn(&Hunt, &[Finding]) + Sync),
 ) -> Result<Hunt, RunError> {
     let start = Instant::now();

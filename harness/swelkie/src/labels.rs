@@ -6,7 +6,7 @@
 use std::fmt;
 
 use swelkie_nodes::NodeId;
-use swelkie_nodes::strategies::hierarchy::{Shape, leader};
+use swelkie_nodes::strategies::hierarchy::{HierarchyShape, leader};
 use swelkie_nodes::strategy::Sensitivity;
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::spreads;
@@ -50,7 +50,7 @@ impl LabelChoice {
         }))
     }
 
-    fn shape(&self, target: &Target) -> Result<Shape, UsageError> {
+    fn shape(&self, target: &Target) -> Result<HierarchyShape, UsageError> {
         let own = match target {
             Target::Builtin(spec) => leader::shape_of(spec),
             Target::Binary(_) => None,
@@ -58,7 +58,8 @@ impl LabelChoice {
         let base = own.unwrap_or_default();
         let team = self.team_size.unwrap_or(base.team);
         let branching = self.branching.unwrap_or(base.branching);
-        let shape = Shape::new(team, branching).map_err(|why| format!("--branching: {why}"))?;
+        let shape =
+            HierarchyShape::new(team, branching).map_err(|why| format!("--branching: {why}"))?;
         if own.is_some_and(|own| own != shape) {
             return Err(UsageError(format!(
                 "--team-size and --branching ask for teams of {team} and {branching} teams in a \

@@ -3,7 +3,7 @@
 //! Made from the journal's own lines, so that what is shown is what is recorded.
 
 use swelkie_nodes::Time;
-use swelkie_record::journal::{Event, InFlight, Lines, Message};
+use swelkie_record::journal::{Event, InFlight, Lines, SentMessage};
 use swelkie_text::excerpt;
 
 /// Bodies longer than this are cut on the screen.
@@ -66,7 +66,7 @@ impl NetLog {
     }
 }
 
-fn shown(id: u64, message: &Message) -> String {
+fn shown(id: u64, message: &SentMessage) -> String {
     let dest = excerpt(message.dest.as_bytes(), SHOWN);
     let body = excerpt(message.body.unwrap_or(b"(body left out)"), SHOWN);
     format!("{} -> {dest} #{id} {body}", message.src)

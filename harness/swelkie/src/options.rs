@@ -78,7 +78,7 @@ pub struct Options {
     /// Which keys `kafka` and transactions write to.
     pub keys: KeyRange,
     /// How transactions are made and judged.
-    pub transactions: registry::Transactions,
+    pub transactions: registry::TransactionOptions,
     /// Every write of `lin-kv` has a value of its own.
     pub unique_values: bool,
     /// Where runs are kept.
@@ -293,7 +293,7 @@ impl Options {
             strict: false,
             allow_duplicates: false,
             keys: KeyRange::default(),
-            transactions: registry::Transactions::default(),
+            transactions: registry::TransactionOptions::default(),
             unique_values: false,
             store: PathBuf::from("store"),
             no_store: false,

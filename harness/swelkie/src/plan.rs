@@ -13,7 +13,7 @@ use swelkie_drivers::programs::{
 };
 use swelkie_engine::services::{self, Service};
 use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
-use swelkie_network::faults::{self, Cluster};
+use swelkie_network::faults::{self, Participants};
 use swelkie_nodes::{Body, NodeId, registry as nodes};
 use swelkie_record::catalogue;
 use swelkie_record::judge::Demands;
@@ -45,7 +45,7 @@ pub struct Plan {
     pub(crate) demands: Demands,
     pub(crate) nodes: Nodes,
     pub(crate) resolution: faults::Plan,
-    pub(crate) cluster: Cluster,
+    pub(crate) cluster: Participants,
     pub(crate) header: String,
 }
 
@@ -89,7 +89,7 @@ impl Options {
             None
         };
         let services = services::all();
-        let cluster = Cluster {
+        let cluster = Participants {
             nodes: names.clone(),
             services: services
                 .iter()
@@ -400,7 +400,7 @@ impl Options {
         }
     }
 
-    fn faults(&self, cluster: &Cluster) -> Result<faults::Plan, UsageError> {
+    fn faults(&self, cluster: &Participants) -> Result<faults::Plan, UsageError> {
         let mut file = match &self.faults {
             None => faults::File::empty(),
             Some(path) => {

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::io::{self, BufRead};
 
 use swelkie_nodes::{Header, Time};
-use swelkie_record::journal::{Event, InFlight, Lines, Message, Record};
+use swelkie_record::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 /// A line that was written to a node's stdin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub struct Delivery {
 
 /// What a node was handed in one of its lives.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recording {
+pub struct RecordedInput {
     /// The lines in the order they were written.
     pub deliveries: Vec<Delivery>,
     /// How many lives the node had; the first is number 0.
@@ -52,12 +52,12 @@ struct Incoming {
 ///
 /// # Errors
 /// If the file cannot be read or a line before the last is no record.
-pub fn read(messages: impl BufRead, node: &str, life: u32) -> io::Result<Recording> {
+pub fn read(messages: impl BufRead, node: &str, life: u32) -> io::Result<RecordedInput> {
     let mut reader = InputReader {
         node,
         life,
         in_flight: InFlight::default(),
-        recording: Recording::default(),
+        recording: RecordedInput::default(),
     };
     let mut lines = Lines::new(messages);
     let mut number = 0;
@@ -79,7 +79,7 @@ struct InputReader<'a> {
     node: &'a str,
     life: u32,
     in_flight: InFlight<Incoming>,
-    recording: Recording,
+    recording: RecordedInput,
 }
 
 impl InputReader<'_> {
@@ -94,7 +94,7 @@ impl InputReader<'_> {
         }
     }
 
-    fn sent(&mut self, id: u64, message: &Message) {
+    fn sent(&mut self, id: u64, message: &SentMessage) {
         let init = begins_life(message);
         if init && !self.recording.nodes.contains(&*message.dest) {
             self.recording.nodes.insert(message.dest.to_string());
@@ -124,7 +124,7 @@ impl InputReader<'_> {
 }
 
 /// Only clients start nodes; their names are c and a number.
-fn begins_life(message: &Message) -> bool {
+fn begins_life(message: &SentMessage) -> bool {
     let number = message.src.strip_prefix('c').unwrap_or_default();
     let client = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
     let is_init = |body| serde_json::from_slice(body).is_ok_and(|body: Header| body.kind == "init");
@@ -132,7 +132,7 @@ fn begins_life(message: &Message) -> bool {
 }
 
 /// The line as the node read it.
-fn wire_line(id: u64, message: &Message, body: &[u8]) -> Vec<u8> {
+fn wire_line(id: u64, message: &SentMessage, body: &[u8]) -> Vec<u8> {
     let text = |name: &str| serde_json::to_string(name).expect("a text serialises");
     let src = text(message.claimed_src.as_ref().unwrap_or(&message.src));
     let head = format!(
@@ -166,11 +166,11 @@ mod tests {
 {"time":13,"event":"deliver","id":8}
 {"time":14,"event":"del"#;
 
-    fn recording(life: u32) -> Recording {
+    fn recording(life: u32) -> RecordedInput {
         read(RECORDED.trim_start().as_bytes(), "n0", life).unwrap()
     }
 
-    fn lines(recording: &Recording) -> Vec<(u64, &str)> {
+    fn lines(recording: &RecordedInput) -> Vec<(u64, &str)> {
         let deliveries = recording.deliveries.iter();
         deliveries
             .map(|delivery| {

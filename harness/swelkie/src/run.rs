@@ -17,11 +17,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use swelkie_checkers::Verdict;
 use swelkie_drivers::live;
-use swelkie_drivers::programs::{Hooks, NodeSettings, Settings, resolve_argument};
+use swelkie_drivers::programs::{Hooks, NodeSettings, ProgramSettings, resolve_argument};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::traced;
-use swelkie_engine::{Ended, Engine, FaultRecord, Input, Outcome, Progress, services};
+use swelkie_engine::{Ended, Engine, FaultRecord, FinishedRun, Input, Progress, services};
 use swelkie_network::faults::to_toml;
 use swelkie_nodes::{NodeId, Time, registry};
 use swelkie_record::archive::Archive;
@@ -219,7 +219,7 @@ impl Plan {
 }
 
 /// Says so if there were as many operations as a run may have before its time was over.
-fn cut_short(outcome: &Outcome, options: &Options) -> Option<String> {
+fn cut_short(outcome: &FinishedRun, options: &Options) -> Option<String> {
     let milestones = &outcome.milestones;
     let lasted = milestones.limit - milestones.zero?;
     (lasted < options.time_limit).then(|| {
@@ -232,7 +232,7 @@ fn cut_short(outcome: &Outcome, options: &Options) -> Option<String> {
 }
 
 /// Says so if a node could not start, and was told of something that is here and not where it runs.
-fn elsewhere(outcome: &Outcome, options: &Options) -> Option<String> {
+fn elsewhere(outcome: &FinishedRun, options: &Options) -> Option<String> {
     let Target::Binary(node) = &options.target else {
         return None;
     };
@@ -254,7 +254,7 @@ fn elsewhere(outcome: &Outcome, options: &Options) -> Option<String> {
 /// without them.
 fn put_together(
     trace: Option<Trace>,
-    outcome: &Outcome,
+    outcome: &FinishedRun,
     store: &Store,
 ) -> (Option<Traced>, Vec<String>) {
     let (Some(trace), Some(directory)) = (trace, store.directory()) else {
@@ -325,7 +325,7 @@ fn live(
         .trace
         .map(|format| Trace::begin(format, &directory))
         .transpose()?;
-    let settings = Settings {
+    let settings = ProgramSettings {
         temporary: scratch.is_some(),
         trace: trace.clone(),
         explore: options.explore,
@@ -333,7 +333,7 @@ fn live(
         power_fails,
         line_limit: options.line_limit,
         queue_limit: options.queue_limit,
-        ..Settings::new(nodes, directory, options.seed)
+        ..ProgramSettings::new(nodes, directory, options.seed)
     };
     let mut stderr = |node: usize, line: &[u8]| {
         eprintln!("{}: {}", names[node], excerpt(line, 2000));
@@ -367,7 +367,12 @@ fn live(
 }
 
 /// What the journal of messages says of elements and where they went.
-fn spread(outcome: &Outcome, verdict: &Verdict, options: &Options, store: &Store) -> JournalFacts {
+fn spread(
+    outcome: &FinishedRun,
+    verdict: &Verdict,
+    options: &Options,
+    store: &Store,
+) -> JournalFacts {
     /// A journal of this size is read in half a second.
     const LIMIT: u64 = 256 << 20;
     if store.torn().is_some() {
@@ -412,7 +417,7 @@ fn spread(outcome: &Outcome, verdict: &Verdict, options: &Options, store: &Store
 }
 
 /// What the journal of messages says of a storm.
-fn storm(outcome: &Outcome, store: &Store) -> Option<Copies> {
+fn storm(outcome: &FinishedRun, store: &Store) -> Option<Copies> {
     let Ended::Storm(sighting) = &outcome.ended else {
         return None;
     };

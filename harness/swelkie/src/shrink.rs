@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_engine::Rate;
-use swelkie_network::faults::{self, Cluster, to_toml};
+use swelkie_network::faults::{self, Participants, to_toml};
 use swelkie_record::report::Report;
 use swelkie_text::counted;
 use swelkie_text::units::exact_duration;
@@ -42,7 +42,7 @@ pub struct Setup {
     /// Its options but for faults.
     pub options: Options,
     faults: faults::Plan,
-    cluster: Cluster,
+    cluster: Participants,
 }
 
 /// A setup that fails.
@@ -56,7 +56,7 @@ pub struct Failing {
 
 /// How a search goes on.
 #[derive(Clone, Copy)]
-pub struct Limits<'a> {
+pub struct ShrinkLimits<'a> {
     /// How many simulations at once.
     pub jobs: usize,
     /// How long it may take.
@@ -66,8 +66,8 @@ pub struct Limits<'a> {
 }
 
 /// A search for the smallest run that fails in one way.
-pub struct Search<'a> {
-    limits: Limits<'a>,
+pub struct Shrinker<'a> {
+    limits: ShrinkLimits<'a>,
     start: Instant,
     /// What it comes down to in each of them.
     reason: String,
@@ -150,12 +150,12 @@ pub fn reasons(report: &Report) -> impl Iterator<Item = &str> {
     causes.map(|cause| &*cause.key)
 }
 
-impl<'a> Search<'a> {
+impl<'a> Shrinker<'a> {
     /// A search for runs that fail for this reason.
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub fn new(reason: &str, limits: Limits<'a>) -> Search<'a> {
-        Search {
+    pub fn new(reason: &str, limits: ShrinkLimits<'a>) -> Shrinker<'a> {
+        Shrinker {
             limits,
             start: Instant::now(),
             reason: reason.to_owned(),
@@ -296,7 +296,7 @@ pub(crate) fn in_turn(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
 }
 
 /// Ends a run when nobody waits for it any more.
-struct Stop<'a>(&'a Search<'a>);
+struct Stop<'a>(&'a Shrinker<'a>);
 
 impl Watcher for Stop<'_> {
     fn stop(&mut self) -> Option<i32> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_engine::Recovery;
 use swelkie_network::faults::NetworkPlan;
-use swelkie_network::{Latency, LinkFault, Shape};
+use swelkie_network::{Latency, LatencyShape, LinkFault};
 use swelkie_text::units::exact_duration;
 use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
@@ -82,7 +82,7 @@ impl Waits {
 
 fn check_reply(reply: Duration, client: Latency) -> Result<(), UsageError> {
     let both_ways = client.mean.saturating_mul(2);
-    if client.shape != Shape::Constant || both_ways < reply {
+    if client.shape != LatencyShape::Constant || both_ways < reply {
         return Ok(());
     }
     Err(UsageError(format!(

@@ -9,7 +9,7 @@ use regex_lite::Regex;
 use serde_json::Value;
 use swelkie_record::archive::{Archive, MessageOutcome};
 use swelkie_views::export::csv::{self, Series};
-use swelkie_views::export::{Source, dot, perfetto};
+use swelkie_views::export::{ExportSource, dot, perfetto};
 
 use crate::common::Run;
 
@@ -34,13 +34,13 @@ fn archive(run: &Run) -> Archive {
     Archive::open(&run.options.store.join("latest")).expect("a run")
 }
 
-fn exported(source: &Source, write: impl FnOnce(&Source, &mut Vec<u8>)) -> String {
+fn exported(source: &ExportSource, write: impl FnOnce(&ExportSource, &mut Vec<u8>)) -> String {
     let mut out = Vec::new();
     write(source, &mut out);
     String::from_utf8(out).expect("UTF-8")
 }
 
-fn trace(source: &Source) -> Vec<Value> {
+fn trace(source: &ExportSource) -> Vec<Value> {
     let json = exported(source, |source, out| perfetto::write(source, out).unwrap());
     let document: Value = serde_json::from_str(&json).expect("one JSON document");
     document["traceEvents"].as_array().expect("a list").clone()
@@ -69,7 +69,7 @@ fn slices(events: &[Value]) -> BTreeMap<u64, Vec<(u64, u64, &Value)>> {
 fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
     let run = troubled();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let events = trace(&source);
     let threads = slices(&events);
     for (thread, slices) in &threads {
@@ -127,7 +127,7 @@ fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
 fn what_is_asked_and_answered_in_one_moment_is_drawn_in_that_order() {
     let run = troubled();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let events = trace(&source);
     let of = |category: &'static str| events.iter().filter(move |event| event["cat"] == category);
     let id = |event: &Value, name: &str| event["args"][name].as_u64();
@@ -153,7 +153,7 @@ fn what_is_asked_and_answered_in_one_moment_is_drawn_in_that_order() {
 fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
     let run = troubled();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let events = trace(&source);
     let name = |what: &str, of: &str, number: &Value| {
         let mut labels = events.iter().filter(|event| event["name"] == what);
@@ -231,7 +231,7 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
 fn a_graph_has_all_messages_between_nodes_on_its_links() {
     let run = troubled();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let dot = exported(&source, |source, out| dot::write(source, out).unwrap());
     assert!(
         dot.starts_with("graph topology {") && dot.contains("topology grid"),
@@ -252,7 +252,7 @@ fn a_run_without_messages_has_the_links_of_its_report() {
     let run = Run::sim("broadcast", "flood").with(|options| options.journal_messages = false);
     run.unchecked();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     assert!(!source.has_messages());
     let dot = exported(&source, |source, out| dot::write(source, out).unwrap());
     assert!(
@@ -267,7 +267,7 @@ fn a_run_without_messages_has_the_links_of_its_report() {
     }
 }
 
-fn table(source: &Source, series: Series) -> Vec<BTreeMap<String, String>> {
+fn table(source: &ExportSource, series: Series) -> Vec<BTreeMap<String, String>> {
     let text = exported(source, |source, out| {
         csv::write(source, series, out).unwrap();
     });
@@ -288,7 +288,7 @@ fn sum(rows: &[BTreeMap<String, String>], column: &str) -> u64 {
 fn tables_agree_with_each_other_and_with_the_report() {
     let run = troubled();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let figure = |name: &str| archive.report.figures.get(name).unwrap().as_f64() as u64;
     let messages = table(&source, Series::Messages);
     assert_eq!(messages.len(), source.messages.rows.len());
@@ -316,7 +316,7 @@ fn tables_agree_with_each_other_and_with_the_report() {
 fn every_arrival_of_an_element_was_brought_by_the_message_it_names() {
     let run = troubled();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let arrivals = table(&source, Series::Propagation);
     let elements = table(&source, Series::Elements);
     let mut reached: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -358,7 +358,7 @@ fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_num
     let run = troubled();
     let archive = archive(&run);
     let second = 1_000_000_000;
-    let source = Source::read(&archive, 10 * second..12 * second).unwrap();
+    let source = ExportSource::read(&archive, 10 * second..12 * second).unwrap();
     let events = trace(&source);
     let of = |category: &str| {
         events
@@ -384,7 +384,7 @@ fn text_that_breaks_parsers_breaks_none_of_ours() {
     let run = Run::script("broadcast", "ugly.py", &[]);
     run.unchecked();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     let ugly = |text: &&String| text.contains("</script>") || text.contains('\u{202e}');
     assert!(
         source.messages.kinds.iter().filter(ugly).count() > 1,
@@ -421,7 +421,7 @@ fn hostile_elements_and_names_in_the_files_of_a_run_are_text_everywhere() {
     results["plan"]["nodes"][0] = ugly.into();
     std::fs::write(run.file("results.json"), results.to_string()).unwrap();
     let archive = archive(&run);
-    let source = Source::read(&archive, ALL).unwrap();
+    let source = ExportSource::read(&archive, ALL).unwrap();
     assert_eq!(source.operations.unread, 1, "the torn line");
     let elements = table(&source, Series::Elements);
     assert!(

@@ -24,7 +24,7 @@ use regex_lite::Regex;
 use serde_json::{Value, json};
 use swelkie_engine::services;
 use swelkie_network::Endpoint;
-use swelkie_network::faults::Kind;
+use swelkie_network::faults::FaultKind;
 use swelkie_nodes::{Body, Seed};
 use swelkie_workloads::registry::WORKLOADS;
 
@@ -262,7 +262,7 @@ fn the_page_on_faults_has_a_row_for_every_kind() {
     let kinds: String = (page.lines().filter(|line| line.starts_with("| `")))
         .filter_map(|row| row.split('|').nth(1))
         .collect();
-    for kind in Kind::ALL {
+    for kind in FaultKind::ALL {
         assert!(kinds.contains(&format!("`{kind}`")), "{kind}");
     }
 }

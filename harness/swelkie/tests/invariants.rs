@@ -8,8 +8,8 @@ use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 use swelkie::options::Concurrency;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
-use swelkie_network::faults::Kind;
-use swelkie_network::{Latency, Shape};
+use swelkie_network::faults::FaultKind;
+use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::{Seed, registry};
 
 use crate::common::{Run, laws, story};
@@ -37,7 +37,7 @@ struct Case {
 /// A fault of a schedule file, which may overlap any other and touch clients.
 #[derive(Clone, Debug)]
 struct Entry {
-    kind: Kind,
+    kind: FaultKind,
     at_ms: u64,
     for_ms: Option<u64>,
     whole: bool,
@@ -50,24 +50,24 @@ impl Entry {
             "[[fault]]\nkind = \"{}\"\nat = \"{}ms\"\n",
             self.kind, self.at_ms
         );
-        if let Some(span) = self.for_ms.filter(|_| self.kind != Kind::Restart) {
+        if let Some(span) = self.for_ms.filter(|_| self.kind != FaultKind::Restart) {
             text += &format!("for = \"{span}ms\"\n");
         }
         text += match self.kind {
-            Kind::Loss | Kind::Duplicate => "probability = \"40%\"\n",
-            Kind::Reorder => "probability = \"40%\"\ndelay = \"90ms\"\n",
-            Kind::Latency => "latency = \"60ms uniform\"\n",
-            Kind::Slow => "delay = \"60ms\"\n",
-            Kind::Bandwidth => "bandwidth = \"5kB/s\"\n",
+            FaultKind::Loss | FaultKind::Duplicate => "probability = \"40%\"\n",
+            FaultKind::Reorder => "probability = \"40%\"\ndelay = \"90ms\"\n",
+            FaultKind::Latency => "latency = \"60ms uniform\"\n",
+            FaultKind::Slow => "delay = \"60ms\"\n",
+            FaultKind::Bandwidth => "bandwidth = \"5kB/s\"\n",
             _ => "",
         };
         text += match (self.kind, self.kind.on_processes(), self.clients) {
             (_, true, _) if self.whole => "targets = \"all\"\n",
             (_, true, _) => "targets = \"one\"\n",
-            (Kind::OneWay, _, true) => "from = \"nodes\"\nto = \"clients\"\n",
-            (Kind::OneWay, _, false) => "from = \"n0\"\n",
+            (FaultKind::OneWay, _, true) => "from = \"nodes\"\nto = \"clients\"\n",
+            (FaultKind::OneWay, _, false) => "from = \"n0\"\n",
             (_, false, true) => "between = [\"nodes\", \"clients\"]\n",
-            (Kind::Partition | Kind::Hold, false, false) => "targets = \"one\"\n",
+            (FaultKind::Partition | FaultKind::Hold, false, false) => "targets = \"one\"\n",
             _ => "",
         };
         text
@@ -99,9 +99,9 @@ impl Case {
                 options.latency = Latency {
                     mean: millis(self.latency_ms),
                     shape: if self.exponential {
-                        Shape::Exponential
+                        LatencyShape::Exponential
                     } else {
-                        Shape::Constant
+                        LatencyShape::Constant
                     },
                 };
                 options.client_latency = Latency::constant(millis(self.client_latency_ms));
@@ -177,7 +177,7 @@ fn tested() -> Vec<(&'static str, &'static str)> {
 }
 
 fn case() -> impl Strategy<Value = Case> {
-    let kinds: Vec<_> = kinds().into_iter().map(Kind::name).collect();
+    let kinds: Vec<_> = kinds().into_iter().map(FaultKind::name).collect();
     let cluster = (
         prop::sample::select(tested()),
         1..6usize,
@@ -227,8 +227,8 @@ fn case() -> impl Strategy<Value = Case> {
 }
 
 /// What both built-in nodes in virtual time and real processes can have.
-fn kinds() -> Vec<Kind> {
-    let kinds = Kind::ALL.into_iter();
+fn kinds() -> Vec<FaultKind> {
+    let kinds = FaultKind::ALL.into_iter();
     kinds.filter(|kind| !kind.is_virtual()).collect()
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::Rate;
-use swelkie_network::{Latency, Shape};
+use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::Seed;
 use swelkie_record::propagation::{DEFAULT_LIMIT, Follow, Propagation, Question};
 
@@ -19,7 +19,7 @@ fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
         options.rate = Rate::PerSecond(20.0);
         options.latency = Latency {
             mean: Duration::from_millis(50),
-            shape: Shape::Exponential,
+            shape: LatencyShape::Exponential,
         };
         options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
         options.nemesis_interval = Duration::from_secs(2);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use swelkie::options::Options;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
-use swelkie_network::{Latency, Shape};
+use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::Seed;
 use swelkie_nodes::strategy::Sensitivity;
 use swelkie_record::report::Report;
@@ -19,7 +19,7 @@ fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
         options.rate = Rate::PerSecond(20.0);
         options.latency = Latency {
             mean: Duration::from_millis(50),
-            shape: Shape::Exponential,
+            shape: LatencyShape::Exponential,
         };
         options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
         options.nemesis_interval = Duration::from_secs(2);

@@ -10,9 +10,9 @@ use std::time::Duration;
 use swelkie::options::{Target, TopologyChoice};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
-use swelkie_network::{Latency, Shape};
+use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::Seed;
-use swelkie_nodes::registry::{self, Entry, Promises};
+use swelkie_nodes::registry::{self, NodeEntry, Promises};
 use swelkie_record::report::Report;
 
 use crate::common::{Run, story};
@@ -95,7 +95,7 @@ const CLUSTERS: [(&str, usize); 4] = [("grid", 9), ("line", 5), ("tree3", 13), (
 /// takes the time.
 const JOURNALED: [&str; 1] = ["line"];
 
-fn strategies() -> impl Iterator<Item = &'static Entry> {
+fn strategies() -> impl Iterator<Item = &'static NodeEntry> {
     registry::entries().filter(|entry| entry.family.is_some() && !entry.planted && !entry.storms)
 }
 
@@ -108,7 +108,7 @@ fn run(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed: u64
         options.time_limit = Duration::from_secs(5);
         options.latency = Latency {
             mean: Duration::from_millis(10),
-            shape: Shape::Exponential,
+            shape: LatencyShape::Exponential,
         };
         options.journal_messages = JOURNALED.contains(&topology);
     });
@@ -141,7 +141,7 @@ fn command(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed:
 
 /// What this strategy does wrong under this trouble, if anything. A promise is looked at on
 /// a few seeds; the need of one that is not made on as many as it takes to show.
-fn holds(entry: &Entry, trouble: Trouble) -> Result<(), String> {
+fn holds(entry: &NodeEntry, trouble: Trouble) -> Result<(), String> {
     let promised = (trouble.promised)(entry.promises);
     let seeds = if promised { seeds() } else { 1..LUCKY };
     for seed in seeds {
@@ -199,7 +199,7 @@ fn a_strategy_survives_kills_amid_traffic_if_and_only_if_it_promises_to() {
 }
 
 /// A short run of real processes.
-fn live(entry: &Entry) -> Result<(), String> {
+fn live(entry: &NodeEntry) -> Result<(), String> {
     let target = Target::Builtin(entry.name.to_owned());
     let run = Run::new("broadcast", target).with(|options| {
         options.rate = Rate::PerSecond(40.0);
@@ -220,7 +220,7 @@ fn live(entry: &Entry) -> Result<(), String> {
 
 #[test]
 fn every_strategy_runs_as_real_processes() {
-    let entries: Vec<&Entry> = strategies().collect();
+    let entries: Vec<&NodeEntry> = strategies().collect();
     let broken: Vec<String> = std::thread::scope(|scope| {
         let shares = entries.chunks(entries.len().div_ceil(4));
         let threads: Vec<_> = shares
@@ -241,7 +241,7 @@ fn every_strategy_runs_as_real_processes() {
 }
 
 /// How many messages the nodes send each other under such latencies.
-fn messages(name: &str, shape: Shape, seed: u64) -> f64 {
+fn messages(name: &str, shape: LatencyShape, seed: u64) -> f64 {
     let run = Run::sim("broadcast", name).nodes(25).with(|options| {
         options.seed = Seed(seed);
         options.time_limit = Duration::from_secs(2);
@@ -258,9 +258,9 @@ fn messages(name: &str, shape: Shape, seed: u64) -> f64 {
 #[test]
 fn messages_that_overtake_each_other_cause_no_storm_of_others() {
     for entry in strategies() {
-        let in_order = messages(entry.name, Shape::Constant, 1);
+        let in_order = messages(entry.name, LatencyShape::Constant, 1);
         for seed in seeds() {
-            let mixed = messages(entry.name, Shape::Exponential, seed);
+            let mixed = messages(entry.name, LatencyShape::Exponential, seed);
             assert!(
                 mixed < 3.0 * in_order + 100.0,
                 "{}, seed {seed}: {mixed} instead of {in_order}",

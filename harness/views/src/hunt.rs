@@ -9,7 +9,7 @@ use swelkie_record::report::Report;
 use swelkie_text::grouped;
 use swelkie_text::units::short_duration;
 
-use crate::summary::{BAD, Page, safe};
+use crate::summary::{BAD, SummaryWriter, safe};
 
 /// A hunt that is over.
 pub struct Overview {
@@ -72,7 +72,7 @@ impl HuntFinding {
 
 impl Overview {
     /// For a terminal.
-    pub fn tell(&self, page: &mut Page) {
+    pub fn tell(&self, page: &mut SummaryWriter) {
         page.prose(&self.headline, 2);
         if !self.causes.is_empty() {
             let mut rows = vec![COLUMNS.map(String::from).to_vec()];

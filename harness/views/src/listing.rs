@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
-use swelkie_record::archive::{State, StoredRun};
+use swelkie_record::archive::{RunState, StoredRun};
 use swelkie_text::units::short_duration;
 use swelkie_text::{InsertAll as _, excerpt, grouped, three_digits};
 
-use crate::summary::{BAD, FAINT, GOOD, HINT, Page, safe};
+use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
 
 /// A run in a line.
 #[derive(Clone, Debug, Serialize)]
@@ -18,7 +18,7 @@ pub struct RunRow {
     /// Its directory.
     pub directory: String,
     /// How it stands.
-    pub verdict: State,
+    pub verdict: RunState,
     /// The verdict in a sentence, or why it cannot be read.
     pub headline: String,
     /// The exit status it had; none while it is not over.
@@ -88,8 +88,8 @@ impl RunRow {
         let age = begun.and_then(|begun| now.duration_since(begun).ok());
         listed.age_s = age.map(|age| age.as_secs_f64());
         listed.took_s = match listed.verdict {
-            State::InProgress => listed.age_s,
-            State::Killed => None,
+            RunState::InProgress => listed.age_s,
+            RunState::Killed => None,
             _ => Some(report.run.wall_s),
         };
         listed.exit_status = report.is_over().then_some(report.exit_status);
@@ -116,10 +116,10 @@ impl RunRow {
 
 /// The word for a state; what is bad stands out without colours.
 #[must_use]
-pub fn word(state: State) -> String {
+pub fn word(state: RunState) -> String {
     let word = state.name().replace('-', " ");
     match state {
-        State::Invalid | State::NotRun => word.to_uppercase(),
+        RunState::Invalid | RunState::NotRun => word.to_uppercase(),
         _ => word,
     }
 }
@@ -156,7 +156,7 @@ pub const COLUMNS: [Column; 12] = [
             .and_then(|took| Duration::try_from_secs_f64(took).ok());
         match (took, run.verdict) {
             (None, _) => String::new(),
-            (Some(took), State::InProgress) => format!("{} so far", short_duration(took)),
+            (Some(took), RunState::InProgress) => format!("{} so far", short_duration(took)),
             (Some(took), _) => short_duration(took),
         }
     }),
@@ -223,7 +223,7 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
         columns.remove(column);
         text = draw(runs, &columns);
     }
-    let mut page = Page::new(color);
+    let mut page = SummaryWriter::new(color);
     for (index, line) in text.lines().enumerate() {
         // A heading and its rule come first.
         let Some(run) = index.checked_sub(2).and_then(|index| runs.get(index)) else {
@@ -236,7 +236,9 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
         // The name before it has no blanks of our making.
         page.line(&line.replacen(&format!(" {word} "), &format!(" {painted} "), 1));
     }
-    let unreadable = runs.iter().filter(|run| run.verdict == State::Unreadable);
+    let unreadable = runs
+        .iter()
+        .filter(|run| run.verdict == RunState::Unreadable);
     let mut reasons = unreadable.map(|run| &run.headline).peekable();
     if reasons.peek().is_some() {
         page.gap();
@@ -255,11 +257,11 @@ fn draw(runs: &[RunRow], columns: &[&Column]) -> String {
     swelkie_text::table::ruled(&rows, &|at| !numbers.contains(&columns[at].0))
 }
 
-fn style(state: State) -> anstyle::Style {
+fn style(state: RunState) -> anstyle::Style {
     match state {
-        State::Valid => GOOD,
-        State::Invalid | State::NotRun | State::Unreadable => BAD,
-        State::Unknown | State::Killed | State::InProgress => HINT,
+        RunState::Valid => GOOD,
+        RunState::Invalid | RunState::NotRun | RunState::Unreadable => BAD,
+        RunState::Unknown | RunState::Killed | RunState::InProgress => HINT,
     }
 }
 

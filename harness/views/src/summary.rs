@@ -18,21 +18,21 @@ use swelkie_record::report::Report;
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, grouped, three_digits};
 
-pub use style::{BAD, DOUBTFUL, FAINT, GOOD, HINT, Page, TITLE, safe};
+pub use style::{BAD, DOUBTFUL, FAINT, GOOD, HINT, SummaryWriter, TITLE, safe};
 
 /// The summary of a run, with a newline at its end.
 #[must_use]
 pub fn summary(report: &Report, color: bool) -> String {
-    fill(Page::new(color), report, false)
+    fill(SummaryWriter::new(color), report, false)
 }
 
 /// The same for a screen of so many columns; with `all` of the evidence and all faults.
 #[must_use]
 pub fn on_screen(report: &Report, color: bool, width: usize, all: bool) -> String {
-    fill(Page::new(color).of_width(width), report, all)
+    fill(SummaryWriter::new(color).of_width(width), report, all)
 }
 
-fn fill(mut page: Page, report: &Report, all: bool) -> String {
+fn fill(mut page: SummaryWriter, report: &Report, all: bool) -> String {
     headline(&mut page, word(report), &report.headline);
     evidence::causes(&mut page, report, all);
     evidence::offences(&mut page, &report.offences, &report.anomalies, all);
@@ -51,7 +51,7 @@ fn fill(mut page: Page, report: &Report, all: bool) -> String {
 /// What a history shows that was judged by itself.
 #[must_use]
 pub fn of_history(workload: &str, verdict: &Verdict, color: bool, width: usize) -> String {
-    let mut page = Page::new(color).of_width(width);
+    let mut page = SummaryWriter::new(color).of_width(width);
     headline(
         &mut page,
         verdict_word(verdict.validity),
@@ -78,12 +78,12 @@ fn verdict_word(validity: Validity) -> (&'static str, anstyle::Style) {
     }
 }
 
-fn headline(page: &mut Page, (word, style): (&str, anstyle::Style), text: &str) {
+fn headline(page: &mut SummaryWriter, (word, style): (&str, anstyle::Style), text: &str) {
     let word = page.paint(word, style);
     page.line(&format!("{word}: {}", style::safe(text)));
 }
 
-fn operations(page: &mut Page, figures: &Figures) {
+fn operations(page: &mut SummaryWriter, figures: &Figures) {
     let rows = figures::operations(figures);
     if !rows.is_empty() {
         page.gap();
@@ -91,7 +91,7 @@ fn operations(page: &mut Page, figures: &Figures) {
     }
 }
 
-fn again(page: &mut Page, report: &Report) {
+fn again(page: &mut SummaryWriter, report: &Report) {
     let plan = &report.plan;
     let nodes = counted(plan.nodes.len() as u64, "node", "nodes");
     let wall = short_duration(Duration::from_secs_f64(report.run.wall_s));

@@ -83,7 +83,7 @@ struct Request<'a> {
 }
 
 #[derive(Serialize)]
-struct Gossip<'a> {
+struct CountsMessage<'a> {
     r#type: &'static str,
     counts: &'a Counts,
 }
@@ -242,7 +242,7 @@ impl Node for Counter {
                 let counts = &request.counts;
                 cx.send(
                     &message.src,
-                    &Gossip {
+                    &CountsMessage {
                         r#type: "gossip_ok",
                         counts,
                     },
@@ -271,7 +271,7 @@ impl Node for Counter {
         if !lacking.is_empty() {
             cx.send(
                 &peer.id,
-                &Gossip {
+                &CountsMessage {
                     r#type: "gossip",
                     counts: &lacking,
                 },

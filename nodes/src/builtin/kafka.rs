@@ -94,7 +94,7 @@ enum ClientReply<'a> {
 
 /// What the service answers.
 #[derive(Deserialize)]
-struct Reply {
+struct StoreReply {
     in_reply_to: u64,
     value: Option<Value>,
     code: Option<u64>,
@@ -173,7 +173,7 @@ impl Kafka {
     }
 
     /// An answer of the service.
-    fn hear(&mut self, reply: Reply, cx: &mut Context) {
+    fn hear(&mut self, reply: StoreReply, cx: &mut Context) {
         let Some((number, key)) = self.calls.remove(&reply.in_reply_to) else {
             return;
         };
@@ -258,7 +258,7 @@ impl Node for Kafka {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         if message.src.as_str() == "lin-kv"
-            && let Ok(reply) = message.body.parse::<Reply>()
+            && let Ok(reply) = message.body.parse::<StoreReply>()
         {
             return self.hear(reply, cx);
         }

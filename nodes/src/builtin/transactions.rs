@@ -64,7 +64,7 @@ struct Running {
 }
 
 #[derive(Deserialize)]
-struct Body<'a> {
+struct TransactionFields<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     in_reply_to: Option<u64>,
@@ -184,7 +184,7 @@ impl Node for Transactions {
     fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let Ok(body) = message.body.parse::<Body>() else {
+        let Ok(body) = message.body.parse::<TransactionFields>() else {
             return requests::malformed(
                 cx,
                 message,

@@ -1,12 +1,12 @@
 //! The built-in nodes that spread no news, or not as a strategy.
 
-use super::{Entry, Kind, Parameter, Promises};
+use super::{Kind, NodeEntry, Parameter, Promises};
 use crate::builtin::counter::{Counter, Sign};
 use crate::builtin::echo::Echo;
 use crate::builtin::kafka::Kafka;
 use crate::builtin::proxy::Proxy;
 use crate::builtin::raft::Raft;
-use crate::builtin::shared_file::{Access, SharedFile};
+use crate::builtin::shared_file::{FileAccess, SharedFile};
 use crate::builtin::transactions::{Isolation, Transactions};
 use crate::builtin::unique_ids::UniqueIds;
 
@@ -45,7 +45,7 @@ const ELECTION: Parameter = Parameter {
 };
 
 /// What most of them have in common.
-const SOUND: Entry = Entry {
+const SOUND: NodeEntry = NodeEntry {
     name: "",
     summary: "",
     workloads: &[],
@@ -59,8 +59,8 @@ const SOUND: Entry = Entry {
 };
 
 /// The nodes that are no strategies.
-pub(super) static ENTRIES: &[Entry] = &[
-    Entry {
+pub(super) static ENTRIES: &[NodeEntry] = &[
+    NodeEntry {
         name: "echo",
         summary: "says what it was told",
         workloads: &["echo"],
@@ -72,14 +72,14 @@ pub(super) static ENTRIES: &[Entry] = &[
         make: |_| Ok(Box::new(Echo)),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "unique-ids",
         summary: "ids from its name, a random number per incarnation and a count",
         workloads: &["unique-ids"],
         make: |_| Ok(Box::new(UniqueIds::default())),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "g-counter",
         summary: "a grow-only counter as a CRDT, stored, spread in intervals until acknowledged",
         workloads: &["g-counter"],
@@ -87,7 +87,7 @@ pub(super) static ENTRIES: &[Entry] = &[
         make: |set| Ok(Box::new(Counter::new(Sign::Grow, set.duration("gossip")))),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "pn-counter",
         summary: "a counter as a CRDT, stored, spread in intervals until acknowledged",
         workloads: &["pn-counter", "g-counter"],
@@ -95,14 +95,14 @@ pub(super) static ENTRIES: &[Entry] = &[
         make: |set| Ok(Box::new(Counter::new(Sign::Any, set.duration("gossip")))),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "lin-kv-proxy",
         summary: "asks the service lin-kv for everything",
         workloads: &["lin-kv"],
         make: |_| Ok(Box::new(Proxy::default())),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "raft",
         summary: "a map on a log that a majority of nodes has stored: Raft",
         workloads: &["lin-kv"],
@@ -110,14 +110,14 @@ pub(super) static ENTRIES: &[Entry] = &[
         make: |set| Ok(Box::new(Raft::new(set.duration("election")))),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "kafka",
         summary: "logs in the service lin-kv, appended to by compare-and-set",
         workloads: &["kafka"],
         make: |_| Ok(Box::new(Kafka::default())),
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "txn",
         summary: "transactions on a database that is one value in lin-kv",
         workloads: &["txn-list-append", "txn-rw-register"],
@@ -131,7 +131,7 @@ pub(super) static ENTRIES: &[Entry] = &[
         },
         ..SOUND
     },
-    Entry {
+    NodeEntry {
         name: "shared-file",
         summary: "all nodes share one file, locked for every message (SWELKIE_SHARED says where)",
         workloads: &["broadcast", "g-set"],
@@ -139,8 +139,8 @@ pub(super) static ENTRIES: &[Entry] = &[
         process_only: true,
         make: |set| {
             let access = match set.choice("access") {
-                "new" => Access::New,
-                _ => Access::Whole,
+                "new" => FileAccess::New,
+                _ => FileAccess::Whole,
             };
             let sync = set.choice("sync") == "yes";
             Ok(Box::new(SharedFile::new(access, sync)))

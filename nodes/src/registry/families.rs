@@ -1,16 +1,16 @@
 //! The strategies: one line each makes a name in specs, a protocol node and a lab node, and says
 //! what it is good for.
 
-use super::{Entry, Settings, Visitor};
+use super::{NodeEntry, Settings, Visitor};
 use crate::strategies::{
     WORKLOADS, anti_entropy, flood, hierarchy, lifetime, rumor, sample, shared_with, state, tree,
 };
 use crate::strategy::{Strategy, StrategyNode};
 
 /// The entry of a strategy.
-const fn entry<S: Strategy + 'static>() -> Entry {
+const fn entry<S: Strategy + 'static>() -> NodeEntry {
     let about = S::ABOUT;
-    Entry {
+    NodeEntry {
         name: about.name,
         summary: about.summary,
         workloads: WORKLOADS,
@@ -27,7 +27,7 @@ const fn entry<S: Strategy + 'static>() -> Entry {
 macro_rules! strategies {
     ($($strategy:ty => $good_for:literal,)*) => {
         /// The strategies, family by family.
-        pub(super) static STRATEGIES: &[Entry] = &[$(entry::<$strategy>(),)*];
+        pub(super) static STRATEGIES: &[NodeEntry] = &[$(entry::<$strategy>(),)*];
 
         /// What each of them is good for.
         pub(super) static GOOD_FOR: &[(&str, &str)] = &[$((<$strategy>::ABOUT.name, $good_for),)*];
@@ -64,7 +64,7 @@ strategies! {
     sample::Sample => "finding out how many a node must tell (swelkie lab)",
     sample::SampleRounds => "much news at once, if some may be missed",
     sample::Gossip => "radio: some nodes keep silent, most still hear",
-    sample::Views => "large clusters without loss: 3 messages per node",
+    sample::RandomViews => "large clusters without loss: 3 messages per node",
     rumor::Monger => "telling most of many nodes cheaply",
     hierarchy::Leader => "teams: messages that are urgent, or for some only",
     lifetime::Expiring => "news that nobody wants after a while",

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Entry, Kind, Make, Parameter, Promises};
+use super::{Kind, Make, NodeEntry, Parameter, Promises};
 use crate::builtin::circulate::Circulate;
 use crate::builtin::counter::{Counter, Sign};
 use crate::builtin::kafka::Kafka;
@@ -25,8 +25,8 @@ const fn planted(
     summary: &'static str,
     workloads: &'static [&'static str],
     make: Make,
-) -> Entry {
-    Entry {
+) -> NodeEntry {
+    NodeEntry {
         name,
         summary,
         workloads,
@@ -50,8 +50,8 @@ fn raft() -> Raft {
 }
 
 /// All of them.
-pub(super) static ENTRIES: &[Entry] = &[
-    Entry {
+pub(super) static ENTRIES: &[NodeEntry] = &[
+    NodeEntry {
         name: "circulate",
         summary: "keeps messages going round for ever: the load of the benchmarks",
         workloads: &["echo"],

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 /// The file that survives a kill. Opened for writing when there is something to write.
-pub struct Store {
+pub struct NodeStore {
     path: PathBuf,
     file: Option<File>,
     /// How much of the file is whole records.
@@ -16,9 +16,9 @@ pub struct Store {
     pub sync: bool,
 }
 
-impl Store {
+impl NodeStore {
     /// The store and what it holds.
-    pub fn open(path: &Path) -> io::Result<(Store, Vec<u8>)> {
+    pub fn open(path: &Path) -> io::Result<(NodeStore, Vec<u8>)> {
         let mut stored = match fs::read(path) {
             Ok(stored) => stored,
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
@@ -28,7 +28,7 @@ impl Store {
         // it has to go: completed by a newline it would be taken for a record.
         let whole = memchr::memrchr(b'\n', &stored).map_or(0, |at| at + 1);
         stored.truncate(whole);
-        let store = Store {
+        let store = NodeStore {
             path: path.to_owned(),
             file: None,
             whole: whole as u64,

@@ -39,9 +39,9 @@ impl Drop for Directory {
     }
 }
 
-fn process(node: impl Node + 'static, data: Option<&Directory>) -> Process {
+fn process(node: impl Node + 'static, data: Option<&Directory>) -> StdioNode {
     let host = Host::new(Box::new(node), Seed(1), Vec::new());
-    Process::new(host, data.map(|directory| directory.0.clone()))
+    StdioNode::new(host, data.map(|directory| directory.0.clone()))
 }
 
 /// A node that serves pipes on a thread of its own.
@@ -306,7 +306,10 @@ fn the_store_is_written_before_what_is_sent_after_it() {
 fn a_store_that_cannot_be_read_is_named() {
     let directory = Directory::new();
     std::fs::create_dir_all(directory.store()).unwrap();
-    let error = Store::open(&directory.store()).err().unwrap().to_string();
+    let error = NodeStore::open(&directory.store())
+        .err()
+        .unwrap()
+        .to_string();
     assert!(
         error.contains("cannot read") && error.contains("store.jsonl"),
         "{error}"

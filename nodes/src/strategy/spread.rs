@@ -34,7 +34,7 @@ use crate::node::{Context, Node, Timer};
 use crate::protocol::{Body, Message, NodeId};
 use crate::{requests, values::Values};
 use heard::RumorTable;
-use typed::{Event, Handlers, Typed};
+use typed::{Handlers, StrategyInput, Typed};
 
 /// A protocol node that runs a strategy. See the module.
 pub struct StrategyNode<S: Strategy> {
@@ -49,7 +49,7 @@ struct Shared {
     me: Peer,
     topology: Topology,
     timers: FxHashMap<Timer, Tag>,
-    requests: Requests,
+    requests: PendingEffects,
     scratch: Scratch,
     /// Whether what is delivered is stored.
     stores: bool,
@@ -57,7 +57,7 @@ struct Shared {
 
 /// What the strategy's handlers asked for.
 #[derive(Default)]
-struct Requests {
+struct PendingEffects {
     delivered: Vec<Rumor>,
     withdrawn: Vec<Rumor>,
     /// Lines to be stored.
@@ -114,7 +114,7 @@ impl<S: Strategy> StrategyNode<S> {
             me: Peer(0),
             topology: Topology::Unknown,
             timers: FxHashMap::default(),
-            requests: Requests::default(),
+            requests: PendingEffects::default(),
             scratch: Scratch::default(),
             stores: S::STORES,
         };
@@ -158,7 +158,7 @@ impl Topology {
 
 impl Shared {
     /// Lets the strategy act and carries out what it asked for, up to what is to be sent.
-    fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: Event) {
+    fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: StrategyInput) {
         let now = cx.now();
         strategy.handle(self, now, cx.rng(), event);
         let asked = &self.requests;
@@ -212,7 +212,7 @@ impl Shared {
             return;
         }
         self.requests.delivered.push(rumor);
-        self.call(strategy, cx, Event::Broadcast(rumor));
+        self.call(strategy, cx, StrategyInput::Broadcast(rumor));
     }
 
     fn client_asked(&mut self, strategy: &mut dyn Handlers, message: &Message, cx: &mut Context) {
@@ -266,7 +266,7 @@ impl Shared {
     }
 
     fn meet(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
-        self.call(strategy, cx, Event::Neighbours);
+        self.call(strategy, cx, StrategyInput::Neighbours);
         self.send(cx);
     }
 
@@ -293,7 +293,7 @@ impl Shared {
                 self.is_news(&noted.neighbours);
                 continue;
             }
-            self.call(strategy, cx, Event::Record(line));
+            self.call(strategy, cx, StrategyInput::Record(line));
         }
     }
 
@@ -301,7 +301,7 @@ impl Shared {
         self.heard.meet(Arc::clone(&cx.members));
         self.me = self.heard.peer(cx.id()).unwrap_or_default();
         self.restore(strategy, cx);
-        self.call(strategy, cx, Event::Start);
+        self.call(strategy, cx, StrategyInput::Start);
         self.send(cx);
         if self.topology != Topology::Unknown {
             self.meet(strategy, cx);
@@ -313,14 +313,14 @@ impl Shared {
             return self.client_asked(strategy, message, cx);
         };
         if let Ok(text) = std::str::from_utf8(message.body.as_bytes()) {
-            self.call(strategy, cx, Event::Message(from, text));
+            self.call(strategy, cx, StrategyInput::Message(from, text));
             self.send(cx);
         }
     }
 
     fn timeout(&mut self, strategy: &mut dyn Handlers, timer: Timer, cx: &mut Context) {
         if let Some(tag) = self.timers.remove(&timer) {
-            self.call(strategy, cx, Event::Timer(tag));
+            self.call(strategy, cx, StrategyInput::Timer(tag));
             self.send(cx);
         }
     }

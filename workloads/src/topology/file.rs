@@ -17,7 +17,7 @@ pub(super) fn edges(json: &str, members: &[NodeId]) -> Result<Vec<(usize, usize)
             r#"expected an object that lists each node's neighbours, as {"n0": ["n1"], "n1": []}"#;
         TopologyError(format!("{expected}, but {error}"))
     })?;
-    let names = Names::of(members);
+    let names = MemberIndex::of(members);
     let mut listed = vec![false; members.len()];
     let mut edges = Vec::new();
     for (node, neighbours) in &lists.0 {
@@ -47,18 +47,18 @@ pub(super) fn edges(json: &str, members: &[NodeId]) -> Result<Vec<(usize, usize)
 }
 
 /// The members' indices by name.
-struct Names<'a> {
+struct MemberIndex<'a> {
     indices: FxHashMap<&'a str, usize>,
     members: &'a [NodeId],
 }
 
-impl<'a> Names<'a> {
-    fn of(members: &'a [NodeId]) -> Names<'a> {
+impl<'a> MemberIndex<'a> {
+    fn of(members: &'a [NodeId]) -> MemberIndex<'a> {
         let indices = members.iter().enumerate();
         let indices = indices
             .map(|(index, name)| (name.as_str(), index))
             .collect();
-        Names { indices, members }
+        MemberIndex { indices, members }
     }
 
     fn index(&self, name: &str) -> Result<usize, String> {

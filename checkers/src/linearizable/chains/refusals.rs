@@ -25,7 +25,7 @@ const STEPS: u64 = 50_000;
 const STEPS_IN_ALL: u64 = 5_000_000;
 
 /// An order of the calls that count. A gap in it has the number of calls before it.
-struct Line<'a> {
+struct Linearization<'a> {
     chains: &'a Chains<'a>,
     order: Vec<u32>,
     /// By value: the gap behind its last call.
@@ -72,7 +72,7 @@ impl Chains<'_> {
         if let Some((index, ..)) = wrong {
             return Finding::Refused(index);
         }
-        let mut line = Line::new(self);
+        let mut line = Linearization::new(self);
         let mut misfits = line.add_refusals();
         let mut steps = STEPS_IN_ALL;
         while misfits.iter().all(|one| one.around <= MOST_AROUND) {
@@ -130,8 +130,8 @@ impl Call<Access> {
     }
 }
 
-impl<'a> Line<'a> {
-    fn new(chains: &'a Chains<'a>) -> Line<'a> {
+impl<'a> Linearization<'a> {
+    fn new(chains: &'a Chains<'a>) -> Linearization<'a> {
         let counted = || {
             let calls = (0..).zip(chains.calls);
             let calls = calls.filter(|(_, call)| chains.counts(call));
@@ -146,7 +146,7 @@ impl<'a> Line<'a> {
             let of_value = std::mem::replace(&mut until[value as usize], count);
             count += of_value;
         }
-        let mut line = Line {
+        let mut line = Linearization {
             chains,
             order: vec![NONE; count as usize],
             until,

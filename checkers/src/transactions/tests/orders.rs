@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::elements::Element;
 use crate::history::Outcome;
-use crate::transactions::log::{Data, Log, NEVER};
+use crate::transactions::log::{Data, NEVER, TransactionLog};
 
 use super::simulated::{Dice, Isolation, Size, history};
 use super::{BOTH, analyse, rules_out, text};
@@ -20,7 +20,7 @@ enum Keeps {
 pub type State = BTreeMap<Element, Vec<Element>>;
 
 /// Whether the rest can be run one after the other from this state.
-fn explains(log: &Log, keeps: Keeps, rest: &[usize], state: &State) -> bool {
+fn explains(log: &TransactionLog, keeps: Keeps, rest: &[usize], state: &State) -> bool {
     let answered = |&one: &usize| log.transactions[one].outcome == Outcome::Ok;
     // What was never answered need not have happened.
     if !rest.iter().any(answered) {
@@ -49,7 +49,7 @@ fn explains(log: &Log, keeps: Keeps, rest: &[usize], state: &State) -> bool {
 }
 
 /// The state after a transaction; none if it could not have read what it did.
-pub fn run(log: &Log, transaction: usize, mut state: State) -> Option<State> {
+pub fn run(log: &TransactionLog, transaction: usize, mut state: State) -> Option<State> {
     for step in log.steps_of(transaction) {
         let held = state.entry(log.steps[step].key).or_default();
         if !log.steps[step].writes {
@@ -68,7 +68,7 @@ pub fn run(log: &Log, transaction: usize, mut state: State) -> Option<State> {
 
 /// Changes what one read showed: the last value is missing, or two change places, or another
 /// value stands there. False if that changes nothing.
-fn mutate(log: &mut Log, dice: &mut Dice) -> bool {
+fn mutate(log: &mut TransactionLog, dice: &mut Dice) -> bool {
     let reads: Vec<usize> = (0..log.steps.len())
         .filter(|&step| !log.steps[step].writes && !log.values(step).is_empty())
         .collect();

@@ -1,15 +1,15 @@
 //! Histories that the literature discusses, and what it says of them.
 
 use crate::history::Outcome;
-use crate::transactions::log::{Data, Log};
+use crate::transactions::log::{Data, TransactionLog};
 use crate::transactions::models::{Model, ruled_out, strongest};
 
 use super::kinds;
 
 /// Transactions that all overlap, parted by `|`: `x+1` writes 1 to x, `x=1,2` reads it.
 /// One that begins with `!` failed.
-fn log(data: Data, story: &str) -> Log {
-    let mut log = Log::new(data);
+fn log(data: Data, story: &str) -> TransactionLog {
+    let mut log = TransactionLog::new(data);
     for (index, transaction) in story.split('|').enumerate() {
         let (steps, outcome) = match transaction.trim().strip_prefix('!') {
             Some(steps) => (steps, Outcome::Fail),
@@ -29,7 +29,7 @@ fn log(data: Data, story: &str) -> Log {
 }
 
 /// The strongest models that these anomalies leave.
-fn left(log: &Log) -> Vec<&'static str> {
+fn left(log: &TransactionLog) -> Vec<&'static str> {
     let out = ruled_out(kinds(log));
     let left: Vec<Model> = Model::all().filter(|model| !out.contains(model)).collect();
     strongest(&left).into_iter().map(Model::name).collect()

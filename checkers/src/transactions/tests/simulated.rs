@@ -2,7 +2,7 @@
 
 use crate::elements::Element;
 use crate::history::Outcome;
-use crate::transactions::log::{Data, Log};
+use crate::transactions::log::{Data, TransactionLog};
 
 use super::{BOTH, analyse, rules_out, text};
 
@@ -148,7 +148,7 @@ impl Store {
 }
 
 /// A history of transactions on a store, and at its end one that reads every key.
-pub fn history(isolation: Isolation, data: Data, size: Size, seed: u64) -> Log {
+pub fn history(isolation: Isolation, data: Data, size: Size, seed: u64) -> TransactionLog {
     let mut dice = Dice(seed);
     let empty = vec![Vec::new(); size.keys];
     let mut store = Store {
@@ -239,8 +239,8 @@ pub fn history(isolation: Isolation, data: Data, size: Size, seed: u64) -> Log {
     write_down(data, &ended)
 }
 
-fn write_down(data: Data, ended: &[(Running, Outcome, u32)]) -> Log {
-    let mut log = Log::new(data);
+fn write_down(data: Data, ended: &[(Running, Outcome, u32)]) -> TransactionLog {
+    let mut log = TransactionLog::new(data);
     for (index, (running, outcome, completed)) in ended.iter().enumerate() {
         log.begin(
             index,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::elements::Element;
 use crate::history::Outcome;
-use crate::transactions::log::{Data, Log};
+use crate::transactions::log::{Data, TransactionLog};
 
 use super::orders::{State, run};
 use super::simulated::{Isolation, Size, history};
@@ -15,7 +15,7 @@ type Commits = Vec<(State, BTreeSet<Element>)>;
 
 /// Whether the rest can commit in some order, each on some snapshot: what was committed up to
 /// some time, since when nobody has written a key that it writes.
-fn explains(log: &Log, rest: &[usize], commits: &mut Commits) -> bool {
+fn explains(log: &TransactionLog, rest: &[usize], commits: &mut Commits) -> bool {
     let answered = |&one: &usize| log.transactions[one].outcome == Outcome::Ok;
     if !rest.iter().any(answered) {
         return true;

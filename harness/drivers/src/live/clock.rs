@@ -23,7 +23,7 @@ const LONGEST: Duration = Duration::from_millis(500);
 const LOOKS: usize = LARGE_PIPE / CHUNK + 1;
 
 /// See the module's page.
-pub(super) struct Clock {
+pub(super) struct WallClock {
     /// The real time at which the run's was zero, later by what does not count.
     zero: Duration,
     now: Time,
@@ -32,14 +32,14 @@ pub(super) struct Clock {
     absence: Option<Duration>,
 }
 
-impl Clock {
+impl WallClock {
     /// A clock that stands at zero now.
-    pub(super) fn start() -> Clock {
-        Clock::start_at(platform::uptime())
+    pub(super) fn start() -> WallClock {
+        WallClock::start_at(platform::uptime())
     }
 
-    fn start_at(real: Duration) -> Clock {
-        Clock {
+    fn start_at(real: Duration) -> WallClock {
+        WallClock {
             zero: real,
             now: Time::ZERO,
             catching_up: 0,
@@ -92,8 +92,8 @@ mod tests {
     #[test]
     fn it_stands_still_while_nobody_looks_and_until_all_that_waited_is_read() {
         let boot = ms(1_000_000);
-        let mut clock = Clock::start_at(boot);
-        let at = |clock: &mut Clock, millis| clock.at(boot + ms(millis)) - Time::ZERO;
+        let mut clock = WallClock::start_at(boot);
+        let at = |clock: &mut WallClock, millis| clock.at(boot + ms(millis)) - Time::ZERO;
         assert_eq!(at(&mut clock, 400), ms(400));
         clock.looked(false);
         assert_eq!(at(&mut clock, 7000), ms(400));
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn nodes_that_never_stop_writing_do_not_stop_it_for_ever() {
-        let mut clock = Clock::start_at(ms(0));
+        let mut clock = WallClock::start_at(ms(0));
         clock.at(ms(1000));
         for look in 0..LOOKS as u64 {
             assert_eq!(clock.at(ms(1000 + look)), Time::ZERO);

@@ -9,12 +9,12 @@ use swelkie_engine::{Input, Output};
 use swelkie_nodes::Time;
 
 use super::backlog::Backlog;
-use super::clock::Clock;
-use super::process::{Node, Process};
-use super::{Core, Report};
+use super::clock::WallClock;
+use super::process::{LiveNode, LiveProcess};
+use super::{Core, LiveReport};
 use crate::platform::{self, Poller, PreciseTimers, Ready};
-use crate::programs::{Error, Hooks, Places, Settings, make_data_dir, open_homes};
-use crate::supervisor::{Event, Life, Signal, Supervisor};
+use crate::programs::{Error, Hooks, Places, ProgramSettings, make_data_dir, open_homes};
+use crate::supervisor::{Life, ProcessEvent, Signal, Supervisor};
 
 /// How long it looks for more before it sleeps.
 const SPIN: Duration = Duration::from_micros(20);
@@ -27,43 +27,43 @@ pub(super) const CHUNK: usize = 64 * 1024;
 
 /// What a ready descriptor is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum EventSource {
     Stdout(usize),
     Stderr(usize),
     Stdin(usize),
     Supervisor,
 }
 
-impl Source {
+impl EventSource {
     pub(super) fn token(self) -> u64 {
         let (kind, index) = match self {
-            Source::Stdout(node) => (0, node),
-            Source::Stderr(node) => (1, node),
-            Source::Stdin(node) => (2, node),
-            Source::Supervisor => (3, 0),
+            EventSource::Stdout(node) => (0, node),
+            EventSource::Stderr(node) => (1, node),
+            EventSource::Stdin(node) => (2, node),
+            EventSource::Supervisor => (3, 0),
         };
         (index as u64) << 3 | kind
     }
 
-    pub(super) fn of(token: u64) -> Source {
+    pub(super) fn of(token: u64) -> EventSource {
         let index = (token >> 3) as usize;
         match token & 7 {
-            0 => Source::Stdout(index),
-            1 => Source::Stderr(index),
-            2 => Source::Stdin(index),
-            _ => Source::Supervisor,
+            0 => EventSource::Stdout(index),
+            1 => EventSource::Stderr(index),
+            2 => EventSource::Stdin(index),
+            _ => EventSource::Supervisor,
         }
     }
 }
 
 pub(super) struct Driver<'a, C> {
     pub(super) core: &'a mut C,
-    pub(super) settings: &'a Settings,
+    pub(super) settings: &'a ProgramSettings,
     pub(super) hooks: Hooks<'a, C>,
-    pub(super) clock: Clock,
+    pub(super) clock: WallClock,
     pub(super) supervisor: Supervisor,
     pub(super) poller: Poller,
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<LiveNode>,
     /// The directory that all nodes share.
     shared: PathBuf,
     pub(super) backlog: Backlog,
@@ -94,7 +94,7 @@ pub(super) struct Driver<'a, C> {
 impl<'a, C: Core> Driver<'a, C> {
     pub(super) fn start(
         core: &'a mut C,
-        settings: &'a Settings,
+        settings: &'a ProgramSettings,
         hooks: Hooks<'a, C>,
     ) -> Result<Driver<'a, C>, Error> {
         let scratch = settings.temporary.then_some(&*settings.run_dir);
@@ -102,16 +102,16 @@ impl<'a, C: Core> Driver<'a, C> {
         let supervisor = Supervisor::start(scratch, None).map_err(broken)?;
         // After it: should this fail, the supervisor removes what there is.
         let (homes, shared) = open_homes(settings)?;
-        let nodes: Vec<Node> = homes.into_iter().map(Node::new).collect();
+        let nodes: Vec<LiveNode> = homes.into_iter().map(LiveNode::new).collect();
         let poller = Poller::new().map_err(polling)?;
-        let token = Source::Supervisor.token();
+        let token = EventSource::Supervisor.token();
         poller.add_reader(supervisor.fd(), token).map_err(polling)?;
         let names = nodes.iter().map(|node| node.home.name.clone()).collect();
         Ok(Driver {
             core,
             settings,
             hooks,
-            clock: Clock::start(),
+            clock: WallClock::start(),
             supervisor,
             poller,
             nodes,
@@ -134,7 +134,7 @@ impl<'a, C: Core> Driver<'a, C> {
         })
     }
 
-    pub(super) fn run(mut self) -> Result<Report, Error> {
+    pub(super) fn run(mut self) -> Result<LiveReport, Error> {
         let result = self.serve().and_then(|()| self.finish());
         if result.is_err() {
             self.abandon();
@@ -158,7 +158,7 @@ impl<'a, C: Core> Driver<'a, C> {
     pub(super) fn wait(&mut self, timeout: Duration, ready: &mut Vec<Ready>) -> Result<(), Error> {
         if self.supervisor.has_unsent() != self.supervisor_blocked {
             self.supervisor_blocked = !self.supervisor_blocked;
-            let (fd, token) = (self.supervisor.fd(), Source::Supervisor.token());
+            let (fd, token) = (self.supervisor.fd(), EventSource::Supervisor.token());
             let changed = self.poller.also_writer(fd, token, self.supervisor_blocked);
             changed.map_err(polling)?;
         }
@@ -194,7 +194,7 @@ impl<'a, C: Core> Driver<'a, C> {
     fn pass(&mut self, ready: &[Ready]) -> Result<(), Error> {
         let mut written_at = self.clock.now();
         for ready in ready {
-            let now = self.take(Source::of(ready.token))?;
+            let now = self.take(EventSource::of(ready.token))?;
             if self.finished {
                 return Ok(());
             }
@@ -240,17 +240,17 @@ impl<'a, C: Core> Driver<'a, C> {
     }
 
     /// Takes what one descriptor has; returns the time at which it was taken.
-    pub(super) fn take(&mut self, source: Source) -> Result<Time, Error> {
+    pub(super) fn take(&mut self, source: EventSource) -> Result<Time, Error> {
         let now = self.clock.now();
         match source {
-            Source::Stdout(node) => {
+            EventSource::Stdout(node) => {
                 self.read_stdout(node, now)?;
             }
-            Source::Stderr(node) => {
+            EventSource::Stderr(node) => {
                 self.read_stderr(node)?;
             }
-            Source::Stdin(node) => self.mark_dirty(node),
-            Source::Supervisor => self.hear_supervisor(now)?,
+            EventSource::Stdin(node) => self.mark_dirty(node),
+            EventSource::Supervisor => self.hear_supervisor(now)?,
         }
         Ok(now)
     }
@@ -259,11 +259,11 @@ impl<'a, C: Core> Driver<'a, C> {
         self.supervisor.flush().map_err(lost)?;
         loop {
             match self.supervisor.poll_event() {
-                Ok(Some(Event::Spawned { life, pid })) => self.started(life, pid, now)?,
-                Ok(Some(Event::SpawnFailed { life, error })) => {
+                Ok(Some(ProcessEvent::Spawned { life, pid })) => self.started(life, pid, now)?,
+                Ok(Some(ProcessEvent::SpawnFailed { life, error })) => {
                     self.not_started(life, error, now)?;
                 }
-                Ok(Some(Event::Exited { life, exit })) => self.ended(life, exit, now)?,
+                Ok(Some(ProcessEvent::Exited { life, exit })) => self.ended(life, exit, now)?,
                 Ok(None) => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::BrokenPipe => return self.orphaned(now),
                 Err(error) => return Err(lost(error)),
@@ -394,7 +394,7 @@ impl<'a, C: Core> Driver<'a, C> {
         // No directory, no pipes: that is ours or the machine's to answer for, not the node's.
         let ours = |error| Error::at("making a place to work in at", &node.home.data, error);
         make_data_dir(&node.home.data, wipe).map_err(ours)?;
-        let prepared = Process::prepare(life, self.settings.line_limit, count);
+        let prepared = LiveProcess::prepare(life, self.settings.line_limit, count);
         let (process, stdio) = prepared.map_err(|error| Error::new("making pipes", error))?;
         let Err(error) = self.supervisor.spawn(spawn, stdio) else {
             node.process = Some(process);
@@ -416,11 +416,11 @@ impl<'a, C: Core> Driver<'a, C> {
         };
         process.pid = Some(pid);
         if let Some(stdout) = &process.stdout {
-            let token = Source::Stdout(node).token();
+            let token = EventSource::Stdout(node).token();
             self.poller.add_reader(stdout, token).map_err(polling)?;
         }
         if let Some(stderr) = &process.stderr {
-            let token = Source::Stderr(node).token();
+            let token = EventSource::Stderr(node).token();
             self.poller.add_reader(stderr, token).map_err(polling)?;
         }
         self.input(now, Input::Started { node, incarnation })
@@ -468,12 +468,12 @@ mod tests {
     #[test]
     fn a_source_survives_its_token() {
         for source in [
-            Source::Stdout(0),
-            Source::Stderr(999),
-            Source::Stdin(3),
-            Source::Supervisor,
+            EventSource::Stdout(0),
+            EventSource::Stderr(999),
+            EventSource::Stdin(3),
+            EventSource::Supervisor,
         ] {
-            assert_eq!(Source::of(source.token()), source);
+            assert_eq!(EventSource::of(source.token()), source);
         }
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use swelkie_engine::Exit;
 
-use super::driver::{Driver, Source, polling};
-use super::{Core, Report};
+use super::driver::{Driver, EventSource, polling};
+use super::{Core, LiveReport};
 use crate::platform;
 use crate::programs::Error;
 use crate::supervisor::FAILURE;
@@ -15,7 +15,7 @@ const FAREWELL: Duration = Duration::from_millis(200);
 
 impl<C: Core> Driver<'_, C> {
     /// Ends the nodes. What they still write to stdout is nobody's; their stderr is logged.
-    pub(super) fn finish(&mut self) -> Result<Report, Error> {
+    pub(super) fn finish(&mut self) -> Result<LiveReport, Error> {
         let finished = self.clock.now();
         self.close_stdins()?;
         let kill_at = finished + FAREWELL;
@@ -27,7 +27,7 @@ impl<C: Core> Driver<'_, C> {
             }
             self.wait(kill_at - now, &mut ready)?;
             for ready in &ready {
-                self.take(Source::of(ready.token))?;
+                self.take(EventSource::of(ready.token))?;
             }
         }
         let survivors = self.running().collect();
@@ -39,7 +39,7 @@ impl<C: Core> Driver<'_, C> {
         }
         let now = self.clock.now();
         self.tick(now)?;
-        Ok(Report {
+        Ok(LiveReport {
             finished,
             survivors,
             unlogged: self.unlogged.take(),
@@ -59,7 +59,7 @@ impl<C: Core> Driver<'_, C> {
                 .as_ref()
                 .filter(|_| self.slowed.remove(&index))
             {
-                let token = Source::Stdout(index).token();
+                let token = EventSource::Stdout(index).token();
                 self.poller.add_reader(stdout, token).map_err(polling)?;
             }
         }

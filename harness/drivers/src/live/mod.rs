@@ -35,7 +35,7 @@ mod writing;
 use swelkie_engine::{Engine, Input, Output};
 use swelkie_nodes::Time;
 
-use crate::programs::{Error, Hooks, Settings};
+use crate::programs::{Error, Hooks, ProgramSettings};
 
 /// What the driver drives: the engine, or a scripted stand-in in a test. The
 /// methods are the [engine's](swelkie_engine) and so is the contract.
@@ -78,7 +78,7 @@ impl Core for Engine {
 
 /// How a live run went, apart from what the engine knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
+pub struct LiveReport {
     /// When the engine was finished.
     pub finished: Time,
     /// The nodes that had not ended 200 ms after their stdin was closed.
@@ -98,9 +98,9 @@ pub struct Report {
 /// written, or a hook fails.
 pub fn run<'a>(
     engine: &'a mut Engine,
-    settings: &'a Settings,
+    settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
-) -> Result<Report, Error> {
+) -> Result<LiveReport, Error> {
     // Not generic: so the loop is compiled here, as fast as this crate, and not where it is called.
     run_core(engine, settings, hooks)
 }
@@ -111,8 +111,8 @@ pub fn run<'a>(
 /// Those of [`run`].
 pub fn run_core<'a, C: Core>(
     core: &'a mut C,
-    settings: &'a Settings,
+    settings: &'a ProgramSettings,
     hooks: Hooks<'a, C>,
-) -> Result<Report, Error> {
+) -> Result<LiveReport, Error> {
     driver::Driver::start(core, settings, hooks)?.run()
 }

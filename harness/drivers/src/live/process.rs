@@ -17,17 +17,17 @@ pub(super) const LARGE_PIPE: usize = 1 << 20;
 const FEW_NODES: usize = 16;
 
 /// A node over all its lives.
-pub(super) struct Node {
+pub(super) struct LiveNode {
     pub(super) home: Home,
-    pub(super) process: Option<Process>,
+    pub(super) process: Option<LiveProcess>,
     /// What is to be done once the earlier life has been handed in as exited.
     pub(super) waiting: Vec<Output>,
 }
 
-impl Node {
-    pub(super) fn new(home: Home) -> Node {
+impl LiveNode {
+    pub(super) fn new(home: Home) -> LiveNode {
         let (process, waiting) = (None, Vec::new());
-        Node {
+        LiveNode {
             home,
             process,
             waiting,
@@ -36,7 +36,7 @@ impl Node {
 }
 
 /// One life of a node, from the request to start it until its exit is handed in.
-pub(super) struct Process {
+pub(super) struct LiveProcess {
     pub(super) life: Life,
     /// None until it runs.
     pub(super) pid: Option<i32>,
@@ -65,13 +65,13 @@ pub(super) struct Process {
     pub(super) told_deaf: bool,
 }
 
-impl Process {
+impl LiveProcess {
     /// A process that is about to be started, and its own ends of stdin, stdout, stderr.
     pub(super) fn prepare(
         life: Life,
         line_limit: usize,
         nodes: usize,
-    ) -> io::Result<(Process, [OwnedFd; 3])> {
+    ) -> io::Result<(LiveProcess, [OwnedFd; 3])> {
         let (child_stdin, stdin) = platform::pipe()?;
         let (stdout, child_stdout) = platform::pipe()?;
         let (stderr, child_stderr) = platform::pipe()?;
@@ -82,7 +82,7 @@ impl Process {
             platform::grow_pipe(&stdin, LARGE_PIPE);
             platform::grow_pipe(&stdout, LARGE_PIPE);
         }
-        let process = Process {
+        let process = LiveProcess {
             life,
             pid: None,
             stdin: Some(stdin),

@@ -12,9 +12,9 @@ use swelkie_nodes::{Body, NodeId, Time};
 use swelkie_text::InsertAll as _;
 
 use super::Core;
-use super::driver::{Driver, Source, polling};
+use super::driver::{Driver, EventSource, polling};
 use super::outbox::Outbox;
-use super::process::Node;
+use super::process::LiveNode;
 use crate::programs::Error;
 
 /// How often slowed writers are read, and who is slowed is decided.
@@ -25,7 +25,7 @@ const GRACE: Duration = Duration::from_millis(100);
 impl<C: Core> Driver<'_, C> {
     /// Queues a message. A node that is gone, or does not read any more, gets nothing.
     pub(super) fn deliver(&mut self, node: usize, id: u64, src: &NodeId, body: &Body) {
-        let Node { process, home, .. } = &mut self.nodes[node];
+        let LiveNode { process, home, .. } = &mut self.nodes[node];
         let Some(process) = process.as_mut().filter(|process| process.stdin.is_some()) else {
             return;
         };
@@ -83,7 +83,8 @@ impl<C: Core> Driver<'_, C> {
         if blocked != process.blocked {
             process.blocked = blocked;
             let changed: io::Result<()> = if blocked {
-                self.poller.add_writer(stdin, Source::Stdin(node).token())
+                self.poller
+                    .add_writer(stdin, EventSource::Stdin(node).token())
             } else {
                 self.poller.remove(stdin)
             };
@@ -134,14 +135,16 @@ impl<C: Core> Driver<'_, C> {
             return Ok(());
         }
         let before = std::mem::take(&mut self.slowed);
-        for (node, Node { process, .. }) in self.nodes.iter().enumerate() {
+        for (node, LiveNode { process, .. }) in self.nodes.iter().enumerate() {
             let running = process.as_ref().filter(|process| process.pid.is_some());
             let Some(stdout) = running.and_then(|process| process.stdout.as_ref()) else {
                 continue;
             };
             let changed = match (before.contains(&node), slow.contains(&node)) {
                 (false, true) => self.poller.remove(stdout),
-                (true, false) => self.poller.add_reader(stdout, Source::Stdout(node).token()),
+                (true, false) => self
+                    .poller
+                    .add_reader(stdout, EventSource::Stdout(node).token()),
                 _ => Ok(()),
             };
             changed.map_err(polling)?;

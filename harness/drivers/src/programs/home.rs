@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use swelkie_nodes::NodeId;
 
 use super::stderr::StderrLog;
-use super::{Error, NodeSettings, Settings, dest_field};
+use super::{Error, NodeSettings, ProgramSettings, dest_field};
 
 /// What outlives a node's processes.
 pub(crate) struct Home {
@@ -19,7 +19,7 @@ pub(crate) struct Home {
 }
 
 /// The nodes' directories and logs, and the directory that they share.
-pub(crate) fn open_homes(settings: &Settings) -> Result<(Vec<Home>, PathBuf), Error> {
+pub(crate) fn open_homes(settings: &ProgramSettings) -> Result<(Vec<Home>, PathBuf), Error> {
     let run_dir = std::path::absolute(&settings.run_dir)
         .map_err(|error| Error::at("finding", &settings.run_dir, error))?;
     let dir = run_dir.join("nodes");

@@ -36,7 +36,7 @@ pub struct NodeSettings {
 
 /// What a run of programs needs to know.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct ProgramSettings {
     /// The nodes; an index into this is the `node` of inputs and outputs.
     pub nodes: Vec<NodeSettings>,
     /// The run's directory; `nodes/<name>.stderr.log`, `nodes/<name>/data` and
@@ -63,12 +63,16 @@ pub struct Settings {
     pub queue_limit: u64,
 }
 
-impl Settings {
+impl ProgramSettings {
     /// Settings with the default limits: lines of 64 MiB, a backlog of 64 MiB per node,
     /// 1 GiB in all.
     #[must_use]
-    pub fn new(nodes: Vec<NodeSettings>, run_dir: impl Into<PathBuf>, seed: Seed) -> Settings {
-        Settings {
+    pub fn new(
+        nodes: Vec<NodeSettings>,
+        run_dir: impl Into<PathBuf>,
+        seed: Seed,
+    ) -> ProgramSettings {
+        ProgramSettings {
             nodes,
             run_dir: run_dir.into(),
             temporary: false,

@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 use super::channel::{Channel, Received};
 use super::keeper::Keeper;
-use super::message::{Event, Request};
+use super::message::{ProcessEvent, SupervisorRequest};
 use super::traced::Traced;
 use super::tree;
 use crate::platform;
@@ -57,12 +57,12 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
 /// Waits for the first request, for a directory to remove and one to show; none if the harness is
 /// gone already.
 fn begin(
-    channel: &mut Channel<Event, Request>,
+    channel: &mut Channel<ProcessEvent, SupervisorRequest>,
 ) -> io::Result<Option<(Option<PathBuf>, Option<PathBuf>)>> {
     loop {
         match channel.receive()? {
             Received::Message(
-                Request::Begin {
+                SupervisorRequest::Begin {
                     files,
                     scratch,
                     traced,

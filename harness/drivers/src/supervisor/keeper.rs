@@ -24,7 +24,7 @@ use rustix::process::{Pid, WaitOptions, kill_process, kill_process_group, wait};
 use swelkie_engine::Exit;
 
 use super::channel::{Channel, Received};
-use super::message::{Event, Life, Request, Signal, Spawn};
+use super::message::{Life, ProcessEvent, Signal, Spawn, SupervisorRequest};
 use super::traced::Traced;
 use super::tree::{Descendant, SWEEP, become_root, clear, descendants};
 use super::{ENVIRONMENT, INCARNATION, NODE};
@@ -35,7 +35,7 @@ const STOP_ROUNDS: usize = 5;
 
 /// The supervisor's state.
 pub(super) struct Keeper {
-    channel: Channel<Event, Request>,
+    channel: Channel<ProcessEvent, SupervisorRequest>,
     /// Programs wait for a tracer before they begin.
     traced: Option<Traced>,
     child_signals: UnixStream,
@@ -52,7 +52,7 @@ pub(super) struct Keeper {
 
 impl Keeper {
     pub(super) fn new(
-        channel: Channel<Event, Request>,
+        channel: Channel<ProcessEvent, SupervisorRequest>,
         traced: Option<Traced>,
     ) -> io::Result<Keeper> {
         become_root()?;
@@ -112,25 +112,25 @@ impl Keeper {
         }
     }
 
-    fn obey(&mut self, request: Request, fds: Vec<OwnedFd>) -> io::Result<()> {
+    fn obey(&mut self, request: SupervisorRequest, fds: Vec<OwnedFd>) -> io::Result<()> {
         match request {
-            Request::Begin { .. } => unreachable!("the guard took it"),
-            Request::Spawn(spawn) => {
+            SupervisorRequest::Begin { .. } => unreachable!("the guard took it"),
+            SupervisorRequest::Spawn(spawn) => {
                 // An earlier life's leftovers go before the next life begins.
                 self.walk_trees()?;
                 let life = spawn.life;
                 let event = match self.spawn(spawn, fds) {
                     // It has told so itself.
                     Ok(_) if self.traced.is_some() => return Ok(()),
-                    Ok(pid) => Event::Spawned { life, pid },
-                    Err(error) => Event::SpawnFailed {
+                    Ok(pid) => ProcessEvent::Spawned { life, pid },
+                    Err(error) => ProcessEvent::SpawnFailed {
                         life,
                         error: error.to_string(),
                     },
                 };
                 self.channel.send(&event, Vec::new())?;
             }
-            Request::Signal(life, signal) => {
+            SupervisorRequest::Signal(life, signal) => {
                 let main = self.running.iter().find(|pid| self.mains[*pid] == life);
                 if let Some(group) = main.copied().and_then(Pid::from_raw) {
                     // It may have ended: its exit is on its way to the harness.
@@ -194,7 +194,7 @@ impl Keeper {
             };
             let life = self.mains[&pid];
             self.channel
-                .send(&Event::Exited { life, exit }, Vec::new())?;
+                .send(&ProcessEvent::Exited { life, exit }, Vec::new())?;
         }
         Ok(())
     }

@@ -51,7 +51,7 @@ pub enum Signal {
 
 /// From the harness.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Request {
+pub(super) enum SupervisorRequest {
     /// The first one.
     Begin {
         /// How many files a node may open; nothing is unlimited.
@@ -69,7 +69,7 @@ pub(super) enum Request {
 
 /// From the supervisor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Event {
+pub enum ProcessEvent {
     /// The process runs.
     Spawned {
         /// Whose.
@@ -192,8 +192,8 @@ mod tests {
             env: vec![("K".into(), odd)],
             cwd: "/tmp".into(),
         };
-        let text = serde_json::to_vec(&Request::Spawn(spawn.clone())).unwrap();
-        let Request::Spawn(back) = serde_json::from_slice(&text).unwrap() else {
+        let text = serde_json::to_vec(&SupervisorRequest::Spawn(spawn.clone())).unwrap();
+        let SupervisorRequest::Spawn(back) = serde_json::from_slice(&text).unwrap() else {
             panic!("another request came back");
         };
         assert_eq!(back, spawn);
@@ -206,9 +206,12 @@ mod tests {
             incarnation: 0,
         };
         for exit in [Exit::Code(3), Exit::Signal(9)] {
-            let event = Event::Exited { life, exit };
+            let event = ProcessEvent::Exited { life, exit };
             let text = serde_json::to_vec(&event).unwrap();
-            assert_eq!(serde_json::from_slice::<Event>(&text).unwrap(), event);
+            assert_eq!(
+                serde_json::from_slice::<ProcessEvent>(&text).unwrap(),
+                event
+            );
         }
     }
 }

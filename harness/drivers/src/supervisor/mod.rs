@@ -40,9 +40,9 @@ use swelkie_engine::Exit;
 use crate::platform;
 use channel::{Channel, Received};
 use guard::SIGNALLED;
-use message::Request;
+use message::SupervisorRequest;
 
-pub use message::{Event, Life, Signal, Spawn};
+pub use message::{Life, ProcessEvent, Signal, Spawn};
 
 /// Set in a process that is to be the supervisor: the number of its socket.
 pub const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";
@@ -99,7 +99,7 @@ fn supervise(number: &std::ffi::OsStr) -> io::Result<i32> {
 /// The harness's hold on its supervisor. Dropping it kills every node.
 pub struct Supervisor {
     child: Child,
-    channel: Option<Channel<Request, Event>>,
+    channel: Option<Channel<SupervisorRequest, ProcessEvent>>,
 }
 
 impl Supervisor {
@@ -126,7 +126,7 @@ impl Supervisor {
         let mut channel = Channel::new(ours)?;
         let scratch = scratch.map(Path::to_owned);
         let traced = traced.map(Path::to_owned);
-        let begin = Request::Begin {
+        let begin = SupervisorRequest::Begin {
             files,
             scratch,
             traced,
@@ -137,12 +137,13 @@ impl Supervisor {
     }
 
     /// Starts a node with its ends of stdin, stdout and stderr.
-    /// [`Event::Spawned`] or [`Event::SpawnFailed`] follows.
+    /// [`ProcessEvent::Spawned`] or [`ProcessEvent::SpawnFailed`] follows.
     ///
     /// # Errors
     /// If the command line is too long to be handed over.
     pub fn spawn(&mut self, spawn: Spawn, stdio: [OwnedFd; 3]) -> io::Result<()> {
-        let sent = self.tell(|channel| channel.send(&Request::Spawn(spawn), stdio.into()));
+        let sent =
+            self.tell(|channel| channel.send(&SupervisorRequest::Spawn(spawn), stdio.into()));
         sent.map_err(|error| match error.raw_os_error() {
             Some(code) if code == rustix::io::Errno::MSGSIZE.raw_os_error() => {
                 let text = "arguments and environment are too long (about 200 kB is the limit)";
@@ -158,22 +159,22 @@ impl Supervisor {
     /// # Errors
     /// If the operating system refuses.
     pub fn signal(&mut self, life: Life, signal: Signal) -> io::Result<()> {
-        self.tell(|channel| channel.send(&Request::Signal(life, signal), Vec::new()))
+        self.tell(|channel| channel.send(&SupervisorRequest::Signal(life, signal), Vec::new()))
     }
 
     /// What happened since, one at a time.
     ///
     /// # Errors
     /// If the supervisor is gone: `BrokenPipe`. Nothing else says so.
-    pub fn poll_event(&mut self) -> io::Result<Option<Event>> {
+    pub fn poll_event(&mut self) -> io::Result<Option<ProcessEvent>> {
         Ok(self.poll_event_and_handle()?.map(|(event, _)| event))
     }
 
-    /// As [`Supervisor::poll_event`]; with [`Event::Spawned`] of a traced program comes a handle of it.
+    /// As [`Supervisor::poll_event`]; with [`ProcessEvent::Spawned`] of a traced program comes a handle of it.
     ///
     /// # Errors
     /// As [`Supervisor::poll_event`].
-    pub fn poll_event_and_handle(&mut self) -> io::Result<Option<(Event, Option<OwnedFd>)>> {
+    pub fn poll_event_and_handle(&mut self) -> io::Result<Option<(ProcessEvent, Option<OwnedFd>)>> {
         match self.channel.as_mut().map(Channel::receive).transpose()? {
             Some(Received::Message(event, handles)) => {
                 Ok(Some((event, handles.into_iter().next())))
@@ -222,7 +223,7 @@ impl Supervisor {
     /// Sends something, if there is still somebody to hear it.
     fn tell(
         &mut self,
-        send: impl FnOnce(&mut Channel<Request, Event>) -> io::Result<()>,
+        send: impl FnOnce(&mut Channel<SupervisorRequest, ProcessEvent>) -> io::Result<()>,
     ) -> io::Result<()> {
         match self.channel.as_mut().map_or(Ok(()), send) {
             Err(error) if matches!(error.kind(), BrokenPipe | ConnectionReset) => Ok(()),

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::channel::Channel;
-use super::message::{Event, Life, Request, Spawn};
+use super::message::{Life, ProcessEvent, Spawn, SupervisorRequest};
 use crate::platform;
 
 /// Where programs find the run's directory. What is there otherwise, programs share in memory: it
@@ -61,10 +61,11 @@ impl Traced {
         life: Life,
         socket: BorrowedFd,
     ) -> io::Result<()> {
-        let mut channel: Channel<Event, Request> = Channel::new(socket.try_clone_to_owned()?)?;
+        let mut channel: Channel<ProcessEvent, SupervisorRequest> =
+            Channel::new(socket.try_clone_to_owned()?)?;
         swelkie_tracer::gate(command, move |handle: OwnedFd| {
             let pid = std::process::id().cast_signed();
-            channel.send(&Event::Spawned { life, pid }, vec![handle])
+            channel.send(&ProcessEvent::Spawned { life, pid }, vec![handle])
         });
         Ok(())
     }

@@ -4,18 +4,18 @@ use swelkie_checkers::canonical;
 use swelkie_nodes::ErrorCode;
 use swelkie_text::short;
 
-use super::request::{Answer, Request, malformed, unsupported};
+use super::request::{Request, ServiceReply, malformed, unsupported};
 
 /// An operation on one key. Values are JSON texts as their authors wrote them.
-pub(super) struct Operation<'a> {
+pub(super) struct KeyOperation<'a> {
     /// The key's canonical text: equal JSON values are equal keys.
     pub key: String,
     /// What is done to it.
-    pub action: Action<'a>,
+    pub action: KeyAction<'a>,
 }
 
 /// What is done to a key.
-pub(super) enum Action<'a> {
+pub(super) enum KeyAction<'a> {
     Read,
     Write {
         value: &'a str,
@@ -29,76 +29,79 @@ pub(super) enum Action<'a> {
 }
 
 /// What an action does to a key in a certain state.
-pub(super) struct Effect<'v> {
+pub(super) struct Transition<'v> {
     /// The answer it gets there.
-    pub answer: Answer<'v>,
+    pub answer: ServiceReply<'v>,
     /// The value it gives the key, if it gives it one.
     pub value: Option<&'v str>,
 }
 
-impl<'a> Operation<'a> {
+impl<'a> KeyOperation<'a> {
     /// The operation a request asks `service` for.
     ///
     /// # Errors
     /// With the answer, if the type is unknown, or the key is missing or malformed.
-    pub fn of(service: &str, request: &Request<'a>) -> Result<Operation<'a>, Answer<'static>> {
+    pub fn of(
+        service: &str,
+        request: &Request<'a>,
+    ) -> Result<KeyOperation<'a>, ServiceReply<'static>> {
         let kind = request.kind()?;
         let action = match &*kind {
-            "read" => Action::Read,
-            "write" => Action::Write {
+            "read" => KeyAction::Read,
+            "write" => KeyAction::Write {
                 value: request.value(),
             },
             "cas" => {
                 let ((from, to), create) = (request.exchange(), request.creates());
-                Action::Cas { from, to, create }
+                KeyAction::Cas { from, to, create }
             }
             other => return Err(unsupported(service, "read, write and cas", other)),
         };
         let key = canonical(request.key(&kind)?);
         let key = key.map_err(|error| malformed(format!("`key` cannot be a key: {error}")))?;
-        Ok(Operation { key, action })
+        Ok(KeyOperation { key, action })
     }
 }
 
-impl<'a> Action<'a> {
+impl<'a> KeyAction<'a> {
     /// What it does to a key whose value is `current`, none if the key is not there.
-    pub fn on<'v>(&self, current: Option<&'v str>) -> Effect<'v>
+    pub fn on<'v>(&self, current: Option<&'v str>) -> Transition<'v>
     where
         'a: 'v,
     {
-        let refused = |code, story: &str| Effect {
-            answer: Answer::Refused(code, story.to_owned()),
+        let refused = |code, story: &str| Transition {
+            answer: ServiceReply::Refused(code, story.to_owned()),
             value: None,
         };
         let absent = || refused(ErrorCode::KeyDoesNotExist, "key does not exist");
         match (self, current) {
-            (Action::Read, Some(value)) => Effect {
-                answer: Answer::Value(value),
+            (KeyAction::Read, Some(value)) => Transition {
+                answer: ServiceReply::Value(value),
                 value: None,
             },
-            (Action::Write { value }, _) => Effect {
-                answer: Answer::Done("write_ok"),
+            (KeyAction::Write { value }, _) => Transition {
+                answer: ServiceReply::Done("write_ok"),
                 value: Some(value),
             },
-            (Action::Cas { from, to, .. }, Some(value)) if same(value, from) => Effect {
-                answer: Answer::Done("cas_ok"),
+            (KeyAction::Cas { from, to, .. }, Some(value)) if same(value, from) => Transition {
+                answer: ServiceReply::Done("cas_ok"),
                 value: Some(to),
             },
-            (Action::Cas { from, .. }, Some(value)) => {
+            (KeyAction::Cas { from, .. }, Some(value)) => {
                 let (value, from) = (short(value), short(from));
                 let story = format!("current value {value} is not {from}");
                 refused(ErrorCode::PreconditionFailed, &story)
             }
             (
-                Action::Cas {
+                KeyAction::Cas {
                     to, create: true, ..
                 },
                 None,
-            ) => Effect {
-                answer: Answer::Done("cas_ok"),
+            ) => Transition {
+                answer: ServiceReply::Done("cas_ok"),
                 value: Some(to),
             },
-            (Action::Read | Action::Cas { .. }, None) => absent(),
+            (KeyAction::Read | KeyAction::Cas { .. }, None) => absent(),
         }
     }
 }

@@ -5,7 +5,7 @@ use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Rng};
 
 use super::Service;
-use super::kv::Operation;
+use super::kv::KeyOperation;
 use super::request::respond;
 
 /// The linearizable store.
@@ -22,7 +22,7 @@ impl Service for LinKv {
 
     fn handle(&mut self, _client: Endpoint, body: &Body, _rng: &mut Rng) -> Body {
         respond(body, |request| {
-            let Operation { key, action } = Operation::of("lin-kv", request)?;
+            let KeyOperation { key, action } = KeyOperation::of("lin-kv", request)?;
             let effect = action.on(self.values.get(&key).map(|value| &**value));
             let reply = request.reply(&effect.answer);
             if let Some(value) = effect.value.map(Box::from) {

@@ -4,7 +4,7 @@ use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Rng};
 
 use super::Service;
-use super::request::{Answer, respond, unsupported};
+use super::request::{ServiceReply, respond, unsupported};
 
 /// The timestamp oracle.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl Service for LinTso {
             }
             let timestamp = self.next;
             self.next += 1;
-            Ok(request.reply(&Answer::Timestamp(timestamp)))
+            Ok(request.reply(&ServiceReply::Timestamp(timestamp)))
         })
     }
 }

@@ -19,7 +19,7 @@ use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Rng};
 
 use super::Service;
-use super::kv::{Action, Operation};
+use super::kv::{KeyAction, KeyOperation};
 use super::request::respond;
 
 /// The last-write-wins store.
@@ -59,8 +59,8 @@ impl Service for LwwKv {
         }
         let replica: &mut Replica = &mut self.replicas[serving];
         respond(body, |request| {
-            let Operation { key, mut action } = Operation::of("lww-kv", request)?;
-            if let Action::Cas { create, .. } = &mut action {
+            let KeyOperation { key, mut action } = KeyOperation::of("lww-kv", request)?;
+            if let KeyAction::Cas { create, .. } = &mut action {
                 *create = false;
             }
             let effect = action.on(replica.values.get(&key).map(|stamped| &*stamped.value));

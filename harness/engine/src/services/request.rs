@@ -32,7 +32,7 @@ pub(super) struct Request<'a> {
 /// Reads a request and lets `serve` answer it.
 pub(super) fn respond(
     body: &Body,
-    serve: impl FnOnce(&Request) -> Result<Body, Answer<'static>>,
+    serve: impl FnOnce(&Request) -> Result<Body, ServiceReply<'static>>,
 ) -> Body {
     match body.parse::<Request>() {
         Ok(request) => serve(&request).unwrap_or_else(|refused| request.reply(&refused)),
@@ -45,7 +45,7 @@ pub(super) fn respond(
 }
 
 /// What a service answers.
-pub(super) enum Answer<'v> {
+pub(super) enum ServiceReply<'v> {
     /// `read_ok` with this JSON text as its value.
     Value(&'v str),
     /// `ts_ok` with this timestamp.
@@ -61,7 +61,7 @@ impl<'a> Request<'a> {
     ///
     /// # Errors
     /// With the answer, if it is missing or not a string.
-    pub fn kind(&self) -> Result<Cow<'a, str>, Answer<'static>> {
+    pub fn kind(&self) -> Result<Cow<'a, str>, ServiceReply<'static>> {
         let Some(kind) = self.kind else {
             return Err(malformed("`type` is missing".to_owned()));
         };
@@ -74,7 +74,7 @@ impl<'a> Request<'a> {
     ///
     /// # Errors
     /// With the answer, if it is missing.
-    pub fn key(&self, kind: &str) -> Result<&'a str, Answer<'static>> {
+    pub fn key(&self, kind: &str) -> Result<&'a str, ServiceReply<'static>> {
         let missing = || malformed(format!("a {kind} wants `key`, which is missing"));
         self.key.map(RawValue::get).ok_or_else(missing)
     }
@@ -98,23 +98,23 @@ impl<'a> Request<'a> {
     }
 
     /// The reply that gives this answer to this request.
-    pub fn reply(&self, answer: &Answer) -> Body {
+    pub fn reply(&self, answer: &ServiceReply) -> Body {
         answer.body(self.msg_id)
     }
 }
 
 /// The answer to a request that cannot be understood.
-pub(super) fn malformed(story: String) -> Answer<'static> {
-    Answer::Refused(ErrorCode::MalformedRequest, story)
+pub(super) fn malformed(story: String) -> ServiceReply<'static> {
+    ServiceReply::Refused(ErrorCode::MalformedRequest, story)
 }
 
 /// The answer to a request of a type the service does not know.
-pub(super) fn unsupported(service: &str, knows: &str, kind: &str) -> Answer<'static> {
+pub(super) fn unsupported(service: &str, knows: &str, kind: &str) -> ServiceReply<'static> {
     let story = format!("{service} answers {knows}, not {}", short(kind));
-    Answer::Refused(ErrorCode::NotSupported, story)
+    ServiceReply::Refused(ErrorCode::NotSupported, story)
 }
 
-impl Answer<'_> {
+impl ServiceReply<'_> {
     fn body(&self, msg_id: Option<&RawValue>) -> Body {
         #[derive(Serialize)]
         struct Error<'a> {
@@ -123,10 +123,10 @@ impl Answer<'_> {
             text: &'a str,
         }
         let body = match self {
-            Answer::Value(value) => plain(format!(r#"{{"type":"read_ok","value":{value}}}"#)),
-            Answer::Timestamp(ts) => plain(format!(r#"{{"type":"ts_ok","ts":{ts}}}"#)),
-            Answer::Done(kind) => plain(format!(r#"{{"type":"{kind}"}}"#)),
-            Answer::Refused(code, text) => Body::encode(&Error {
+            ServiceReply::Value(value) => plain(format!(r#"{{"type":"read_ok","value":{value}}}"#)),
+            ServiceReply::Timestamp(ts) => plain(format!(r#"{{"type":"ts_ok","ts":{ts}}}"#)),
+            ServiceReply::Done(kind) => plain(format!(r#"{{"type":"{kind}"}}"#)),
+            ServiceReply::Refused(code, text) => Body::encode(&Error {
                 r#type: "error",
                 code: code.code(),
                 text,

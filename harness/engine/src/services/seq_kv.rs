@@ -26,7 +26,7 @@ use swelkie_network::Endpoint;
 use swelkie_nodes::{Body, Rng};
 
 use super::Service;
-use super::kv::{Action, Effect, Operation, same};
+use super::kv::{KeyAction, KeyOperation, Transition, same};
 use super::request::respond;
 
 /// The number of a state: how many changes led to it.
@@ -66,7 +66,7 @@ impl Service for SeqKv {
 
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body {
         respond(body, |request| {
-            let Operation { key, action } = Operation::of("seq-kv", request)?;
+            let KeyOperation { key, action } = KeyOperation::of("seq-kv", request)?;
             let drawn = self.draw(client, rng);
             if let Some(effect) = self.without_change(&key, &action, drawn) {
                 let reply = request.reply(&effect.answer);
@@ -125,9 +125,9 @@ impl SeqKv {
     fn without_change<'v>(
         &'v self,
         key: &str,
-        action: &Action<'v>,
+        action: &KeyAction<'v>,
         state: State,
-    ) -> Option<Effect<'v>> {
+    ) -> Option<Transition<'v>> {
         let current = self.value(key, state);
         let effect = action.on(current);
         let unchanged = match (effect.value, current) {

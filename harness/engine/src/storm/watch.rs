@@ -31,14 +31,14 @@ const LINKS: u64 = 20;
 pub(crate) struct Watch {
     limit: u64,
     /// By node.
-    waits: Vec<Wait>,
+    waits: Vec<RequestWait>,
     /// When so many messages are in the network they are looked at.
     next_look: u64,
 }
 
 /// What a node was handed behind a client's request.
 #[derive(Default)]
-struct Wait {
+struct RequestWait {
     /// Who waits for an answer: the one whose request came first, and who asked later.
     clients: Vec<Endpoint>,
     since: Time,
@@ -59,7 +59,7 @@ impl Watch {
     pub fn new(limit: u64, nodes: u32) -> Watch {
         Watch {
             limit,
-            waits: (0..nodes).map(|_| Wait::default()).collect(),
+            waits: (0..nodes).map(|_| RequestWait::default()).collect(),
             next_look: limit,
         }
     }
@@ -153,7 +153,7 @@ impl Watch {
     /// The storm that goes on, if one does: a node has more copies to read than ever before,
     /// and some node answers its clients behind copies.
     pub fn rages(&self) -> Option<&StormEvidence> {
-        let busy = |wait: &Wait| wait.before.max(copies(wait.last.as_ref())) >= BUSY;
+        let busy = |wait: &RequestWait| wait.before.max(copies(wait.last.as_ref())) >= BUSY;
         if !self.waits.iter().any(busy) {
             return None;
         }
@@ -171,7 +171,7 @@ impl Watch {
     }
 }
 
-impl Wait {
+impl RequestWait {
     /// Counts a copy; what there are most of if this is one of them.
     fn count(
         &mut self,

@@ -9,7 +9,7 @@ use super::{Estimate, number, outward};
 /// A value as it is printed somewhere, whose last digit says how exactly it is known:
 /// `.037`, `5.8e-4`, `12.30`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Target {
+pub struct ExpectedValue {
     text: String,
     value: f64,
     unit: f64,
@@ -27,7 +27,7 @@ pub enum Agreement {
     Undecided(String),
 }
 
-impl Target {
+impl ExpectedValue {
     /// The value printed.
     #[must_use]
     pub fn value(&self) -> f64 {
@@ -96,7 +96,7 @@ impl Target {
     }
 }
 
-impl fmt::Display for Target {
+impl fmt::Display for ExpectedValue {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&self.text)
     }
@@ -121,10 +121,10 @@ impl fmt::Display for TargetError {
 
 impl std::error::Error for TargetError {}
 
-impl FromStr for Target {
+impl FromStr for ExpectedValue {
     type Err = TargetError;
 
-    fn from_str(text: &str) -> Result<Target, TargetError> {
+    fn from_str(text: &str) -> Result<ExpectedValue, TargetError> {
         parts(text).ok_or_else(|| TargetError {
             text: text.to_owned(),
         })
@@ -132,7 +132,7 @@ impl FromStr for Target {
 }
 
 /// Sign, digits, point, digits, exponent; more than `f64`'s own grammar refuses.
-fn parts(text: &str) -> Option<Target> {
+fn parts(text: &str) -> Option<ExpectedValue> {
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i32>().ok()?),
         None => (text, 0),
@@ -152,7 +152,7 @@ fn parts(text: &str) -> Option<Target> {
     let unit: f64 = format!("1e{}", exponent.checked_sub(places)?)
         .parse()
         .ok()?;
-    (value.is_finite() && unit.is_normal()).then(|| Target {
+    (value.is_finite() && unit.is_normal()).then(|| ExpectedValue {
         text: text.to_owned(),
         value,
         unit,

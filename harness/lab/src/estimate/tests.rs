@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn target(text: &str) -> Target {
+fn target(text: &str) -> ExpectedValue {
     text.parse().expect("a target")
 }
 
@@ -42,7 +42,7 @@ fn what_is_no_decimal_number_is_refused_with_examples() {
         "", ".", "-", "1.", "e3", "1e", "1e2.5", "nan", "inf", "0x1", "1 %", "~13", "1_000",
         "1e999", "1e-400", "--1", "+1",
     ] {
-        let error = text.parse::<Target>().expect_err(text);
+        let error = text.parse::<ExpectedValue>().expect_err(text);
         assert!(
             error
                 .to_string()

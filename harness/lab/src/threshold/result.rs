@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_nodes::Seed;
 
 use super::{Ladder, Search};
-use crate::estimate::{Agreement, Estimate, Target};
+use crate::estimate::{Agreement, Estimate, ExpectedValue};
 use crate::interval::{Confidence, Proportion};
 use crate::result::VERSION;
 
@@ -81,7 +81,7 @@ impl Threshold {
             ladder: search.ladder,
             nodes: search.cell.nodes,
             target: search.target,
-            expect: search.expect.as_ref().map(Target::to_string),
+            expect: search.expect.as_ref().map(ExpectedValue::to_string),
             theory: search.theory(),
             range,
             there: tried.get(&range[1]).copied(),
@@ -119,7 +119,7 @@ impl Threshold {
     #[must_use]
     pub fn judge(&self) -> Option<Agreement> {
         let printed = self.expect.as_ref()?;
-        let target: Target = printed.parse().ok()?;
+        let target: ExpectedValue = printed.parse().ok()?;
         let [low, high] = self.values().map(|value| value.unwrap_or(f64::INFINITY));
         let (within, narrow) = match self.ladder {
             Ladder::Counts(_) => (

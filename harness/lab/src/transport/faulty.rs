@@ -7,17 +7,17 @@
 
 use std::collections::VecDeque;
 
-use swelkie_network::faults::{Action, Edge, Plan, ProcessFault};
+use swelkie_network::faults::{Action, FaultEdge, Plan, ProcessFault};
 use swelkie_network::{
-    Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network, Packet,
-    Sent, Settings,
+    Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
+    NetworkSettings, Packet, Sent,
 };
 use swelkie_nodes::strategy::{Peer, Rumor, Tag};
 use swelkie_nodes::{Seed, Time};
 
-use super::{Access, Transport, Uplink};
+use super::{ClientAccess, Transport, Uplink};
 use crate::conditions::Conditions;
-use crate::members::{Members, Timer};
+use crate::members::{MemberTimer, Members};
 
 /// The fault that loses messages all the time.
 pub const LOSS: FaultId = FaultId(u32::MAX);
@@ -25,13 +25,13 @@ pub const LOSS: FaultId = FaultId(u32::MAX);
 /// See the module.
 #[derive(Debug)]
 pub struct Faulty {
-    settings: Settings,
+    settings: NetworkSettings,
     loss: f64,
     /// What is queued there leaves even if the node is killed, as from a real one.
     uplink: Uplink,
     plan: Plan,
     /// Begins and ends of faults, and how many of them happened.
-    steps: Vec<(u64, Edge, usize)>,
+    steps: Vec<(u64, FaultEdge, usize)>,
     next_step: usize,
     /// By fault: whether it stops nodes for good.
     for_good: Vec<bool>,
@@ -82,7 +82,7 @@ impl Faulty {
     /// If the loss is not a probability.
     pub fn new(conditions: &Conditions) -> Self {
         let plan = conditions.faults.as_deref().cloned().unwrap_or_default();
-        let settings = Settings {
+        let settings = NetworkSettings {
             layout: Layout {
                 nodes: conditions.nodes,
                 services: 0,
@@ -210,25 +210,25 @@ impl Transport for Faulty {
         {
             self.next_step += 1;
             match edge {
-                Edge::Begin => self.begin(members, index),
-                Edge::End => self.end(members, index),
+                FaultEdge::Begin => self.begin(members, index),
+                FaultEdge::End => self.end(members, index),
             }
         }
     }
 
-    fn accept(&mut self, node: Peer, rumor: Rumor) -> Access {
+    fn accept(&mut self, node: Peer, rumor: Rumor) -> ClientAccess {
         let state = self.state(node);
         if !state.is_up() {
-            Access::Refused
+            ClientAccess::Refused
         } else if state.pauses > 0 {
             state.waiting.push_back(Waiting::Broadcast(rumor));
-            Access::Waits
+            ClientAccess::Waits
         } else {
-            Access::Open
+            ClientAccess::Open
         }
     }
 
-    fn lets_fire(&mut self, timer: Timer) -> bool {
+    fn lets_fire(&mut self, timer: MemberTimer) -> bool {
         let state = self.state(timer.node);
         if state.incarnation != timer.incarnation || !state.is_up() {
             return false;
@@ -360,7 +360,7 @@ impl Faulty {
         let overdue = std::mem::take(&mut state.overdue);
         let waiting = std::mem::take(&mut state.waiting);
         for tag in overdue {
-            members.fire(Timer {
+            members.fire(MemberTimer {
                 node,
                 tag,
                 incarnation,

@@ -22,7 +22,7 @@ use swelkie_nodes::strategy::{Peer, Rumor};
 use swelkie_nodes::{Rng, Seed, Time};
 
 use super::conditions::Conditions;
-use super::members::{Members, Timer};
+use super::members::{MemberTimer, Members};
 
 pub use faulty::Faulty;
 pub use random::Random;
@@ -56,14 +56,14 @@ pub trait Transport {
 
     /// Whether a client can give a node a rumor now.
     #[inline]
-    fn accept(&mut self, node: Peer, rumor: Rumor) -> Access {
+    fn accept(&mut self, node: Peer, rumor: Rumor) -> ClientAccess {
         let _ = (node, rumor);
-        Access::Open
+        ClientAccess::Open
     }
 
     /// Whether a timer may fire now; if not, it is kept for later or for never.
     #[inline]
-    fn lets_fire(&mut self, timer: Timer) -> bool {
+    fn lets_fire(&mut self, timer: MemberTimer) -> bool {
         let _ = timer;
         true
     }
@@ -71,7 +71,7 @@ pub trait Transport {
 
 /// Whether a client can give a node a rumor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum ClientAccess {
     /// Yes.
     Open,
     /// It is handed over later.

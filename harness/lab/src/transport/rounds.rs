@@ -33,12 +33,12 @@ pub struct Rounds {
 
 #[derive(Debug, Default)]
 struct List {
-    messages: Vec<InFlight>,
+    messages: Vec<RoundInFlight>,
     dests: Vec<Peer>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct InFlight {
+struct RoundInFlight {
     due: Time,
     message: u32,
     count: u32,
@@ -108,7 +108,7 @@ impl Transport for Rounds {
                     members.nodes.copies(message, -lost.cast_signed());
                 }
             }
-            self.writing.messages.push(InFlight {
+            self.writing.messages.push(RoundInFlight {
                 due,
                 message,
                 count,
@@ -124,7 +124,7 @@ impl Transport for Rounds {
             std::mem::swap(&mut self.reading, &mut self.writing);
             (self.messages_read, self.dests_read) = (0, 0);
         }
-        while let Some(&InFlight {
+        while let Some(&RoundInFlight {
             due,
             message,
             count,

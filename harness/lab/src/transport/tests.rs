@@ -15,7 +15,7 @@ use super::*;
 use crate::cluster::{AnyTransport, Cluster};
 use crate::conditions::Conditions;
 use crate::typed::Typed;
-use crate::{Broadcast, End, Neighbourhoods, Origin, Traffic, Trial};
+use crate::{Broadcast, End, Neighbourhoods, Origin, Trial, TrialTraffic};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -226,7 +226,7 @@ fn line(nodes: u32) -> Arc<Neighbourhoods> {
 /// Five nodes in a line, 10 ms apart, rumors at n0 at 0 ms and at 100 ms, and this schedule.
 fn under(schedule: &str) -> Conditions {
     let file = faults::parse("faults.toml", schedule).unwrap_or_else(|error| panic!("{error}"));
-    let members = faults::Cluster {
+    let members = faults::Participants {
         nodes: (0..5)
             .map(|node| NodeId::from(format!("n{node}")))
             .collect(),
@@ -295,7 +295,7 @@ fn a_hold_delays_and_a_copy_is_delivered_again() {
     let trial = flood(&fault(
         "kind = \"duplicate\"\nprobability = \"100%\"\nat = \"0s\"\nfor = \"50ms\"",
     ));
-    let Traffic { sent, received, .. } = trial.traffic;
+    let TrialTraffic { sent, received, .. } = trial.traffic;
     assert_eq!((sent, received), (8, 12));
 }
 
@@ -418,7 +418,7 @@ fn as_many_messages_are_lost_as_the_probability_says() {
     conditions.neighbours = None;
     conditions.loss = 0.1;
     let mut cluster = Cluster::new("flood", &conditions).expect("a strategy");
-    let Traffic {
+    let TrialTraffic {
         sent,
         dropped,
         received,

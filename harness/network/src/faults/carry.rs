@@ -3,14 +3,16 @@
 use rustc_hash::FxHashSet;
 
 use super::resolve::acts;
-use super::{Action, Cluster, Fault, PermanentFault, Plan, Schedule, Scope, describe, sides_of};
+use super::{
+    Action, Fault, Participants, PermanentFault, Plan, Schedule, Scope, describe, sides_of,
+};
 use crate::{Endpoint, EndpointSet, Links};
 
 impl Plan {
     /// The same faults among those who are in `to` as well, by name, as far as they still do
     /// something and begin before its time is over.
     #[must_use]
-    pub fn carried(&self, from: &Cluster, to: &Cluster) -> Plan {
+    pub fn carried(&self, from: &Participants, to: &Participants) -> Plan {
         let carrier = Carrier { from, to };
         let fault = |fault: &Fault| {
             let action = carrier.action(&fault.action)?;
@@ -42,8 +44,8 @@ impl Plan {
 }
 
 struct Carrier<'a> {
-    from: &'a Cluster,
-    to: &'a Cluster,
+    from: &'a Participants,
+    to: &'a Participants,
 }
 
 impl Carrier<'_> {

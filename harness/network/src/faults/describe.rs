@@ -1,15 +1,15 @@
 //! Faults in few words, for progress and evidence: `cut n0 | n1 n2`, `kill n3`,
 //! `loss 25% between nodes`.
 
-use super::kinds::Effect;
-use super::{Action, Cluster};
+use super::kinds::FaultEffect;
+use super::{Action, Participants};
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
 /// More names than this are counted, not listed.
 const LISTED: usize = 8;
 
 /// What an action does and where.
-pub(super) fn action(action: &Action, cluster: &Cluster) -> String {
+pub(super) fn action(action: &Action, cluster: &Participants) -> String {
     match action {
         Action::Link { links, fault } => link_fault(fault, links, cluster),
         Action::Process { nodes, forever, .. } => {
@@ -21,8 +21,8 @@ pub(super) fn action(action: &Action, cluster: &Cluster) -> String {
 }
 
 /// What is done to which links.
-pub(super) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Cluster) -> String {
-    let what = Effect::Link(fault.clone()).words();
+pub(super) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Participants) -> String {
+    let what = FaultEffect::Link(fault.clone()).words();
     match fault {
         LinkFault::Cut | LinkFault::Hold => format!("{what} {}", separated(links, cluster)),
         _ => format!("{what} {}", place(links, cluster)),
@@ -30,7 +30,7 @@ pub(super) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Cluster) ->
 }
 
 /// Who no longer hears whom.
-fn separated(links: &Links, cluster: &Cluster) -> String {
+fn separated(links: &Links, cluster: &Participants) -> String {
     match links {
         Links::Between { from, to } => format!("{} → {}", set(from, cluster), set(to, cluster)),
         Links::Both(a, b)
@@ -46,7 +46,7 @@ fn separated(links: &Links, cluster: &Cluster) -> String {
 }
 
 /// Where something acts that does not separate.
-fn place(links: &Links, cluster: &Cluster) -> String {
+fn place(links: &Links, cluster: &Participants) -> String {
     let layout = cluster.layout();
     let nodes = EndpointSet::nodes(layout);
     // Clients all stand above the services: one end more stands for them.
@@ -70,7 +70,7 @@ fn place(links: &Links, cluster: &Cluster) -> String {
     }
 }
 
-fn split(sides: &[u16], cluster: &Cluster) -> Vec<String> {
+fn split(sides: &[u16], cluster: &Participants) -> Vec<String> {
     super::sides_of(sides)
         .iter()
         .map(|side| {
@@ -81,7 +81,7 @@ fn split(sides: &[u16], cluster: &Cluster) -> Vec<String> {
 }
 
 /// `n0 deaf to n2 n3, n1 deaf to n3 n4, …`
-fn hearing(deaf: &[EndpointSet], cluster: &Cluster) -> String {
+fn hearing(deaf: &[EndpointSet], cluster: &Participants) -> String {
     let told: Vec<String> = deaf
         .iter()
         .enumerate()
@@ -95,12 +95,12 @@ fn hearing(deaf: &[EndpointSet], cluster: &Cluster) -> String {
     }
 }
 
-fn list(nodes: &[usize], cluster: &Cluster) -> String {
+fn list(nodes: &[usize], cluster: &Participants) -> String {
     let names: Vec<&str> = nodes.iter().map(|&node| cluster.name(node)).collect();
     shorten(&names)
 }
 
-fn set(set: &EndpointSet, cluster: &Cluster) -> String {
+fn set(set: &EndpointSet, cluster: &Participants) -> String {
     if *set == EndpointSet::nodes(cluster.layout()) && cluster.nodes.len() > 1 {
         return "all nodes".to_owned();
     }
@@ -108,7 +108,7 @@ fn set(set: &EndpointSet, cluster: &Cluster) -> String {
 }
 
 /// The names in a set: nodes, services, `clients`.
-pub(super) fn members<'a>(set: &EndpointSet, cluster: &'a Cluster) -> Vec<&'a str> {
+pub(super) fn members<'a>(set: &EndpointSet, cluster: &'a Participants) -> Vec<&'a str> {
     let ends = cluster.nodes.len() + cluster.services.len();
     let named = (0..ends).filter(|&end| set.contains(Endpoint(end as u32)));
     let clients = set.contains(Endpoint(u32::MAX)).then_some("clients");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use swelkie_text::toml::Spanned;
 use swelkie_text::{closest, either};
 
-use super::kinds::{Effect, Kind};
+use super::kinds::{FaultEffect, FaultKind};
 use crate::{Latency, LinkFault};
 use swelkie_text::mistake::Source;
 
@@ -14,7 +14,7 @@ use swelkie_text::mistake::Source;
 #[derive(Clone, Debug, Default)]
 pub struct File {
     pub(super) source: Source,
-    pub(super) network: Network,
+    pub(super) network: NetworkSection,
     pub(super) groups: Vec<Group>,
     pub(super) faults: Vec<FaultEntry>,
     pub(super) random: Vec<RandomFaults>,
@@ -53,8 +53,8 @@ impl File {
             .map(str::trim)
             .filter(|word| !word.is_empty())
         {
-            let kind = Kind::parse(word).ok_or_else(|| {
-                let names = Kind::ALL.map(Kind::name);
+            let kind = FaultKind::parse(word).ok_or_else(|| {
+                let names = FaultKind::ALL.map(FaultKind::name);
                 let guess = closest(word, names).map(|name| format!("did you mean {name}? "));
                 let guess = guess.unwrap_or_default();
                 format!(
@@ -79,17 +79,17 @@ impl File {
 
 /// `[network]`
 #[derive(Clone, Debug, Default)]
-pub(super) struct Network {
+pub(super) struct NetworkSection {
     pub(super) latency: Option<Latency>,
     pub(super) client_latency: Option<Latency>,
     /// What all links between nodes are like, in the order it is written back.
     pub(super) everywhere: Vec<LinkFault>,
-    pub(super) links: Vec<Link>,
+    pub(super) links: Vec<LinkSection>,
 }
 
 /// `[[network.link]]`
 #[derive(Clone, Debug)]
-pub(super) struct Link {
+pub(super) struct LinkSection {
     pub(super) place: Place,
     pub(super) faults: Vec<LinkFault>,
     pub(super) span: std::ops::Range<usize>,
@@ -105,19 +105,19 @@ pub(super) struct Group {
 /// `[[fault]]`
 #[derive(Clone, Debug)]
 pub(super) struct FaultEntry {
-    pub(super) kind: Spanned<Kind>,
+    pub(super) kind: Spanned<FaultKind>,
     pub(super) name: Option<Spanned<String>>,
     pub(super) at: Spanned<Duration>,
     pub(super) lasts: Option<Duration>,
     pub(super) every: Option<Spanned<Duration>>,
     pub(super) place: Place,
-    pub(super) effect: Effect,
+    pub(super) effect: FaultEffect,
     pub(super) forever: bool,
 }
 
 /// Names, or a word for a random choice.
 #[derive(Clone, Debug)]
-pub(super) enum Names {
+pub(super) enum NameList {
     /// A string that stands alone: a name, or a word such as `majority`.
     One(String),
     /// A list: names only.
@@ -129,19 +129,19 @@ pub(super) enum Names {
 pub(super) enum Place {
     /// Not said: every link between nodes.
     Anywhere,
-    Targets(Spanned<Names>),
-    Between(Spanned<Names>, Spanned<Names>),
-    FromTo(Option<Spanned<Names>>, Option<Spanned<Names>>),
+    Targets(Spanned<NameList>),
+    Between(Spanned<NameList>, Spanned<NameList>),
+    FromTo(Option<Spanned<NameList>>, Option<Spanned<NameList>>),
     Sides(Vec<Vec<Spanned<String>>>),
-    Deaf(Vec<(Spanned<String>, Spanned<Names>)>),
+    Deaf(Vec<(Spanned<String>, Spanned<NameList>)>),
 }
 
 impl Place {
     /// Whether a word says where.
     fn is_random(&self) -> bool {
-        let drawn = |names: &Spanned<Names>| match names.get_ref() {
-            Names::One(text) => Word::parse(text).is_some_and(|word| word != Word::All),
-            Names::List(_) => false,
+        let drawn = |names: &Spanned<NameList>| match names.get_ref() {
+            NameList::One(text) => Word::parse(text).is_some_and(|word| word != Word::All),
+            NameList::List(_) => false,
         };
         match self {
             Place::Anywhere | Place::Sides(_) => false,
@@ -194,9 +194,9 @@ impl Word {
 
     /// Whether it can be said of this kind: a cut needs someone on the other side,
     /// and only what separates can go around in a ring.
-    pub(super) fn suits(self, kind: Kind) -> bool {
+    pub(super) fn suits(self, kind: FaultKind) -> bool {
         match self {
-            Word::MajoritiesRing => matches!(kind, Kind::Partition | Kind::Hold),
+            Word::MajoritiesRing => matches!(kind, FaultKind::Partition | FaultKind::Hold),
             Word::All => !kind.separates(),
             _ => true,
         }
@@ -209,7 +209,7 @@ impl Word {
 pub(super) struct RandomFaults {
     /// The faults are named `random-kill-1` or `nemesis-kill-1`.
     pub(super) prefix: &'static str,
-    pub(super) kinds: Vec<Kind>,
+    pub(super) kinds: Vec<FaultKind>,
     /// Where the kinds are said, if in a file.
     pub(super) span: Option<std::ops::Range<usize>>,
     pub(super) interval: Duration,
@@ -218,14 +218,14 @@ pub(super) struct RandomFaults {
     /// None: what suits the kind.
     pub(super) targets: Option<Vec<Word>>,
     /// What those do that the file says how much of; the others do the usual.
-    pub(super) effects: Vec<Effect>,
+    pub(super) effects: Vec<FaultEffect>,
 }
 
 /// Mean time between the begin of a random fault and its end, and until the next begins.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(10);
 
 impl RandomFaults {
-    pub(super) fn new(prefix: &'static str, kinds: Vec<Kind>) -> RandomFaults {
+    pub(super) fn new(prefix: &'static str, kinds: Vec<FaultKind>) -> RandomFaults {
         RandomFaults {
             prefix,
             kinds,
@@ -239,7 +239,7 @@ impl RandomFaults {
     }
 
     /// What a fault of this kind does.
-    pub(super) fn effect(&self, kind: Kind) -> Effect {
+    pub(super) fn effect(&self, kind: FaultKind) -> FaultEffect {
         let said = self.effects.iter().find(|effect| effect.told().0 == kind);
         said.cloned().unwrap_or_else(|| kind.usual())
     }

@@ -1,7 +1,7 @@
 //! The kinds of faults: all that is to be said of one, once.
 //!
 //! The file's reader and writer, its messages and its schema, the words in reports and random
-//! faults follow from this table. A new kind is a row here and a line in [`Effect::parts`];
+//! faults follow from this table. A new kind is a row here and a line in [`FaultEffect::parts`];
 //! what it does stands in the network, or for processes in the engine and its drivers.
 
 use std::fmt;
@@ -10,12 +10,12 @@ use std::time::Duration;
 use swelkie_text::units::{exact_duration, exact_fraction, exact_rate};
 
 use super::file::Word;
-use super::spec::{Key, Value, key, required};
+use super::spec::{TableKey, Value, key, required};
 use crate::{Latency, LinkFault};
 
 /// A kind of fault, as the file names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Kind {
+pub enum FaultKind {
     /// A two-way cut.
     Partition,
     /// A cut in one direction.
@@ -50,7 +50,7 @@ pub enum Kind {
 
 /// What a fault does, without where.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Effect {
+pub enum FaultEffect {
     /// To links.
     Link(LinkFault),
     /// To processes.
@@ -106,9 +106,9 @@ struct KindSpec {
     /// The keys that may say where.
     places: &'static [&'static str],
     /// The keys that say how much.
-    keys: &'static [Key],
+    keys: &'static [TableKey],
     /// A random one, unless the file says how much.
-    usual: Effect,
+    usual: FaultEffect,
     /// Whom a random one hits, unless the file says so.
     words: &'static [Word],
 }
@@ -118,43 +118,43 @@ const DIRECTED: &[&str] = &["from", "to"];
 const LINKS: &[&str] = &["targets", "between", "from", "to", "sides", "deaf"];
 const NODES: &[&str] = &["targets"];
 
-const PROBABILITY: Key = required(
+const PROBABILITY: TableKey = required(
     "probability",
     Value::Probability,
     "How likely for each message.",
 );
-const DELAY: Key = required("delay", Value::Latency, "By how much.");
-const LATENCY: Key = required("latency", Value::Latency, "The latency meanwhile.");
-const AHEAD: Key = required(
+const DELAY: TableKey = required("delay", Value::Latency, "By how much.");
+const LATENCY: TableKey = required("latency", Value::Latency, "The latency meanwhile.");
+const AHEAD: TableKey = required(
     "ahead",
     Value::Duration,
     "How much later it is by these clocks.",
 );
-const DRIFT: Key = key(
+const DRIFT: TableKey = key(
     "drift",
     Value::Probability,
     "How much faster they are; not at all by default.",
 );
-const BANDWIDTH: Key = required("bandwidth", Value::Rate, "Bytes per second.");
+const BANDWIDTH: TableKey = required("bandwidth", Value::Rate, "Bytes per second.");
 
-impl Kind {
+impl FaultKind {
     /// Every kind.
-    pub const ALL: [Kind; 15] = [
-        Kind::Partition,
-        Kind::OneWay,
-        Kind::Hold,
-        Kind::Loss,
-        Kind::Duplicate,
-        Kind::Reorder,
-        Kind::Latency,
-        Kind::Slow,
-        Kind::Bandwidth,
-        Kind::Kill,
-        Kind::Stop,
-        Kind::Pause,
-        Kind::Restart,
-        Kind::Power,
-        Kind::Clock,
+    pub const ALL: [FaultKind; 15] = [
+        FaultKind::Partition,
+        FaultKind::OneWay,
+        FaultKind::Hold,
+        FaultKind::Loss,
+        FaultKind::Duplicate,
+        FaultKind::Reorder,
+        FaultKind::Latency,
+        FaultKind::Slow,
+        FaultKind::Bandwidth,
+        FaultKind::Kill,
+        FaultKind::Stop,
+        FaultKind::Pause,
+        FaultKind::Restart,
+        FaultKind::Power,
+        FaultKind::Clock,
     ];
 
     fn row(self) -> KindSpec {
@@ -165,7 +165,7 @@ impl Kind {
             doc,
             places: LINKS,
             keys,
-            usual: Effect::Link(fault),
+            usual: FaultEffect::Link(fault),
             words: &[All],
         };
         let process = |name, doc, fault| KindSpec {
@@ -173,11 +173,11 @@ impl Kind {
             doc,
             places: NODES,
             keys: &[],
-            usual: Effect::Process(fault),
+            usual: FaultEffect::Process(fault),
             words: &[Random, One, MinorityThird, Minority, Majority, All],
         };
         match self {
-            Kind::Partition => KindSpec {
+            FaultKind::Partition => KindSpec {
                 places: SEPARATED,
                 words: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
@@ -187,7 +187,7 @@ impl Kind {
                     LinkFault::Cut,
                 )
             },
-            Kind::OneWay => KindSpec {
+            FaultKind::OneWay => KindSpec {
                 places: DIRECTED,
                 words: &[One, MinorityThird, Minority, Majority],
                 ..link(
@@ -197,7 +197,7 @@ impl Kind {
                     LinkFault::Cut,
                 )
             },
-            Kind::Hold => KindSpec {
+            FaultKind::Hold => KindSpec {
                 words: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
                     "hold",
@@ -206,19 +206,19 @@ impl Kind {
                     LinkFault::Hold,
                 )
             },
-            Kind::Loss => link(
+            FaultKind::Loss => link(
                 "loss",
                 "Each message is lost with a probability.",
                 &[PROBABILITY],
                 LinkFault::Loss(0.2),
             ),
-            Kind::Duplicate => link(
+            FaultKind::Duplicate => link(
                 "duplicate",
                 "Each message is delivered twice with a probability.",
                 &[PROBABILITY],
                 LinkFault::Duplicate(0.2),
             ),
-            Kind::Reorder => link(
+            FaultKind::Reorder => link(
                 "reorder",
                 "Each message is delayed with a probability, so that later ones overtake it.",
                 &[PROBABILITY, DELAY],
@@ -227,13 +227,13 @@ impl Kind {
                     delay: ms(100),
                 },
             ),
-            Kind::Latency => link(
+            FaultKind::Latency => link(
                 "latency",
                 "The links' latency is replaced.",
                 &[LATENCY],
                 LinkFault::Latency(Latency::exponential(Duration::from_millis(500))),
             ),
-            Kind::Slow => KindSpec {
+            FaultKind::Slow => KindSpec {
                 words: &[One, MinorityThird, Minority, Random],
                 ..link(
                     "slow",
@@ -242,38 +242,38 @@ impl Kind {
                     LinkFault::Delay(ms(250)),
                 )
             },
-            Kind::Bandwidth => link(
+            FaultKind::Bandwidth => link(
                 "bandwidth",
                 "The links carry so many bytes per second; messages queue.",
                 &[BANDWIDTH],
                 LinkFault::Bandwidth(125_000.0),
             ),
-            Kind::Kill => process(
+            FaultKind::Kill => process(
                 "kill",
                 "SIGKILL; the end of the fault starts the node again.",
                 ProcessFault::Kill,
             ),
-            Kind::Stop => process(
+            FaultKind::Stop => process(
                 "stop",
                 "SIGTERM; the end of the fault starts the node again.",
                 ProcessFault::Stop,
             ),
-            Kind::Pause => process(
+            FaultKind::Pause => process(
                 "pause",
                 "SIGSTOP; the end of the fault resumes the node.",
                 ProcessFault::Pause,
             ),
-            Kind::Restart => process(
+            FaultKind::Restart => process(
                 "restart",
                 "SIGKILL and a start at once.",
                 ProcessFault::Restart,
             ),
-            Kind::Power => process(
+            FaultKind::Power => process(
                 "power",
                 "As kill, and files are as they were synced; programs in virtual time only.",
                 ProcessFault::Power,
             ),
-            Kind::Clock => KindSpec {
+            FaultKind::Clock => KindSpec {
                 keys: &[AHEAD, DRIFT],
                 ..process(
                     "clock",
@@ -295,8 +295,8 @@ impl Kind {
 
     /// The kind of that name.
     #[must_use]
-    pub fn parse(name: &str) -> Option<Kind> {
-        Kind::ALL.into_iter().find(|kind| kind.name() == name)
+    pub fn parse(name: &str) -> Option<FaultKind> {
+        FaultKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     /// What it does, in a sentence.
@@ -311,12 +311,12 @@ impl Kind {
     }
 
     /// The keys that say how much of it.
-    pub(super) fn keys(self) -> &'static [Key] {
+    pub(super) fn keys(self) -> &'static [TableKey] {
         self.row().keys
     }
 
     /// What a random one does, unless the file says how much.
-    pub(super) fn usual(self) -> Effect {
+    pub(super) fn usual(self) -> FaultEffect {
         self.row().usual
     }
 
@@ -328,66 +328,77 @@ impl Kind {
     /// Whether it acts on processes rather than on links.
     #[must_use]
     pub fn on_processes(self) -> bool {
-        matches!(self.usual(), Effect::Process(_))
+        matches!(self.usual(), FaultEffect::Process(_))
     }
 
     /// Whether it separates sides, so that `targets` stand against the rest.
     pub(super) fn separates(self) -> bool {
-        matches!(self.usual(), Effect::Link(LinkFault::Cut | LinkFault::Hold))
+        matches!(
+            self.usual(),
+            FaultEffect::Link(LinkFault::Cut | LinkFault::Hold)
+        )
     }
 
     /// Whether it is over as it begins.
     pub(super) fn is_over_at_once(self) -> bool {
-        self == Kind::Restart
+        self == FaultKind::Restart
     }
 
     /// Whether only programs in virtual time can have it.
     #[must_use]
     pub fn is_virtual(self) -> bool {
-        matches!(self, Kind::Power | Kind::Clock)
+        matches!(self, FaultKind::Power | FaultKind::Clock)
     }
 
     /// Whether its nodes are down until it ends, which may be never.
     pub(super) fn takes_down(self) -> bool {
-        matches!(self.usual(), Effect::Process(fault) if fault.takes_down())
+        matches!(self.usual(), FaultEffect::Process(fault) if fault.takes_down())
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for FaultKind {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.pad(self.name())
     }
 }
 
-impl Effect {
+impl FaultEffect {
     /// What kind it is, and its values in the order of the kind's keys. A cut is a partition,
     /// unless its links say otherwise.
-    pub(super) fn parts(&mut self) -> (Kind, Vec<Quantity<'_>>) {
+    pub(super) fn parts(&mut self) -> (FaultKind, Vec<Quantity<'_>>) {
         use Quantity::{Latency, Rate, Share, Span};
         match self {
-            Effect::Link(LinkFault::Cut) => (Kind::Partition, vec![]),
-            Effect::Link(LinkFault::Hold) => (Kind::Hold, vec![]),
-            Effect::Link(LinkFault::Loss(share)) => (Kind::Loss, vec![Share(share)]),
-            Effect::Link(LinkFault::Duplicate(share)) => (Kind::Duplicate, vec![Share(share)]),
-            Effect::Link(LinkFault::Reorder { probability, delay }) => {
-                (Kind::Reorder, vec![Share(probability), Latency(delay)])
+            FaultEffect::Link(LinkFault::Cut) => (FaultKind::Partition, vec![]),
+            FaultEffect::Link(LinkFault::Hold) => (FaultKind::Hold, vec![]),
+            FaultEffect::Link(LinkFault::Loss(share)) => (FaultKind::Loss, vec![Share(share)]),
+            FaultEffect::Link(LinkFault::Duplicate(share)) => {
+                (FaultKind::Duplicate, vec![Share(share)])
             }
-            Effect::Link(LinkFault::Latency(latency)) => (Kind::Latency, vec![Latency(latency)]),
-            Effect::Link(LinkFault::Delay(latency)) => (Kind::Slow, vec![Latency(latency)]),
-            Effect::Link(LinkFault::Bandwidth(rate)) => (Kind::Bandwidth, vec![Rate(rate)]),
-            Effect::Process(ProcessFault::Kill) => (Kind::Kill, vec![]),
-            Effect::Process(ProcessFault::Stop) => (Kind::Stop, vec![]),
-            Effect::Process(ProcessFault::Pause) => (Kind::Pause, vec![]),
-            Effect::Process(ProcessFault::Restart) => (Kind::Restart, vec![]),
-            Effect::Process(ProcessFault::Power) => (Kind::Power, vec![]),
-            Effect::Process(ProcessFault::Clock { ahead, drift }) => {
-                (Kind::Clock, vec![Span(ahead), Share(drift)])
+            FaultEffect::Link(LinkFault::Reorder { probability, delay }) => {
+                (FaultKind::Reorder, vec![Share(probability), Latency(delay)])
+            }
+            FaultEffect::Link(LinkFault::Latency(latency)) => {
+                (FaultKind::Latency, vec![Latency(latency)])
+            }
+            FaultEffect::Link(LinkFault::Delay(latency)) => {
+                (FaultKind::Slow, vec![Latency(latency)])
+            }
+            FaultEffect::Link(LinkFault::Bandwidth(rate)) => {
+                (FaultKind::Bandwidth, vec![Rate(rate)])
+            }
+            FaultEffect::Process(ProcessFault::Kill) => (FaultKind::Kill, vec![]),
+            FaultEffect::Process(ProcessFault::Stop) => (FaultKind::Stop, vec![]),
+            FaultEffect::Process(ProcessFault::Pause) => (FaultKind::Pause, vec![]),
+            FaultEffect::Process(ProcessFault::Restart) => (FaultKind::Restart, vec![]),
+            FaultEffect::Process(ProcessFault::Power) => (FaultKind::Power, vec![]),
+            FaultEffect::Process(ProcessFault::Clock { ahead, drift }) => {
+                (FaultKind::Clock, vec![Span(ahead), Share(drift)])
             }
         }
     }
 
     /// Its kind, and its values as text under the kind's keys.
-    pub(super) fn told(&self) -> (Kind, Vec<(&'static str, String)>) {
+    pub(super) fn told(&self) -> (FaultKind, Vec<(&'static str, String)>) {
         let mut copy = self.clone();
         let (kind, values) = copy.parts();
         let told = kind.keys().iter().zip(values).map(|(key, value)| {
@@ -421,7 +432,7 @@ impl Effect {
     /// The kind's name; `cut` for those that cut.
     pub(super) fn word(&self) -> &'static str {
         match self {
-            Effect::Link(LinkFault::Cut) => "cut",
+            FaultEffect::Link(LinkFault::Cut) => "cut",
             _ => self.told().0.name(),
         }
     }

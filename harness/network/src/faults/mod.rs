@@ -43,10 +43,10 @@ use swelkie_nodes::NodeId;
 use swelkie_text::Arrange as _;
 
 use crate::{Latency, Layout, LinkFault, Links};
-use kinds::Effect;
+use kinds::FaultEffect;
 
 pub use file::{DEFAULT_INTERVAL, File};
-pub use kinds::{Kind, ProcessFault};
+pub use kinds::{FaultKind, ProcessFault};
 pub use read::parse;
 pub use resolve::resolve;
 pub use schema::schema;
@@ -55,7 +55,7 @@ pub use write::to_toml;
 
 /// Who takes part in a run, and for how long: what a file's names and words mean.
 #[derive(Clone, Debug)]
-pub struct Cluster {
+pub struct Participants {
     /// The nodes' names, in the order of their endpoints.
     pub nodes: Vec<NodeId>,
     /// The services' names, in the order of their endpoints.
@@ -64,7 +64,7 @@ pub struct Cluster {
     pub time_limit: Duration,
 }
 
-impl Cluster {
+impl Participants {
     /// How many endpoints there are of each kind.
     #[must_use]
     pub fn layout(&self) -> Layout {
@@ -141,7 +141,7 @@ pub struct Schedule {
 
 /// What happens to a fault. Of what is due at the same moment ends come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Edge {
+pub enum FaultEdge {
     /// It ends.
     End,
     /// It begins.
@@ -152,13 +152,13 @@ impl Schedule {
     /// When each fault begins, and ends if it does before the final heal: nanoseconds since
     /// time zero, ascending, and the index of the fault.
     #[must_use]
-    pub fn steps(&self) -> Vec<(u64, Edge, usize)> {
+    pub fn steps(&self) -> Vec<(u64, FaultEdge, usize)> {
         let nanos = |span: Duration| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
         let mut steps = Vec::new();
         for (index, fault) in self.faults.iter().enumerate() {
-            steps.push((nanos(fault.at), Edge::Begin, index));
+            steps.push((nanos(fault.at), FaultEdge::Begin, index));
             if let Some(lasts) = fault.lasts {
-                steps.push((nanos(fault.at + lasts), Edge::End, index));
+                steps.push((nanos(fault.at + lasts), FaultEdge::End, index));
             }
         }
         steps.arrange_by(Ord::cmp);
@@ -218,10 +218,10 @@ impl Action {
         matches!(self, Action::Process { fault, .. } if *fault == power)
     }
 
-    fn effect(&self) -> Effect {
+    fn effect(&self) -> FaultEffect {
         match self {
-            Action::Link { fault, .. } => Effect::Link(fault.clone()),
-            Action::Process { fault, .. } => Effect::Process(*fault),
+            Action::Link { fault, .. } => FaultEffect::Link(fault.clone()),
+            Action::Process { fault, .. } => FaultEffect::Process(*fault),
         }
     }
 }

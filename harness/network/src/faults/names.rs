@@ -9,8 +9,8 @@ use swelkie_text::toml::Spanned;
 use swelkie_text::{closest, either};
 
 use super::choice::{choose, choose_side};
-use super::file::{Names, Word};
-use super::kinds::Kind;
+use super::file::{NameList, Word};
+use super::kinds::FaultKind;
 use super::resolve::Resolver;
 use super::spec::SETS;
 use crate::{Endpoint, EndpointSet};
@@ -18,8 +18,8 @@ use swelkie_text::mistake::Mistake;
 
 impl Resolver<'_> {
     /// Whether a lone string is a word for a random choice. In a list a name is a name.
-    pub(super) fn is_word(&mut self, names: &Spanned<Names>) -> bool {
-        let Names::One(text) = names.get_ref() else {
+    pub(super) fn is_word(&mut self, names: &Spanned<NameList>) -> bool {
+        let NameList::One(text) = names.get_ref() else {
             return false;
         };
         if Word::parse(text).is_none() {
@@ -40,8 +40,8 @@ impl Resolver<'_> {
     pub(super) fn word_suits(
         &mut self,
         word: Word,
-        kind: Option<Kind>,
-        names: &Spanned<Names>,
+        kind: Option<FaultKind>,
+        names: &Spanned<NameList>,
     ) -> bool {
         let suits = |word: Word| kind.map_or(word != Word::MajoritiesRing, |kind| word.suits(kind));
         if suits(word) {
@@ -52,7 +52,7 @@ impl Resolver<'_> {
             (_, kind) => format!(
                 "`{}` does not go with {}",
                 word.name(),
-                kind.map_or("a link", Kind::name)
+                kind.map_or("a link", FaultKind::name)
             ),
         };
         let words = Word::ALL
@@ -67,13 +67,13 @@ impl Resolver<'_> {
     /// The endpoints that names or a word mean.
     pub(super) fn set(
         &mut self,
-        kind: Option<Kind>,
-        names: &Spanned<Names>,
+        kind: Option<FaultKind>,
+        names: &Spanned<NameList>,
         rng: &mut Rng,
     ) -> Option<EndpointSet> {
         let text = match names.get_ref() {
-            Names::List(list) => return self.list(list),
-            Names::One(text) => text,
+            NameList::List(list) => return self.list(list),
+            NameList::One(text) => text,
         };
         if !self.is_word(names) {
             return self.list(&[Spanned::new(names.span(), text.clone())]);
@@ -83,7 +83,7 @@ impl Resolver<'_> {
             return None;
         }
         let n = self.cluster.nodes.len();
-        let separates = kind.is_some_and(Kind::separates);
+        let separates = kind.is_some_and(FaultKind::separates);
         let nodes = if separates {
             choose_side(word, n, rng)
         } else {

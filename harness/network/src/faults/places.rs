@@ -3,16 +3,16 @@
 use swelkie_nodes::Rng;
 use swelkie_text::toml::Spanned;
 
-use super::Cluster;
+use super::Participants;
 use super::choice::{choose_side, majorities_ring};
-use super::file::{Names, Place, Word};
-use super::kinds::Kind;
+use super::file::{NameList, Place, Word};
+use super::kinds::FaultKind;
 use super::resolve::Resolver;
 use crate::{Endpoint, EndpointSet, Links};
 use swelkie_text::mistake::Mistake;
 
 /// Every link between nodes.
-pub(super) fn between_nodes(cluster: &Cluster) -> Links {
+pub(super) fn between_nodes(cluster: &Participants) -> Links {
     let nodes = EndpointSet::nodes(cluster.layout());
     Links::Between {
         from: nodes.clone(),
@@ -24,15 +24,15 @@ impl Resolver<'_> {
     /// The links of a place, for a kind of fault or for the standing network.
     pub(super) fn links(
         &mut self,
-        kind: Option<Kind>,
+        kind: Option<FaultKind>,
         place: &Place,
         rng: &mut Rng,
     ) -> Option<Links> {
         let nodes = EndpointSet::nodes(self.cluster.layout());
         match place {
             Place::Anywhere => Some(between_nodes(self.cluster)),
-            Place::Targets(names) if kind.is_some_and(Kind::separates) => {
-                if let (Names::One(text), true) = (names.get_ref(), self.is_word(names)) {
+            Place::Targets(names) if kind.is_some_and(FaultKind::separates) => {
+                if let (NameList::One(text), true) = (names.get_ref(), self.is_word(names)) {
                     let word = Word::parse(text)?;
                     return self
                         .word_suits(word, kind, names)
@@ -47,7 +47,7 @@ impl Resolver<'_> {
                 Some(Links::Both(a?, b?))
             }
             Place::FromTo(from, to) => {
-                let mut end = |names: &Option<Spanned<Names>>| match names {
+                let mut end = |names: &Option<Spanned<NameList>>| match names {
                     Some(names) => self.set(kind, names, rng).map(Some),
                     None => Some(None),
                 };
@@ -185,7 +185,11 @@ impl Resolver<'_> {
         Some(Links::Sides(side_of))
     }
 
-    fn deaf(&mut self, deaf: &[(Spanned<String>, Spanned<Names>)], rng: &mut Rng) -> Option<Links> {
+    fn deaf(
+        &mut self,
+        deaf: &[(Spanned<String>, Spanned<NameList>)],
+        rng: &mut Rng,
+    ) -> Option<Links> {
         let layout = self.cluster.layout();
         let mut senders = vec![self.empty(); (layout.nodes + layout.services) as usize];
         let mut complete = true;

@@ -16,7 +16,7 @@ use swelkie_nodes::{Rng, Seed};
 use swelkie_text::units::exact_duration;
 
 use super::file::{RandomFaults, Word};
-use super::kinds::{Effect, Kind};
+use super::kinds::{FaultEffect, FaultKind};
 use super::places::between_nodes;
 use super::resolve::{MOST_FAULTS, Resolver, fresh};
 use super::{Action, Fault, Scope, describe};
@@ -102,7 +102,7 @@ fn gap(mean: Duration, rng: &mut Rng) -> Duration {
 }
 
 /// The words that mean anybody among so many nodes.
-fn suiting(section: &RandomFaults, kind: Kind, n: usize) -> Vec<Word> {
+fn suiting(section: &RandomFaults, kind: FaultKind, n: usize) -> Vec<Word> {
     use Word::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
     let least = |word: &Word| match word {
         MinorityThird => 4,
@@ -121,7 +121,7 @@ fn suiting(section: &RandomFaults, kind: Kind, n: usize) -> Vec<Word> {
 /// One fault: a word, then whom it means.
 fn draw(
     section: &RandomFaults,
-    kind: Kind,
+    kind: FaultKind,
     words: &[Word],
     resolver: &Resolver,
     rng: &mut Rng,
@@ -129,22 +129,28 @@ fn draw(
     let word = words[rng.random_range(0..words.len())];
     let n = resolver.cluster.nodes.len();
     match section.effect(kind) {
-        Effect::Process(fault) => Action::Process {
+        FaultEffect::Process(fault) => Action::Process {
             nodes: super::choice::choose(word, n, rng),
             fault,
             forever: false,
         },
-        Effect::Link(fault) => Action::Link {
+        FaultEffect::Link(fault) => Action::Link {
             links: links(kind, &fault, word, resolver, rng),
             fault,
         },
     }
 }
 
-fn links(kind: Kind, fault: &LinkFault, word: Word, resolver: &Resolver, rng: &mut Rng) -> Links {
+fn links(
+    kind: FaultKind,
+    fault: &LinkFault,
+    word: Word,
+    resolver: &Resolver,
+    rng: &mut Rng,
+) -> Links {
     let n = resolver.cluster.nodes.len();
     match (kind, fault) {
-        (Kind::OneWay, _) => {
+        (FaultKind::OneWay, _) => {
             let these = resolver.node_set(&super::choice::choose_side(word, n, rng));
             let others = resolver.rest(&these);
             if rng.random() {

@@ -5,10 +5,10 @@ use rustc_hash::FxHashSet;
 use swelkie_text::either;
 use swelkie_text::toml::{DeValue, Item, Spanned};
 
-use super::file::{FaultEntry, File, Group, Link, Network, Place, Word};
-use super::kinds::{Effect, Kind};
-use super::spec::{self, Key, Value, fault_keys};
-use super::value::{ScheduleReader, Table};
+use super::file::{FaultEntry, File, Group, LinkSection, NetworkSection, Place, Word};
+use super::kinds::{FaultEffect, FaultKind};
+use super::spec::{self, TableKey, Value, fault_keys};
+use super::value::{KnownTable, ScheduleReader};
 use crate::LinkFault;
 use swelkie_text::mistake::{Mistake, Mistakes, Source};
 
@@ -92,7 +92,7 @@ impl ScheduleReader {
         }
     }
 
-    fn network(&mut self, value: &Item) -> Option<Network> {
+    fn network(&mut self, value: &Item) -> Option<NetworkSection> {
         let table = self.table(value, "[network]", &spec::network_keys())?;
         let mut latency = |key: &str| table.get(key).and_then(|value| self.latency(value, key));
         let (latency, client_latency) = (latency("latency"), latency("client-latency"));
@@ -100,7 +100,7 @@ impl ScheduleReader {
         let links = table
             .get("link")
             .map_or(&[][..], |v| self.toml.tables(v, "[[network.link]]"));
-        Some(Network {
+        Some(NetworkSection {
             latency,
             client_latency,
             everywhere,
@@ -109,29 +109,33 @@ impl ScheduleReader {
     }
 
     /// What a table says of these kinds of faults on links.
-    fn settings(&mut self, table: &Table, kinds: impl Iterator<Item = Kind>) -> Vec<LinkFault> {
+    fn settings(
+        &mut self,
+        table: &KnownTable,
+        kinds: impl Iterator<Item = FaultKind>,
+    ) -> Vec<LinkFault> {
         let effects = kinds.filter_map(|kind| self.setting(kind, table.get(kind.name())?));
         let faults = effects.map(|effect| match effect {
-            Effect::Link(fault) => Some(fault),
-            Effect::Process(_) => None,
+            FaultEffect::Link(fault) => Some(fault),
+            FaultEffect::Process(_) => None,
         });
         faults.flatten().collect()
     }
 
-    fn link(&mut self, value: &Item) -> Option<Link> {
+    fn link(&mut self, value: &Item) -> Option<LinkSection> {
         let keys = spec::link_keys();
         let table = self.table(value, "[[network.link]]", &keys)?;
         let before = self.toml.mistakes.len();
         let faults = self.settings(&table, spec::link_settings());
         let place = self.place(&table, &keys);
         if faults.is_empty() && self.toml.mistakes.len() == before {
-            let settings = spec::link_settings().map(Kind::name);
+            let settings = spec::link_settings().map(FaultKind::name);
             let label = format!("expected {}", either(settings, "`"));
             let title = "[[network.link]] does not say what these links are like";
             self.toml
                 .wrong(Mistake::at(value.span(), title).label(label));
         }
-        Some(Link {
+        Some(LinkSection {
             place: place?,
             faults,
             span: value.span(),
@@ -190,7 +194,7 @@ impl ScheduleReader {
         }
         let power = optional("power").and_then(|value| self.toml.flag(value, "power"));
         let does = if power == Some(true) {
-            Kind::Power
+            FaultKind::Power
         } else {
             *kind.get_ref()
         };
@@ -214,14 +218,14 @@ impl ScheduleReader {
     }
 
     /// The kind; without one, or if it is unknown, nothing else can be judged.
-    fn fault_kind(&mut self, value: &Item) -> Option<Spanned<Kind>> {
+    fn fault_kind(&mut self, value: &Item) -> Option<Spanned<FaultKind>> {
         let DeValue::Table(table) = value.get_ref() else {
             self.table(value, "[[fault]]", &[]);
             return None;
         };
         let Some(kind) = table.get("kind") else {
             // Unknown keys are named, too: one of them may be a mistyped `kind`.
-            let mut keys: Vec<Key> = Kind::ALL.into_iter().flat_map(fault_keys).collect();
+            let mut keys: Vec<TableKey> = FaultKind::ALL.into_iter().flat_map(fault_keys).collect();
             let mut seen = FxHashSet::default();
             keys.retain(|key| seen.insert(key.name));
             for key in &mut keys {
@@ -249,8 +253,8 @@ impl ScheduleReader {
     /// `for`, `every` and `forever` against each other.
     fn times(
         &mut self,
-        kind: &Spanned<Kind>,
-        table: &Table,
+        kind: &Spanned<FaultKind>,
+        table: &KnownTable,
         lasts: Option<std::time::Duration>,
         forever: bool,
     ) {
@@ -279,7 +283,7 @@ impl ScheduleReader {
     }
 
     /// Where it acts: one of the forms that the table knows.
-    fn place(&mut self, table: &Table, keys: &[Key]) -> Option<Place> {
+    fn place(&mut self, table: &KnownTable, keys: &[TableKey]) -> Option<Place> {
         let known = |key: &str| keys.iter().any(|known| known.name == key);
         let said = |key: &'static str| known(key).then(|| table.get(key)).flatten();
         let places = spec::PLACES.iter().map(|key| key.name);
@@ -362,14 +366,14 @@ impl ScheduleReader {
     }
 
     /// Cuts must say what they separate.
-    fn placed(&mut self, kind: &Spanned<Kind>, place: Place) -> Option<Place> {
+    fn placed(&mut self, kind: &Spanned<FaultKind>, place: Place) -> Option<Place> {
         let (title, label, help) = match (*kind.get_ref(), &place) {
-            (Kind::Partition, Place::Anywhere) => (
+            (FaultKind::Partition, Place::Anywhere) => (
                 "a partition does not say whom it separates",
                 "expected `targets`, `sides`, `between` or `deaf`",
                 r#"add targets = "majority", or sides = [["n0"], ["n1", "n2"]]"#,
             ),
-            (Kind::OneWay, Place::Anywhere) => (
+            (FaultKind::OneWay, Place::Anywhere) => (
                 "a one-way cut does not say which way",
                 "expected `from` or `to`, or both",
                 r#"add from = "one": what one node says is not heard"#,

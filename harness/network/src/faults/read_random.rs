@@ -4,9 +4,9 @@ use swelkie_text::either;
 use swelkie_text::toml::Item;
 
 use super::file::{RandomFaults, Word};
-use super::kinds::Kind;
+use super::kinds::FaultKind;
 use super::spec::{self, Value};
-use super::value::{ScheduleReader, Table};
+use super::value::{KnownTable, ScheduleReader};
 use swelkie_text::mistake::Mistake;
 
 impl ScheduleReader {
@@ -39,7 +39,7 @@ impl ScheduleReader {
         Some(random)
     }
 
-    fn kinds(&mut self, value: &Item) -> Option<Vec<Kind>> {
+    fn kinds(&mut self, value: &Item) -> Option<Vec<FaultKind>> {
         let list = self.list(value, "kinds", Value::Kinds, true)?;
         let mut kinds = Vec::new();
         for element in list {
@@ -61,9 +61,9 @@ impl ScheduleReader {
     }
 
     /// How much of it, for kinds that are drawn.
-    fn random_settings(&mut self, table: &Table, random: &mut RandomFaults) {
+    fn random_settings(&mut self, table: &KnownTable, random: &mut RandomFaults) {
         let idle = spec::settings().filter(|kind| !random.kinds.contains(kind));
-        for key in idle.map(Kind::name) {
+        for key in idle.map(FaultKind::name) {
             let Some(place) = table.key_span(key) else {
                 continue;
             };
@@ -79,7 +79,7 @@ impl ScheduleReader {
         random.effects = said.collect();
     }
 
-    fn random_targets(&mut self, value: &Item, kinds: &[Kind]) -> Option<Vec<Word>> {
+    fn random_targets(&mut self, value: &Item, kinds: &[FaultKind]) -> Option<Vec<Word>> {
         let list = self.list(value, "targets", Value::Words, true)?;
         let words: Vec<_> = list.iter().map(|word| self.random_word(word)).collect();
         let words = words.into_iter().collect::<Option<Vec<Word>>>()?;

@@ -14,11 +14,12 @@ use swelkie_text::Arrange as _;
 use swelkie_text::toml::Spanned;
 use swelkie_text::units::exact_duration;
 
-use super::file::{FaultEntry, File, Names, Place};
-use super::kinds::{Effect, Kind};
+use super::file::{FaultEntry, File, NameList, Place};
+use super::kinds::{FaultEffect, FaultKind};
 use super::places::between_nodes;
 use super::{
-    Action, Cluster, Fault, NetworkPlan, PermanentFault, Plan, Schedule, Scope, describe, random,
+    Action, Fault, NetworkPlan, Participants, PermanentFault, Plan, Schedule, Scope, describe,
+    random,
 };
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 use swelkie_text::mistake::{Mistake, Mistakes};
@@ -30,7 +31,7 @@ pub(super) const MOST_FAULTS: usize = 100_000;
 ///
 /// # Errors
 /// Names that nobody has, sides that overlap, and the like: all of them.
-pub fn resolve(file: &File, cluster: &Cluster, seed: Seed) -> Result<Plan, Mistakes> {
+pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, Mistakes> {
     let seed = seed.child("faults");
     let mut resolver = Resolver::new(cluster);
     resolver.groups(file);
@@ -89,13 +90,13 @@ pub(super) fn fresh(prefix: &str, number: &mut usize, names: &mut FxHashSet<Stri
 
 /// Looks names up and draws what words mean; `names.rs` and `places.rs` have the rest of it.
 pub(super) struct Resolver<'a> {
-    pub(super) cluster: &'a Cluster,
+    pub(super) cluster: &'a Participants,
     pub(super) groups: BTreeMap<String, EndpointSet>,
     mistakes: Vec<Mistake>,
 }
 
 impl<'a> Resolver<'a> {
-    fn new(cluster: &'a Cluster) -> Resolver<'a> {
+    fn new(cluster: &'a Participants) -> Resolver<'a> {
         Resolver {
             cluster,
             groups: BTreeMap::new(),
@@ -233,13 +234,13 @@ impl<'a> Resolver<'a> {
     fn action(&mut self, entry: &FaultEntry, rng: &mut Rng) -> Option<Action> {
         let kind = *entry.kind.get_ref();
         Some(match (&entry.effect, &entry.place) {
-            (Effect::Process(fault), Place::Targets(names)) => Action::Process {
+            (FaultEffect::Process(fault), Place::Targets(names)) => Action::Process {
                 nodes: self.nodes(kind, names, rng)?,
                 fault: *fault,
                 forever: entry.forever,
             },
-            (Effect::Process(_), _) => return None,
-            (Effect::Link(fault), place) => {
+            (FaultEffect::Process(_), _) => return None,
+            (FaultEffect::Link(fault), place) => {
                 let links = self.links(Some(kind), place, rng)?;
                 self.warn_if_nowhere(&links, entry.kind.span());
                 Action::Link {
@@ -259,7 +260,12 @@ impl<'a> Resolver<'a> {
     }
 
     /// The nodes that a fault on processes names.
-    fn nodes(&mut self, kind: Kind, names: &Spanned<Names>, rng: &mut Rng) -> Option<Vec<usize>> {
+    fn nodes(
+        &mut self,
+        kind: FaultKind,
+        names: &Spanned<NameList>,
+        rng: &mut Rng,
+    ) -> Option<Vec<usize>> {
         let set = self.set(Some(kind), names, rng)?;
         let ends = self.cluster.layout();
         let ends = ends.nodes + ends.services;
@@ -283,8 +289,8 @@ impl<'a> Resolver<'a> {
         if nodes.is_empty() {
             let title = format!("this {kind} hits no node");
             let label = match names.get_ref() {
-                Names::One(word) => format!("{word} of {} is none", self.cluster.nodes.len()),
-                Names::List(_) => "the list is empty".to_owned(),
+                NameList::One(word) => format!("{word} of {} is none", self.cluster.nodes.len()),
+                NameList::List(_) => "the list is empty".to_owned(),
             };
             self.wrong(Mistake::at(names.span(), title).label(label).warning());
         }
@@ -293,7 +299,7 @@ impl<'a> Resolver<'a> {
 }
 
 /// Whether there is any link in the set.
-pub(super) fn acts(links: &Links, cluster: &Cluster) -> bool {
+pub(super) fn acts(links: &Links, cluster: &Participants) -> bool {
     let layout = cluster.layout();
     let nobody = EndpointSet::empty(layout);
     match links {

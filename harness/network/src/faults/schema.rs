@@ -5,14 +5,14 @@ use serde_json::{Map, Value as Json, json};
 use swelkie_text::InsertAll as _;
 
 use super::file::Word;
-use super::kinds::Kind;
-use super::spec::{self, Key, Value};
-use crate::Shape;
+use super::kinds::FaultKind;
+use super::spec::{self, TableKey, Value};
+use crate::LatencyShape;
 
 /// The JSON Schema (2020-12) of a schedule file.
 #[must_use]
 pub fn schema() -> Json {
-    let faults: Vec<Json> = Kind::ALL.into_iter().map(fault).collect();
+    let faults: Vec<Json> = FaultKind::ALL.into_iter().map(fault).collect();
     let mut root = table(spec::FILE);
     let mut about = json!({
         "$schema": "https://json-schema.org/draft/2020-12/schema",
@@ -30,7 +30,7 @@ fn merge(into: &mut Json, from: Json) {
     }
 }
 
-fn table(keys: &[Key]) -> Json {
+fn table(keys: &[TableKey]) -> Json {
     let properties: Map<String, Json> = keys
         .iter()
         .map(|key| {
@@ -55,13 +55,15 @@ fn table(keys: &[Key]) -> Json {
     table
 }
 
-fn fault(kind: Kind) -> Json {
+fn fault(kind: FaultKind) -> Json {
     let mut fault = table(&spec::fault_keys(kind));
     fault["properties"]["kind"] = json!({ "const": kind.name(), "description": kind.doc() });
     fault["title"] = json!(kind.name());
     match kind {
-        Kind::Partition => fault["anyOf"] = one_of_these(&["targets", "sides", "between", "deaf"]),
-        Kind::OneWay => fault["anyOf"] = one_of_these(&["from", "to"]),
+        FaultKind::Partition => {
+            fault["anyOf"] = one_of_these(&["targets", "sides", "between", "deaf"])
+        }
+        FaultKind::OneWay => fault["anyOf"] = one_of_these(&["from", "to"]),
         _ => {}
     }
     fault
@@ -97,8 +99,8 @@ fn value(what: Value) -> Json {
         Value::Deaf => json!({ "type": "object", "additionalProperties": refer("names") }),
         Value::Flag => json!({ "type": "boolean" }),
         Value::Text => json!({ "type": "string", "minLength": 1 }),
-        Value::Kind => json!({ "enum": Kind::ALL.map(Kind::name) }),
-        Value::Kinds => several(&Kind::ALL.map(Kind::name)),
+        Value::Kind => json!({ "enum": FaultKind::ALL.map(FaultKind::name) }),
+        Value::Kinds => several(&FaultKind::ALL.map(FaultKind::name)),
         Value::Words => several(&Word::ALL.map(Word::name)),
         Value::Links => json!({ "type": "array", "items": refer("link") }),
         Value::Network => refer("network"),
@@ -119,7 +121,7 @@ fn definitions(faults: Vec<Json>) -> Json {
     let text = |pattern: &str, examples: &[&str]| json!({ "type": "string", "pattern": pattern, "examples": examples });
     let number = r"(\d+(\.\d+)?|\.\d+)";
     let unit = r"(h|m|s|ms|us|µs|μs|ns)";
-    let shapes = Shape::NAMES.join("|");
+    let shapes = LatencyShape::NAMES.join("|");
     let latency = format!(
         r"^\s*({number}{unit})+(\s+({shapes})(\s+(sd=({number}{unit})+|alpha={number}))*)?\s*$"
     );

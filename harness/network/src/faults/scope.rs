@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use super::describe::members;
-use super::{Action, Cluster, Kind, sides_of};
+use super::{Action, FaultKind, Participants, sides_of};
 use crate::{EndpointSet, Links};
 
 /// What a fault does and where. `clients` stands for all of them.
@@ -28,19 +28,20 @@ impl Scope {
     /// Whether it ends the process of the node of this name, for whatever time.
     #[must_use]
     pub fn ends(&self, node: &str) -> bool {
-        let kind = Kind::parse(&self.action);
-        kind.is_some_and(|kind| kind.takes_down() || kind == Kind::Restart)
+        let kind = FaultKind::parse(&self.action);
+        kind.is_some_and(|kind| kind.takes_down() || kind == FaultKind::Restart)
             && self.nodes.iter().any(|name| name == node)
     }
 
     /// Whether it sets the clock of the node of this name.
     #[must_use]
     pub fn sets_clock(&self, node: &str) -> bool {
-        Kind::parse(&self.action) == Some(Kind::Clock) && self.nodes.iter().any(|name| name == node)
+        FaultKind::parse(&self.action) == Some(FaultKind::Clock)
+            && self.nodes.iter().any(|name| name == node)
     }
 
     /// Where an action acts.
-    pub(super) fn of(action: &Action, cluster: &Cluster) -> Scope {
+    pub(super) fn of(action: &Action, cluster: &Participants) -> Scope {
         let word = action.effect().word();
         match action {
             Action::Link { links, .. } => Scope::of_links(word, links, cluster),
@@ -55,7 +56,7 @@ impl Scope {
         }
     }
 
-    fn of_links(word: &'static str, links: &Links, cluster: &Cluster) -> Scope {
+    fn of_links(word: &'static str, links: &Links, cluster: &Participants) -> Scope {
         let names = |set: &EndpointSet| -> Vec<String> {
             members(set, cluster)
                 .into_iter()

@@ -3,7 +3,7 @@
 //! One list for the reader, its messages and the JSON Schema, so that they cannot
 //! drift apart.
 
-use super::kinds::Kind;
+use super::kinds::FaultKind;
 
 /// What stands behind a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub(super) enum Value {
     /// `"100ms"` or `"100ms exponential"`
     Latency,
     /// What a kind of fault is to be told: `"25%"`, `{ probability = "10%", delay = "50ms" }`
-    Setting(Kind),
+    Setting(FaultKind),
     /// `"majority"`, `"n0"` or `["n0", "left"]`
     Names,
     /// `["n0", "n1"]`, without words
@@ -52,15 +52,15 @@ pub(super) enum Value {
 
 /// A key of a table.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Key {
+pub(super) struct TableKey {
     pub(super) name: &'static str,
     pub(super) value: Value,
     pub(super) required: bool,
     pub(super) doc: &'static str,
 }
 
-pub(super) const fn key(name: &'static str, value: Value, doc: &'static str) -> Key {
-    Key {
+pub(super) const fn key(name: &'static str, value: Value, doc: &'static str) -> TableKey {
+    TableKey {
         name,
         value,
         required: false,
@@ -68,8 +68,8 @@ pub(super) const fn key(name: &'static str, value: Value, doc: &'static str) -> 
     }
 }
 
-pub(super) const fn required(name: &'static str, value: Value, doc: &'static str) -> Key {
-    Key {
+pub(super) const fn required(name: &'static str, value: Value, doc: &'static str) -> TableKey {
+    TableKey {
         name,
         value,
         required: true,
@@ -78,7 +78,7 @@ pub(super) const fn required(name: &'static str, value: Value, doc: &'static str
 }
 
 /// The tables of the file.
-pub(super) const FILE: &[Key] = &[
+pub(super) const FILE: &[TableKey] = &[
     key(
         "network",
         Value::Network,
@@ -94,26 +94,28 @@ pub(super) const FILE: &[Key] = &[
 ];
 
 /// The kinds that can be told how much as a key of their own: `loss = "1%"`.
-pub(super) fn settings() -> impl Iterator<Item = Kind> {
-    Kind::ALL.into_iter().filter(|kind| !kind.keys().is_empty())
+pub(super) fn settings() -> impl Iterator<Item = FaultKind> {
+    FaultKind::ALL
+        .into_iter()
+        .filter(|kind| !kind.keys().is_empty())
 }
 
 /// Those of links.
-pub(super) fn link_settings() -> impl Iterator<Item = Kind> {
+pub(super) fn link_settings() -> impl Iterator<Item = FaultKind> {
     settings().filter(|kind| !kind.on_processes())
 }
 
 /// Those of the whole network: what its latency is it says itself.
-pub(super) fn network_settings() -> impl Iterator<Item = Kind> {
-    link_settings().filter(|kind| !matches!(kind, Kind::Latency | Kind::Slow))
+pub(super) fn network_settings() -> impl Iterator<Item = FaultKind> {
+    link_settings().filter(|kind| !matches!(kind, FaultKind::Latency | FaultKind::Slow))
 }
 
-fn setting(kind: Kind) -> Key {
+fn setting(kind: FaultKind) -> TableKey {
     key(kind.name(), Value::Setting(kind), kind.doc())
 }
 
 /// `[network]`
-pub(super) fn network_keys() -> Vec<Key> {
+pub(super) fn network_keys() -> Vec<TableKey> {
     let latency = "Latency of every link without a client.";
     let client = "Latency of links with a client; none by default.";
     let mut keys = vec![
@@ -126,7 +128,7 @@ pub(super) fn network_keys() -> Vec<Key> {
 }
 
 /// `[[network.link]]`
-pub(super) fn link_keys() -> Vec<Key> {
+pub(super) fn link_keys() -> Vec<TableKey> {
     PLACES
         .iter()
         .copied()
@@ -135,7 +137,7 @@ pub(super) fn link_keys() -> Vec<Key> {
 }
 
 /// `[random]`
-pub(super) fn random_keys() -> Vec<Key> {
+pub(super) fn random_keys() -> Vec<TableKey> {
     RANDOM
         .iter()
         .copied()
@@ -143,7 +145,7 @@ pub(super) fn random_keys() -> Vec<Key> {
         .collect()
 }
 
-const RANDOM: &[Key] = &[
+const RANDOM: &[TableKey] = &[
     required(
         "kinds",
         Value::Kinds,
@@ -171,7 +173,7 @@ const RANDOM: &[Key] = &[
 pub(super) const SETS: [&str; 3] = ["nodes", "services", "clients"];
 
 /// The keys that say where a fault acts, of which one form is to be chosen.
-pub(super) const PLACES: &[Key] = &[
+pub(super) const PLACES: &[TableKey] = &[
     key(
         "targets",
         Value::Names,
@@ -197,7 +199,7 @@ pub(super) const PLACES: &[Key] = &[
 ];
 
 /// `[[fault]]`: the keys of a kind of fault.
-pub(super) fn fault_keys(kind: Kind) -> Vec<Key> {
+pub(super) fn fault_keys(kind: FaultKind) -> Vec<TableKey> {
     let name = "Its name in reports; its kind and a number by default.";
     let at = "When it begins; time zero is when operations begin.";
     let lasts = "How long it lasts; until the final heal by default.";
@@ -215,14 +217,14 @@ pub(super) fn fault_keys(kind: Kind) -> Vec<Key> {
     if kind.takes_down() {
         keys.push(key("forever", Value::Flag, forever));
     }
-    if kind == Kind::Kill {
+    if kind == FaultKind::Kill {
         let power = "The power fails: the same as the kind `power`.";
         keys.push(key("power", Value::Flag, power));
     }
     let places = PLACES
         .iter()
         .filter(|key| kind.places().contains(&key.name));
-    keys.extend(places.map(|&key| Key {
+    keys.extend(places.map(|&key| TableKey {
         required: kind.on_processes(),
         ..key
     }));

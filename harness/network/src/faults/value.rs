@@ -7,19 +7,19 @@ use swelkie_text::toml::{DeString, DeTable, DeValue, Item, Spanned, TomlReader, 
 use swelkie_text::units::{parse_duration, parse_fraction, parse_rate};
 use swelkie_text::{closest, either};
 
-use super::file::{Names, Word};
-use super::kinds::{Effect, Kind, Quantity};
-use super::spec::{self, Key};
+use super::file::{NameList, Word};
+use super::kinds::{FaultEffect, FaultKind, Quantity};
+use super::spec::{self, TableKey};
 use crate::Latency;
 use swelkie_text::mistake::Mistake;
 
 /// A table of the file whose keys are known.
-pub(super) struct Table<'v> {
+pub(super) struct KnownTable<'v> {
     table: &'v DeTable<'v>,
-    keys: Vec<Key>,
+    keys: Vec<TableKey>,
 }
 
-impl<'v> Table<'v> {
+impl<'v> KnownTable<'v> {
     /// The value of a key.
     ///
     /// # Panics
@@ -51,11 +51,11 @@ impl ScheduleReader {
         &mut self,
         value: &'v Item<'v>,
         what: &str,
-        keys: &[Key],
-    ) -> Option<Table<'v>> {
+        keys: &[TableKey],
+    ) -> Option<KnownTable<'v>> {
         let table = self.toml.entries(value, what)?;
         let meant = self.check_keys(table, what, keys);
-        let missing = |key: &&Key| {
+        let missing = |key: &&TableKey| {
             key.required && !table.contains_key(key.name) && !meant.contains(&key.name)
         };
         for key in keys.iter().filter(missing) {
@@ -67,14 +67,14 @@ impl ScheduleReader {
                     .help(help),
             );
         }
-        Some(Table {
+        Some(KnownTable {
             table,
             keys: keys.to_vec(),
         })
     }
 
     /// Names the keys that do not belong here; gives back what they probably mean.
-    fn check_keys(&mut self, table: &DeTable, what: &str, keys: &[Key]) -> Vec<&'static str> {
+    fn check_keys(&mut self, table: &DeTable, what: &str, keys: &[TableKey]) -> Vec<&'static str> {
         let mut guesses = Vec::new();
         for key in table.keys() {
             let name: &str = key.get_ref();
@@ -131,7 +131,7 @@ impl ScheduleReader {
     }
 
     /// What a fault of this kind does, by the kind's keys in a table.
-    pub(super) fn effect(&mut self, kind: Kind, table: &Table) -> Option<Effect> {
+    pub(super) fn effect(&mut self, kind: FaultKind, table: &KnownTable) -> Option<FaultEffect> {
         let mut effect = kind.usual();
         let keys = kind.keys().iter();
         let set: Vec<_> = keys
@@ -145,7 +145,7 @@ impl ScheduleReader {
     }
 
     /// The same as a value: `"25%"`, `{ probability = "10%", delay = "50ms" }`
-    pub(super) fn setting(&mut self, kind: Kind, value: &Item) -> Option<Effect> {
+    pub(super) fn setting(&mut self, kind: FaultKind, value: &Item) -> Option<FaultEffect> {
         if kind.keys().len() > 1 {
             let table = self.table(value, &format!("`{kind}`"), kind.keys())?;
             return self.effect(kind, &table);
@@ -168,9 +168,11 @@ impl ScheduleReader {
         Some(())
     }
 
-    pub(super) fn kind(&mut self, value: &Item) -> Option<Kind> {
-        let names = Kind::ALL.map(Kind::name);
-        self.toml.word(value, "kind", &names).and_then(Kind::parse)
+    pub(super) fn kind(&mut self, value: &Item) -> Option<FaultKind> {
+        let names = FaultKind::ALL.map(FaultKind::name);
+        self.toml
+            .word(value, "kind", &names)
+            .and_then(FaultKind::parse)
     }
 
     pub(super) fn random_word(&mut self, value: &Item) -> Option<Word> {
@@ -213,9 +215,9 @@ impl ScheduleReader {
     }
 
     /// A name, a word, or a list of names.
-    pub(super) fn names(&mut self, value: &Item, key: &str) -> Option<Spanned<Names>> {
+    pub(super) fn names(&mut self, value: &Item, key: &str) -> Option<Spanned<NameList>> {
         let names = match value.get_ref() {
-            DeValue::String(text) => Names::One(text.to_string()),
+            DeValue::String(text) => NameList::One(text.to_string()),
             DeValue::Array(array)
                 if array.iter().any(|e| e.get_ref().is_array()) && key == "targets" =>
             {
@@ -225,7 +227,7 @@ impl ScheduleReader {
                 self.toml.wrong(mistake);
                 return None;
             }
-            DeValue::Array(_) => Names::List(self.names_list(value, key)?),
+            DeValue::Array(_) => NameList::List(self.names_list(value, key)?),
             _ => {
                 let expected =
                     r#"names such as "n0" or ["n0", "n1"], or a word such as "majority""#;
@@ -238,13 +240,13 @@ impl ScheduleReader {
 }
 
 /// A key that other kinds of faults have is not unknown, but in the wrong place.
-fn misplaced(key: &Spanned<DeString>, what: &str, keys: &[Key]) -> Option<Mistake> {
+fn misplaced(key: &Spanned<DeString>, what: &str, keys: &[TableKey]) -> Option<Mistake> {
     if !keys.iter().any(|known| known.name == "kind") {
         return None;
     }
     let name: &str = key.get_ref();
-    let has = |kind: &Kind| spec::fault_keys(*kind).iter().any(|key| key.name == name);
-    let kinds: Vec<Kind> = Kind::ALL.into_iter().filter(has).collect();
+    let has = |kind: &FaultKind| spec::fault_keys(*kind).iter().any(|key| key.name == name);
+    let kinds: Vec<FaultKind> = FaultKind::ALL.into_iter().filter(has).collect();
     if kinds.is_empty() {
         return None;
     }

@@ -6,10 +6,10 @@ use std::fmt::Write as _;
 use swelkie_text::units::exact_duration;
 
 use super::describe::members;
-use super::kinds::{Effect, Kind};
+use super::kinds::{FaultEffect, FaultKind};
 use super::places::between_nodes;
 use super::spec::{SETS, network_settings};
-use super::{Action, Cluster, Fault, NetworkPlan, PermanentFault, Schedule, sides_of};
+use super::{Action, Fault, NetworkPlan, Participants, PermanentFault, Schedule, sides_of};
 use crate::{Endpoint, EndpointSet, Latency, LinkFault, Links};
 
 /// Writes the schedule and the network. `header` is said first, as a comment: the
@@ -23,7 +23,7 @@ use crate::{Endpoint, EndpointSet, Latency, LinkFault, Links};
 pub fn to_toml(
     schedule: &Schedule,
     network: &NetworkPlan,
-    cluster: &Cluster,
+    cluster: &Participants,
     header: &str,
     outcome: impl Fn(usize) -> Option<String>,
 ) -> String {
@@ -71,7 +71,7 @@ fn line(text: &mut String, key: &str, value: &str) {
 }
 
 struct ScheduleWriter<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a Participants,
 }
 
 impl ScheduleWriter<'_> {
@@ -79,9 +79,9 @@ impl ScheduleWriter<'_> {
         let everywhere = between_nodes(self.cluster);
         // Its keys are read in the order of the kinds: what stands first and in that order
         // can be keys of [network], the rest are links.
-        let mut last = Kind::Partition;
+        let mut last = FaultKind::Partition;
         let keys = network.standing.iter().take_while(|standing| {
-            let kind = Effect::Link(standing.fault.clone()).told().0;
+            let kind = FaultEffect::Link(standing.fault.clone()).told().0;
             let fits = standing.links == everywhere
                 && kind > last
                 && network_settings().any(|known| known == kind);
@@ -221,14 +221,14 @@ fn kind(action: &Action) -> &'static str {
         Action::Link {
             links: Links::Between { .. },
             fault: LinkFault::Cut,
-        } => Kind::OneWay.name(),
+        } => FaultKind::OneWay.name(),
         action => action.effect().told().0.name(),
     }
 }
 
 /// A property of links in `[network]` and `[[network.link]]`: how much, under the kind's name.
 fn setting(text: &mut String, fault: &LinkFault) {
-    let (kind, values) = Effect::Link(fault.clone()).told();
+    let (kind, values) = FaultEffect::Link(fault.clone()).told();
     let value = match &values[..] {
         [(_, value)] => quoted(value),
         values => {

@@ -117,8 +117,8 @@ impl Model {
     }
 }
 
-fn settings() -> Settings {
-    Settings {
+fn settings() -> NetworkSettings {
+    NetworkSettings {
         layout: LAYOUT,
         latency: Latency::constant(Duration::from_nanos(3)),
         client_latency: Latency::ZERO,

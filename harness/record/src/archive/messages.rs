@@ -21,7 +21,7 @@ use swelkie_engine::{Omitted, services};
 use swelkie_nodes::Header;
 
 use super::bodies::Bodies;
-use crate::journal::{Event, InFlight, Line, Lines, Message, Record};
+use crate::journal::{Event, InFlight, Line, Lines, Record, SentMessage};
 
 /// No row, no fault, no time.
 pub const NONE: u32 = u32::MAX;
@@ -233,9 +233,9 @@ impl Messages {
 
 /// Numbers for names, in the order of appearance.
 #[derive(Default)]
-struct Names(FxHashMap<String, u32>);
+struct NameTable(FxHashMap<String, u32>);
 
-impl Names {
+impl NameTable {
     fn number(&mut self, name: &str, list: &mut Vec<String>) -> u32 {
         if let Some(&number) = self.0.get(name) {
             return number;
@@ -251,10 +251,10 @@ struct MessageReader {
     messages: Messages,
     window: Window,
     done: bool,
-    ends: Names,
-    kinds: Names,
-    reasons: Names,
-    faults: Names,
+    ends: NameTable,
+    kinds: NameTable,
+    reasons: NameTable,
+    faults: NameTable,
     /// The rows that are on their way, the original first.
     in_flight: InFlight<Vec<u32>>,
     /// By sender, receiver and `msg_id`: the row.
@@ -267,10 +267,10 @@ impl MessageReader {
             messages: Messages::default(),
             window,
             done: false,
-            ends: Names::default(),
-            kinds: Names::default(),
-            reasons: Names::default(),
-            faults: Names::default(),
+            ends: NameTable::default(),
+            kinds: NameTable::default(),
+            reasons: NameTable::default(),
+            faults: NameTable::default(),
             in_flight: InFlight::default(),
             requests: FxHashMap::default(),
         };
@@ -312,7 +312,7 @@ impl MessageReader {
         }
     }
 
-    fn sent(&mut self, record: &Record, message: &Message, line: &Line) {
+    fn sent(&mut self, record: &Record, message: &SentMessage, line: &Line) {
         let row = self.messages.rows.len() as u32;
         let (src, dest) = (self.end(&message.src), self.end(&message.dest));
         let body = message.body;

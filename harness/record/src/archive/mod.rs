@@ -35,8 +35,8 @@ use crate::report::Report;
 pub use bodies::Bodies;
 pub use line::HistoryLine;
 pub use messages::{LeftOut, MessageOutcome, Messages, NONE, Role, Row, Window};
-pub use operations::{Completion, Operation, Operations};
-pub use runs::{State, StoredRun, names};
+pub use operations::{Completion, Operations, StoredOperation};
+pub use runs::{RunState, StoredRun, names};
 
 /// The directory of a run.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ pub struct Archive {
     /// What came of the run.
     pub report: Report,
     /// How it stood when it was opened.
-    pub state: State,
+    pub state: RunState,
 }
 
 /// Why a directory cannot be read as a run.
@@ -90,16 +90,16 @@ impl Archive {
     #[must_use]
     pub fn new(directory: PathBuf, mut report: Report) -> Archive {
         let state = match (report.exit_status, report.validity) {
-            _ if !report.is_over() && is_locked(&directory) => State::InProgress,
-            _ if !report.is_over() => State::Killed,
-            (254, _) => State::NotRun,
-            (_, Validity::Valid) => State::Valid,
-            (_, Validity::Invalid) => State::Invalid,
-            (_, Validity::Unknown) => State::Unknown,
+            _ if !report.is_over() && is_locked(&directory) => RunState::InProgress,
+            _ if !report.is_over() => RunState::Killed,
+            (254, _) => RunState::NotRun,
+            (_, Validity::Valid) => RunState::Valid,
+            (_, Validity::Invalid) => RunState::Invalid,
+            (_, Validity::Unknown) => RunState::Unknown,
         };
         let headline = match state {
-            State::InProgress => "the run is not over yet",
-            State::Killed => "Swelkie was killed before the run was over",
+            RunState::InProgress => "the run is not over yet",
+            RunState::Killed => "Swelkie was killed before the run was over",
             _ => &report.headline,
         };
         report.headline = headline.to_owned();

@@ -11,7 +11,7 @@ use super::line::HistoryLine;
 #[derive(Clone, Debug, Default)]
 pub struct Operations {
     /// One per invocation.
-    pub all: Vec<Operation>,
+    pub all: Vec<StoredOperation>,
     /// Lines that are none of ours, a torn last one included.
     pub unread: u64,
     text: Vec<u8>,
@@ -20,7 +20,7 @@ pub struct Operations {
 /// One invocation and its completion. Values are JSON text; [`Operations::input`] and
 /// [`Operations::output`] have it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Operation {
+pub struct StoredOperation {
     /// Its number, the `op` of both lines.
     pub op: usize,
     /// The process that invoked it.
@@ -91,7 +91,7 @@ impl Operations {
             match (&*line.kind, index.get(&op).copied()) {
                 ("invoke", None) => {
                     index.insert(op, operations.all.len());
-                    operations.all.push(Operation {
+                    operations.all.push(StoredOperation {
                         op,
                         process: line.process.get().parse().unwrap_or(u64::MAX),
                         f: line.f.into_owned(),
@@ -126,14 +126,14 @@ impl Operations {
 
     /// What an operation was asked with, JSON text.
     #[must_use]
-    pub fn input(&self, operation: &Operation) -> &str {
+    pub fn input(&self, operation: &StoredOperation) -> &str {
         self.slice(&operation.input)
     }
 
     /// What an operation returned, JSON text; for one that did not end ok what it was
     /// asked with, empty while pending.
     #[must_use]
-    pub fn output(&self, operation: &Operation) -> &str {
+    pub fn output(&self, operation: &StoredOperation) -> &str {
         self.slice(&operation.output)
     }
 

@@ -12,7 +12,7 @@ use super::Archive;
 /// How a run stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(into = "&'static str")]
-pub enum State {
+pub enum RunState {
     /// Every promise was kept.
     Valid,
     /// A promise was broken.
@@ -29,35 +29,35 @@ pub enum State {
     Unreadable,
 }
 
-impl State {
+impl RunState {
     /// All of them.
-    pub const ALL: [State; 7] = [
-        State::Valid,
-        State::Invalid,
-        State::Unknown,
-        State::NotRun,
-        State::InProgress,
-        State::Killed,
-        State::Unreadable,
+    pub const ALL: [RunState; 7] = [
+        RunState::Valid,
+        RunState::Invalid,
+        RunState::Unknown,
+        RunState::NotRun,
+        RunState::InProgress,
+        RunState::Killed,
+        RunState::Unreadable,
     ];
 
     /// Its name in JSON, arguments and addresses.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            State::Valid => "valid",
-            State::Invalid => "invalid",
-            State::Unknown => "unknown",
-            State::NotRun => "not-run",
-            State::InProgress => "in-progress",
-            State::Killed => "killed",
-            State::Unreadable => "unreadable",
+            RunState::Valid => "valid",
+            RunState::Invalid => "invalid",
+            RunState::Unknown => "unknown",
+            RunState::NotRun => "not-run",
+            RunState::InProgress => "in-progress",
+            RunState::Killed => "killed",
+            RunState::Unreadable => "unreadable",
         }
     }
 }
 
-impl From<State> for &'static str {
-    fn from(state: State) -> Self {
+impl From<RunState> for &'static str {
+    fn from(state: RunState) -> Self {
         state.name()
     }
 }
@@ -87,8 +87,8 @@ impl StoredRun {
 
     /// How it stands.
     #[must_use]
-    pub fn state(&self) -> State {
-        (self.archive.as_ref()).map_or(State::Unreadable, |archive| archive.state)
+    pub fn state(&self) -> RunState {
+        (self.archive.as_ref()).map_or(RunState::Unreadable, |archive| archive.state)
     }
 }
 

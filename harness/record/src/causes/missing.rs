@@ -39,7 +39,7 @@ impl LossCause {
 }
 
 /// One missing element, and where it went.
-struct Case<'a> {
+struct MissingElement<'a> {
     missing: &'a Missing,
     path: Path,
 }
@@ -53,7 +53,7 @@ pub(super) fn find(
     records: &Records,
 ) -> Vec<ProvedCause> {
     let last = last_reads(records.history);
-    let mut by_fate: BTreeMap<(LossCause, &str), Vec<Case>> = BTreeMap::new();
+    let mut by_fate: BTreeMap<(LossCause, &str), Vec<MissingElement>> = BTreeMap::new();
     for &missing in missing {
         let Some(path) = propagation.path(missing.element) else {
             continue;
@@ -64,7 +64,7 @@ pub(super) fn find(
             .map(|&node| fate(&path, node, last[node]));
         if let Some(fate) = fates.min() {
             let cases = by_fate.entry((fate, missing.kind)).or_default();
-            cases.push(Case { missing, path });
+            cases.push(MissingElement { missing, path });
         }
     }
     let found = by_fate.into_iter().map(|((fate, _), cases)| {
@@ -128,7 +128,7 @@ fn fate(path: &Path, node: usize, last_read: Nanos) -> LossCause {
     }
 }
 
-fn faults_behind<'a>(cases: &[Case], faults: &'a [FaultRecord]) -> Vec<&'a FaultRecord> {
+fn faults_behind<'a>(cases: &[MissingElement], faults: &'a [FaultRecord]) -> Vec<&'a FaultRecord> {
     let behind = |fault: &&FaultRecord| {
         cases.iter().any(|case| {
             let mut lacking = case
@@ -143,7 +143,7 @@ fn faults_behind<'a>(cases: &[Case], faults: &'a [FaultRecord]) -> Vec<&'a Fault
 }
 
 /// `8 messages never got to n4`, `7 messages never got to n1 and n2, 5 to n0`
-fn lacking(cases: &[Case], verb: &str) -> String {
+fn lacking(cases: &[MissingElement], verb: &str) -> String {
     let mut by_node: BTreeMap<usize, usize> = BTreeMap::new();
     for &node in cases.iter().flat_map(|case| &case.missing.nodes) {
         *by_node.entry(node).or_default() += 1;
@@ -167,7 +167,7 @@ fn lacking(cases: &[Case], verb: &str) -> String {
 }
 
 /// `message 17`, `29 messages`
-fn elements(cases: &[Case]) -> String {
+fn elements(cases: &[MissingElement]) -> String {
     let noun = cases[0].missing.noun;
     match cases {
         [one] => format!("{noun} {}", short(&one.path.element)),
@@ -179,11 +179,11 @@ fn plural(count: usize, noun: &str) -> String {
     counted(count as u64, noun, &format!("{noun}s"))
 }
 
-fn them(cases: &[Case]) -> &'static str {
+fn them(cases: &[MissingElement]) -> &'static str {
     if cases.len() == 1 { "it" } else { "them" }
 }
 
-fn dropped(cases: &[Case], faults: &[&FaultRecord]) -> String {
+fn dropped(cases: &[MissingElement], faults: &[&FaultRecord]) -> String {
     let them = them(cases);
     let by = match faults {
         [] => "the network".to_owned(),
@@ -199,7 +199,7 @@ fn dropped(cases: &[Case], faults: &[&FaultRecord]) -> String {
     )
 }
 
-fn untold(cases: &[Case]) -> String {
+fn untold(cases: &[MissingElement]) -> String {
     let them = them(cases);
     format!(
         "{}. No message that carried {them} was sent there",
@@ -207,7 +207,7 @@ fn untold(cases: &[Case]) -> String {
     )
 }
 
-fn ignored(cases: &[Case], last: &[Nanos]) -> String {
+fn ignored(cases: &[MissingElement], last: &[Nanos]) -> String {
     let names: BTreeSet<usize> = (cases.iter())
         .flat_map(|case| {
             let nodes = case.missing.nodes.iter().copied();
@@ -236,7 +236,7 @@ fn ignored(cases: &[Case], last: &[Nanos]) -> String {
 }
 
 /// `n1 acknowledged message 0 at 1.194 s, was ended by kill-1 at 2.422 s, and came back at …`
-fn forgotten(cases: &[Case], records: &Records) -> String {
+fn forgotten(cases: &[MissingElement], records: &Records) -> String {
     let mut told = cases.iter().filter_map(|case| memory_loss(case, records));
     let text = told.next().unwrap_or_default();
     match cases.len() {
@@ -245,7 +245,7 @@ fn forgotten(cases: &[Case], records: &Records) -> String {
     }
 }
 
-fn memory_loss(case: &Case, records: &Records) -> Option<String> {
+fn memory_loss(case: &MissingElement, records: &Records) -> Option<String> {
     let places = (case.missing.nodes.iter()).map(|&node| (node, &case.path.places[node]));
     let forgot = places.filter_map(|(node, place)| {
         let arrival = &case.path.arrivals[place.latest?];

@@ -18,13 +18,13 @@ use swelkie_text::units::moment;
 use swelkie_text::{InsertAll as _, counted, list, short};
 
 use super::{Cause, count};
-use crate::journal::{Event, InFlight, Lines, Message};
+use crate::journal::{Event, InFlight, Lines, SentMessage};
 
 /// What is said of requests, as far as it may explain a verdict.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Requests {
     /// By node: the first request without an answer since which it has answered no client.
-    pub waits: BTreeMap<String, Wait>,
+    pub waits: BTreeMap<String, OpenRequest>,
     /// By service and key as JSON: the first write over a value that its writer had not read,
     /// and how many there were.
     pub overwritten: BTreeMap<(String, String), (Overwritten, u64)>,
@@ -34,7 +34,7 @@ pub struct Requests {
 
 /// A request that was never answered, after which its sender answered no client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wait {
+pub struct OpenRequest {
     /// Who was asked.
     pub asked: String,
     /// What kind of request it was.
@@ -74,7 +74,7 @@ const LOSSES: [&str; 4] = [
 ];
 
 #[derive(Deserialize)]
-struct Body<'a> {
+struct RequestFields<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     msg_id: Option<i64>,
@@ -88,7 +88,7 @@ struct Body<'a> {
 }
 
 /// A message on its way that matters.
-struct Flight {
+struct RequestInFlight {
     src: String,
     dest: String,
     kind: String,
@@ -110,10 +110,10 @@ struct StoredValue {
 #[derive(Default)]
 struct RequestReader {
     found: Requests,
-    in_flight: InFlight<Flight>,
+    in_flight: InFlight<RequestInFlight>,
     /// By sender and number: requests without an answer so far, since their sender answered
     /// a client last.
-    open: BTreeMap<String, BTreeMap<i64, Wait>>,
+    open: BTreeMap<String, BTreeMap<i64, OpenRequest>>,
     /// By service and key.
     cells: FxHashMap<(String, String), StoredValue>,
     /// By sender and number: the key that is read; the key and value that would be set.
@@ -160,7 +160,7 @@ impl Requests {
                 Event::Omit(_) => return Ok(Requests::default()),
                 Event::Deliver(_) => {
                     if let Some(flight) = reader.in_flight.follow(&record) {
-                        let flight = std::mem::replace(flight, Flight::none());
+                        let flight = std::mem::replace(flight, RequestInFlight::none());
                         reader.delivered(record.at, flight, is_service);
                     }
                 }
@@ -172,9 +172,9 @@ impl Requests {
     }
 }
 
-impl Flight {
-    fn none() -> Flight {
-        Flight {
+impl RequestInFlight {
+    fn none() -> RequestInFlight {
+        RequestInFlight {
             src: String::new(),
             dest: String::new(),
             kind: String::new(),
@@ -187,9 +187,9 @@ impl Flight {
 }
 
 impl RequestReader {
-    fn sent(&mut self, at: Nanos, id: u64, message: &Message) {
+    fn sent(&mut self, at: Nanos, id: u64, message: &SentMessage) {
         let text = message.body.and_then(|body| str::from_utf8(body).ok());
-        let Some(Ok(body)) = text.map(serde_json::from_str::<Body>) else {
+        let Some(Ok(body)) = text.map(serde_json::from_str::<RequestFields>) else {
             return;
         };
         if body.msg_id.is_none() && body.in_reply_to.is_none() {
@@ -197,7 +197,7 @@ impl RequestReader {
         }
         let (src, dest) = (message.src.to_string(), message.dest.to_string());
         if let (Some(number), None) = (body.msg_id, body.in_reply_to) {
-            let wait = Wait {
+            let wait = OpenRequest {
                 asked: dest.clone(),
                 kind: body.kind.to_string(),
                 at,
@@ -221,7 +221,7 @@ impl RequestReader {
                 _ => {}
             }
         }
-        let flight = Flight {
+        let flight = RequestInFlight {
             src,
             dest,
             kind: body.kind.into_owned(),
@@ -264,7 +264,7 @@ impl RequestReader {
         }
     }
 
-    fn delivered(&mut self, at: Nanos, flight: Flight, is_service: &dyn Fn(&str) -> bool) {
+    fn delivered(&mut self, at: Nanos, flight: RequestInFlight, is_service: &dyn Fn(&str) -> bool) {
         if let Some(number) = flight.in_reply_to {
             let asked = (flight.dest, number);
             if let Some(waits) = self.open.get_mut(&asked.0) {
@@ -345,7 +345,7 @@ impl RequestReader {
     }
 
     fn finish(mut self) -> Requests {
-        let first = |(node, waits): (String, BTreeMap<i64, Wait>)| {
+        let first = |(node, waits): (String, BTreeMap<i64, OpenRequest>)| {
             Some((node, waits.into_values().min_by_key(|wait| wait.at)?))
         };
         self.found.waits = self.open.into_iter().filter_map(first).insert_all();
@@ -363,7 +363,7 @@ pub(super) fn silence(anomalies: &[Anomaly], requests: &Requests, history: &Hist
         let wait = requests.waits.get(node)?;
         (asked.max()? >= wait.at).then_some(wait)
     };
-    let mut waiting: BTreeMap<&str, Vec<(usize, &str, &Wait)>> = BTreeMap::new();
+    let mut waiting: BTreeMap<&str, Vec<(usize, &str, &OpenRequest)>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
         let node = anomaly.node_name.as_deref();
         let node = node.filter(|_| SILENCE.contains(&&*anomaly.kind));

@@ -17,7 +17,7 @@ use std::io::{self, BufRead};
 
 pub use in_flight::InFlight;
 pub use orders::Orders;
-pub use record::{Event, Message, Record};
+pub use record::{Event, Record, SentMessage};
 
 /// The lines of a journal, in order.
 pub struct Lines<R> {

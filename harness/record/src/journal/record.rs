@@ -26,10 +26,10 @@ pub struct Record<'a> {
 #[derive(Debug, PartialEq)]
 pub enum Event<'a> {
     /// It was written.
-    Send(Message<'a>),
+    Send(SentMessage<'a>),
     /// It arrived. A full journal says here what the message was, if it brought somebody
     /// something new.
-    Deliver(Option<Message<'a>>),
+    Deliver(Option<SentMessage<'a>>),
     /// A copy of it is on its way as well.
     Duplicate,
     /// It did not arrive.
@@ -45,7 +45,7 @@ pub enum Event<'a> {
 
 /// Who, to whom, and what.
 #[derive(Debug, PartialEq)]
-pub struct Message<'a> {
+pub struct SentMessage<'a> {
     /// Who wrote it.
     pub src: Cow<'a, str>,
     /// The sender that it names, if that is another one.
@@ -66,8 +66,8 @@ impl<'a> Record<'a> {
     /// Reads any spelling of a record, and nothing that was cut short.
     #[must_use]
     pub fn as_json(line: &'a [u8]) -> Option<Record<'a>> {
-        let line: Line = serde_json::from_str(str::from_utf8(line).ok()?).ok()?;
-        let message = line.src.zip(line.dest).map(|(src, dest)| Message {
+        let line: RecordFields = serde_json::from_str(str::from_utf8(line).ok()?).ok()?;
+        let message = line.src.zip(line.dest).map(|(src, dest)| SentMessage {
             src,
             claimed_src: line.claimed_src,
             dest,
@@ -108,7 +108,7 @@ impl<'a> Record<'a> {
         let body = rest.strip_prefix(b",\"body\":")?.strip_suffix(b"}")?;
         let (src, dest) = (Cow::Borrowed(src), Cow::Borrowed(dest));
         let whole = matches!(body, [b'{', .., b'}']);
-        let event = Event::Send(Message {
+        let event = Event::Send(SentMessage {
             src,
             claimed_src: None,
             dest,
@@ -120,7 +120,7 @@ impl<'a> Record<'a> {
 
 /// Any spelling of a record.
 #[derive(Deserialize)]
-struct Line<'a> {
+struct RecordFields<'a> {
     time: Nanos,
     #[serde(borrow)]
     event: Cow<'a, str>,
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn odd_names_forged_sources_and_missing_bodies_are_read() {
         let forged = br#"{"time":5,"event":"send","id":1,"src":"n0","dest":"n\"1","claimed_src":"n2","body":{"a": "}"}}"#;
-        let message = Message {
+        let message = SentMessage {
             src: "n0".into(),
             claimed_src: Some("n2".into()),
             dest: "n\"1".into(),
@@ -190,7 +190,7 @@ mod tests {
         let bare = br#"{"time":5,"event":"send","id":1,"src":"n0","dest":"n1","bytes":40}"#;
         assert!(matches!(
             Record::parse(bare).unwrap().event,
-            Event::Send(Message { body: None, .. })
+            Event::Send(SentMessage { body: None, .. })
         ));
         let cut = br#"{"time":5,"event":"drop","id":1,"why":"cut","fault":"a\"b"}"#;
         let fault = Some(Cow::Borrowed("a\"b"));

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use swelkie_checkers::{Anomaly, History, Value};
-use swelkie_engine::Outcome;
+use swelkie_engine::FinishedRun;
 use swelkie_engine::storm::StormEvidence;
 use swelkie_engine::storm::likeness::members;
 use swelkie_nodes::Body;
@@ -15,7 +15,7 @@ use super::Copies;
 
 /// What happened, how it grew, who did it, what to do.
 pub(super) fn story(
-    outcome: &Outcome,
+    outcome: &FinishedRun,
     sighting: &StormEvidence,
     copies: Option<&Copies>,
 ) -> String {
@@ -75,7 +75,7 @@ fn growth(text: &mut String, copies: &Copies) {
 /// Nodes that answer clients at once and pass on later what they hear hide a storm: from
 /// outside its copies look like gossip. But what is new waits behind them for as long as the
 /// storm has lasted, however fast the nodes are, and so the last elements are lost.
-pub(super) fn suspicion(outcome: &Outcome, anomalies: &[Anomaly]) -> Option<&'static str> {
+pub(super) fn suspicion(outcome: &FinishedRun, anomalies: &[Anomaly]) -> Option<&'static str> {
     let milestones = &outcome.milestones;
     let (zero, settled) = (milestones.zero?, milestones.settled?);
     let lost = anomalies.iter().any(|anomaly| anomaly.kind == "lost");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use swelkie_checkers::{Element, Figure, Figures, History, Nanos};
 
-use super::elements::Known;
+use super::elements::AddedElements;
 
 /// First arrivals by element and place: the nodes, then the services.
 pub(super) struct Arrivals {
@@ -84,7 +84,13 @@ impl Arrivals {
     }
 
     /// Sets the figures that [`names`] lists.
-    pub fn figures(&self, history: &History, known: &Known, prefix: &str, figures: &mut Figures) {
+    pub fn figures(
+        &self,
+        history: &History,
+        known: &AddedElements,
+        prefix: &str,
+        figures: &mut Figures,
+    ) {
         let judged: Vec<usize> = (0..self.nodes)
             .filter(|&node| history.nodes[node].judged)
             .collect();

@@ -17,11 +17,11 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use swelkie_checkers::Element;
 
-use super::elements::Known;
+use super::elements::AddedElements;
 
 /// What a client's request means here.
 #[derive(Debug)]
-pub(super) enum Request<'a> {
+pub(super) enum RequestKind<'a> {
     /// A node starts a life.
     Init,
     /// Who is whose neighbour.
@@ -31,7 +31,7 @@ pub(super) enum Request<'a> {
 }
 
 #[derive(Deserialize)]
-struct Body<'a> {
+struct ElementFields<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     #[serde(borrow, default, deserialize_with = "present")]
@@ -56,24 +56,26 @@ fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, 
 /// Reads what a client wrote to a node and adds the elements it carries. None if it cannot be read.
 pub(super) fn request<'a>(
     body: &'a [u8],
-    known: &Known,
+    known: &AddedElements,
     found: &mut Vec<Element>,
-) -> Option<Request<'a>> {
-    let body: Body = serde_json::from_str(str::from_utf8(body).unwrap_or_default()).ok()?;
+) -> Option<RequestKind<'a>> {
+    let body: ElementFields =
+        serde_json::from_str(str::from_utf8(body).unwrap_or_default()).ok()?;
     let value = match &*body.kind {
-        "init" => return Some(Request::Init),
-        "topology" => return body.topology.map(Request::Topology),
+        "init" => return Some(RequestKind::Init),
+        "topology" => return body.topology.map(RequestKind::Topology),
         "broadcast" => body.message,
         "add" => body.element,
         _ => None,
     };
     found.extend(value.and_then(|value| known.find(value.get())));
-    Some(Request::Other)
+    Some(RequestKind::Other)
 }
 
 /// Adds the elements that a built-in node's message carries. False if it cannot be read.
-pub(super) fn builtin(body: &[u8], known: &Known, found: &mut Vec<Element>) -> bool {
-    let Ok(body) = serde_json::from_str::<Body>(str::from_utf8(body).unwrap_or_default()) else {
+pub(super) fn builtin(body: &[u8], known: &AddedElements, found: &mut Vec<Element>) -> bool {
+    let Ok(body) = serde_json::from_str::<ElementFields>(str::from_utf8(body).unwrap_or_default())
+    else {
         return false;
     };
     if body.kind.ends_with("_ok") {

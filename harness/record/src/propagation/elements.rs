@@ -15,22 +15,22 @@ pub struct AddTimes {
 }
 
 /// The elements that clients asked to be added. What reads alone showed is none.
-pub struct Known {
+pub struct AddedElements {
     asked: Vec<Option<AddTimes>>,
-    /// By value; [`Known::NONE`] where there is none.
+    /// By value; [`AddedElements::NONE`] where there is none.
     integers: Vec<Element>,
     /// Everything else, by canonical JSON text.
     others: FxHashMap<String, Element>,
 }
 
-impl Known {
+impl AddedElements {
     const NONE: Element = Element::MAX;
     const SMALL: u64 = 1 << 22;
 
     /// Those of this history.
     #[must_use]
-    pub fn of(history: &History) -> Known {
-        let mut known = Known {
+    pub fn of(history: &History) -> AddedElements {
+        let mut known = AddedElements {
             asked: vec![None; history.elements.len()],
             integers: Vec::new(),
             others: FxHashMap::default(),

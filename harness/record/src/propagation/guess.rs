@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_checkers::Element;
 use swelkie_text::InsertAll as _;
 
-use super::elements::{Known, plain_integer};
+use super::elements::{AddedElements, plain_integer};
 
 /// Keys under which nothing is looked for.
 const SKIPPED: [&str; 9] = [
@@ -174,7 +174,7 @@ impl Candidates {
 pub(super) fn look(
     body: &[u8],
     service: bool,
-    known: &Known,
+    known: &AddedElements,
     paths: &mut Fields,
     found: &mut Candidates,
 ) -> bool {
@@ -196,7 +196,7 @@ pub(super) fn look(
 
 struct Walk<'a, 'de> {
     paths: &'a mut Fields,
-    known: &'a Known,
+    known: &'a AddedElements,
     values: &'a mut Vec<(KeyPath, Option<Element>)>,
     kind: &'a mut Option<Cow<'de, str>>,
     at: KeyPath,
@@ -288,7 +288,7 @@ impl<'de> Visitor<'de> for Walk<'_, 'de> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
-        while let Some(Key(key)) = map.next_key()? {
+        while let Some(ObjectKey(key)) = map.next_key()? {
             if self.top && key == "type" {
                 let kind: TypeField = map.next_value()?;
                 *self.kind = kind.0;
@@ -307,7 +307,7 @@ impl<'de> Visitor<'de> for Walk<'_, 'de> {
 }
 
 #[derive(Deserialize)]
-struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
+struct ObjectKey<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// A type that is a string; programs in the wild write others.
 struct TypeField<'a>(Option<Cow<'a, str>>);
@@ -316,7 +316,9 @@ impl<'de> Deserialize<'de> for TypeField<'de> {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
         let raw: &'de serde_json::value::RawValue = Deserialize::deserialize(json)?;
         Ok(TypeField(
-            serde_json::from_str::<Key>(raw.get()).ok().map(|key| key.0),
+            serde_json::from_str::<ObjectKey>(raw.get())
+                .ok()
+                .map(|key| key.0),
         ))
     }
 }
@@ -463,7 +465,7 @@ impl Carriers {
         &mut self,
         body: &[u8],
         service: bool,
-        known: &Known,
+        known: &AddedElements,
         into: &mut Vec<Element>,
     ) -> bool {
         let read = look(body, service, known, &mut self.paths, &mut self.found);

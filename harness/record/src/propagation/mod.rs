@@ -45,10 +45,10 @@ use arrivals::Arrivals;
 use cost::Usage;
 use map::Map;
 use reader::PropagationReader;
-use trace::Trace;
+use trace::ElementTrace;
 
 pub use arrivals::names;
-pub use elements::Known;
+pub use elements::AddedElements;
 pub(crate) use explain::{is_concerned, tell};
 pub use manifest::Manifest;
 pub use path::{Arrival, Path, Presence};
@@ -95,10 +95,10 @@ pub struct Propagation {
     carriers: Vec<String>,
     warnings: Vec<String>,
     left_out: bool,
-    known: Known,
+    known: AddedElements,
     arrivals: Arrivals,
     usage: Usage,
-    traces: Vec<Trace>,
+    traces: Vec<ElementTrace>,
     /// By element: its trace, or [`reader::NONE`].
     trace_of: Vec<u32>,
     map: Map,

@@ -5,7 +5,7 @@ use swelkie_checkers::{Element, Nanos};
 use swelkie_nodes::NodeId;
 
 use super::Propagation;
-use super::trace::{Dropped, Loss, Trace};
+use super::trace::{Dropped, ElementTrace, Loss};
 
 /// Where an element came, and for each node and service what became of the messages that
 /// should have brought it there.
@@ -119,7 +119,7 @@ impl Propagation {
         (!self.left_out).then(|| self.path_of(trace))
     }
 
-    fn path_of(&self, trace: &Trace) -> Path {
+    fn path_of(&self, trace: &ElementTrace) -> Path {
         let map = &self.map;
         let mut arrivals: Vec<Arrival> = Vec::with_capacity(trace.arrivals.len());
         for arrival in &trace.arrivals {

@@ -7,18 +7,18 @@ use swelkie_engine::Omitted;
 use swelkie_nodes::NodeId;
 
 use super::arrivals::{Arrivals, MAX_CELLS};
-use super::bodies::{self, Request};
+use super::bodies::{self, RequestKind};
 use super::cost::Usage;
-use super::elements::Known;
+use super::elements::AddedElements;
 use super::guess::{self, Candidates, Carriers, Fields, Learner, MayCarry};
 use super::manifest::Manifest;
 use super::map::Map;
-use super::trace::{Leg, Loss, Trace};
+use super::trace::{ElementTrace, Leg, Loss};
 use super::{Follow, MAX_TRACES, Propagation, Question, is_about_spread};
-use crate::journal::{Event, InFlight, Lines, Message, Record};
+use crate::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 /// A message on its way that carries something.
-struct Flight<T> {
+struct CarrierInFlight<T> {
     /// Who wrote it: a place, or none for a client.
     src: Option<u32>,
     /// The place it is for.
@@ -41,7 +41,7 @@ const MAX_LOSSES: usize = 2_000_000;
 pub(super) const NONE: u32 = u32::MAX;
 
 /// The elements to follow, some perhaps more than once.
-fn followed(follow: Follow, known: &Known, places: usize) -> Vec<Element> {
+fn followed(follow: Follow, known: &AddedElements, places: usize) -> Vec<Element> {
     match follow {
         Follow::Astray(verdict) => {
             let told = verdict.anomalies.iter().filter(|one| is_about_spread(one));
@@ -65,14 +65,14 @@ fn followed(follow: Follow, known: &Known, places: usize) -> Vec<Element> {
 /// Reads a journal and collects what it says.
 pub(super) struct PropagationReader<'a> {
     question: Question<'a>,
-    known: Known,
+    known: AddedElements,
     map: Map,
     /// None for built-in nodes.
     carriers: Option<Carriers>,
-    in_flight: InFlight<Flight<Contents>>,
+    in_flight: InFlight<CarrierInFlight<Contents>>,
     arrivals: Arrivals,
     usage: Usage,
-    traces: Vec<Trace>,
+    traces: Vec<ElementTrace>,
     /// By element: its trace, or [`NONE`].
     trace_of: Vec<u32>,
     /// What each message carried, if elements are followed closely.
@@ -95,7 +95,7 @@ pub(super) struct PropagationReader<'a> {
 impl<'a> PropagationReader<'a> {
     pub fn new(question: &Question<'a>) -> PropagationReader<'a> {
         let history = question.history;
-        let known = Known::of(history);
+        let known = AddedElements::of(history);
         let map = Map::new(history, question.services);
         let places = map.names.len();
         let too_many_cells = places.saturating_mul(known.bound()) > MAX_CELLS;
@@ -106,13 +106,13 @@ impl<'a> PropagationReader<'a> {
             followed(question.follow, &known, places)
         };
         let mut trace_of = vec![NONE; rows];
-        let mut traces: Vec<Trace> = Vec::new();
+        let mut traces: Vec<ElementTrace> = Vec::new();
         for element in followed {
             let slot = &mut trace_of[element as usize];
             if *slot == NONE {
                 *slot = traces.len() as u32;
                 let text = history.elements.text(element);
-                traces.push(Trace::new(element, text, places));
+                traces.push(ElementTrace::new(element, text, places));
             }
         }
         PropagationReader {
@@ -148,7 +148,7 @@ impl<'a> PropagationReader<'a> {
     pub fn learn(&mut self, source: impl BufRead) -> io::Result<()> {
         let mut lessons = Learner::new(self.map.names.len(), self.known.bound());
         let mut paths = Fields::new(self.map.names.iter().map(NodeId::as_str));
-        let mut in_flight: InFlight<Flight<LearnedCargo>> = InFlight::default();
+        let mut in_flight: InFlight<CarrierInFlight<LearnedCargo>> = InFlight::default();
         let mut found = Candidates::default();
         let (known, map, elements) = (&self.known, &self.map, &mut self.found);
         let tail = records(source, self.question.limit, |record| {
@@ -168,7 +168,7 @@ impl<'a> PropagationReader<'a> {
                     LearnedCargo::Request(elements.as_slice().into())
                 };
                 if !cargo.is_empty() {
-                    in_flight.send(record.id, Flight { src, dest, cargo });
+                    in_flight.send(record.id, CarrierInFlight { src, dest, cargo });
                 }
                 return;
             }
@@ -249,7 +249,7 @@ impl<'a> PropagationReader<'a> {
     }
 
     /// Reads what a message carries; `needed` says whether its body has to be there.
-    fn sent(&mut self, record: &Record, message: &Message, needed: bool) {
+    fn sent(&mut self, record: &Record, message: &SentMessage, needed: bool) {
         let id = record.id;
         let Some(dest) = self.map.place(&message.dest) else {
             return;
@@ -266,16 +266,17 @@ impl<'a> PropagationReader<'a> {
         }
         let read = match from {
             None => match bodies::request(body, &self.known, &mut self.found) {
-                Some(Request::Init) => {
+                Some(RequestKind::Init) => {
                     let (src, cargo) = (None, Contents::Init);
-                    self.in_flight.send(id, Flight { src, dest, cargo });
+                    self.in_flight
+                        .send(id, CarrierInFlight { src, dest, cargo });
                     true
                 }
-                Some(Request::Topology(topology)) => {
+                Some(RequestKind::Topology(topology)) => {
                     self.map.learn_topology(topology);
                     true
                 }
-                Some(Request::Other) => true,
+                Some(RequestKind::Other) => true,
                 None => false,
             },
             Some(from) => {
@@ -313,7 +314,8 @@ impl<'a> PropagationReader<'a> {
         let cargo = Contents::Elements(record.at, self.found.as_slice().into(), legs);
         self.usage.carrying += u64::from(from.is_some());
         let src = from;
-        self.in_flight.send(id, Flight { src, dest, cargo });
+        self.in_flight
+            .send(id, CarrierInFlight { src, dest, cargo });
     }
 
     /// The legs of the traced elements in a message.
@@ -451,14 +453,18 @@ impl LearnedCargo {
 }
 
 /// How reading ended.
-struct Tail {
+struct JournalEnd {
     too_long: bool,
     unread: u64,
 }
 
 /// Hands over every record in order.
-fn records(source: impl BufRead, limit: u64, mut each: impl FnMut(&Record)) -> io::Result<Tail> {
-    let mut tail = Tail {
+fn records(
+    source: impl BufRead,
+    limit: u64,
+    mut each: impl FnMut(&Record),
+) -> io::Result<JournalEnd> {
+    let mut tail = JournalEnd {
         too_long: false,
         unread: 0,
     };

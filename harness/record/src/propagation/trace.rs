@@ -69,7 +69,7 @@ pub(super) struct Inbound {
 const TIMES: usize = 3;
 
 /// One element's way.
-pub(super) struct Trace {
+pub(super) struct ElementTrace {
     pub element: Element,
     /// Its JSON text.
     pub text: String,
@@ -90,9 +90,9 @@ pub(super) struct Leg {
     pub parent: Option<usize>,
 }
 
-impl Trace {
-    pub fn new(element: Element, text: &str, places: usize) -> Trace {
-        Trace {
+impl ElementTrace {
+    pub fn new(element: Element, text: &str, places: usize) -> ElementTrace {
+        ElementTrace {
             element,
             text: text.to_owned(),
             arrivals: Vec::new(),

@@ -36,23 +36,23 @@ pub struct TestArguments {
     #[command(flatten)]
     pub tested: TargetFlags,
     #[command(flatten)]
-    pub cluster: Cluster,
+    pub cluster: ClusterArguments,
     #[command(flatten)]
     pub operations: Operations,
     #[command(flatten)]
-    pub network: Network,
+    pub network: NetworkArguments,
     #[command(flatten)]
     pub faults: Faults,
     #[command(flatten)]
     pub judging: VerdictFlags,
     #[command(flatten)]
-    pub output: Output,
+    pub output: OutputArguments,
     #[command(flatten)]
     pub telling: CiOutput,
     #[command(flatten)]
     pub sweeping: Sweeping,
     #[command(flatten)]
-    pub limits: Limits,
+    pub limits: LimitArguments,
     #[command(flatten)]
     pub carried: Carried,
 }
@@ -101,7 +101,7 @@ impl TargetFlags {
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Nodes")]
-pub struct Cluster {
+pub struct ClusterArguments {
     /// How many nodes, called n0, n1, …
     #[arg(long, value_name = "N", default_value = default(|options| options.nodes.len()), allow_negative_numbers = true, value_parser = values::node_count)]
     pub node_count: usize,
@@ -190,7 +190,7 @@ pub struct Operations {
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Network")]
-pub struct Network {
+pub struct NetworkArguments {
     /// Mean latency between nodes; a bare number means milliseconds
     #[arg(long, value_name = "TIME", default_value = default(|options| options.latency), allow_negative_numbers = true, value_parser = values::millis)]
     pub latency: Duration,
@@ -348,7 +348,7 @@ pub enum TraceRule {
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Output")]
-pub struct Output {
+pub struct OutputArguments {
     /// Runs this often, with seed, seed+1, …, until a run is not valid
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = values::count, conflicts_with_all = ["stress_count", "stress_duration"])]
     pub test_count: usize,
@@ -390,7 +390,7 @@ pub struct Output {
 
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Limits")]
-pub struct Limits {
+pub struct LimitArguments {
     /// Bytes queued for slow readers that end the run as an overload
     #[arg(long, value_name = "SIZE", default_value = default(|options| values::size_text(options.queue_limit)), value_parser = values::bytes)]
     pub queue_limit: u64,

@@ -30,13 +30,13 @@ pub struct Carried {
 
 /// The lines of a file.
 #[derive(Clone, Default)]
-struct Names(Vec<String>);
+struct NamesFile(Vec<String>);
 
-fn names(path: &str) -> Result<Names, String> {
+fn names(path: &str) -> Result<NamesFile, String> {
     let text = fs::read_to_string(path)
         .map_err(|error| format!("{error}; expected a file with a node's name on each line"))?;
     let names = text.lines().map(str::trim).filter(|name| !name.is_empty());
-    Ok(Names(names.map(str::to_owned).collect()))
+    Ok(NamesFile(names.map(str::to_owned).collect()))
 }
 
 impl Args for Carried {
@@ -63,7 +63,7 @@ impl FromArgMatches for Carried {
         let given =
             |name| matches.value_source(name) == Some(clap::parser::ValueSource::CommandLine);
         let ignored = IDLE.iter().filter(|(name, ..)| given(name));
-        let nodes = matches.get_one::<Names>(NODES_FILE);
+        let nodes = matches.get_one::<NamesFile>(NODES_FILE);
         Ok(Carried {
             nodes: nodes.cloned().unwrap_or_default().0,
             ignored: ignored

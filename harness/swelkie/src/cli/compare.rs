@@ -5,13 +5,13 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use crate::suite::{self, Comparison, Seeds};
+use crate::suite::{self, Ranking, Seeds};
 use clap::{ArgAction, Args};
 use swelkie_nodes::registry;
 
 use super::arguments::TestArguments;
 use super::progress::SuiteProgress;
-use super::suite::{Keys, PlayOptions, Setting, Suite, dry_run, merged, without_default};
+use super::suite::{OptionKeys, PlayOptions, Setting, Suite, dry_run, merged, without_default};
 use super::test::drawn_seed;
 use super::{Failure, lists, print, screen};
 
@@ -94,8 +94,7 @@ pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8, Fai
     let progress = SuiteProgress::suite(&suite.name, &suite.rungs, output.quiet);
     let (mut written, mut kept) = (Ok(()), false);
     let status = suite.play(&options, progress, |played, color| {
-        let comparison =
-            Comparison::new(&suite.rungs, &played.cases, &arguments.sort, arguments.all);
+        let comparison = Ranking::new(&suite.rungs, &played.cases, &arguments.sort, arguments.all);
         kept = comparison.kept();
         written = csv.map_or(Ok(()), |file| comparison.csv(file));
         match output.json {
@@ -111,7 +110,7 @@ impl CompareArguments {
     /// A rung for each node, with the options of the scoreboard's suite, or those that were
     /// given instead.
     fn suite(&self, command: &[OsString]) -> Result<Suite, Failure> {
-        let keys = Keys::new(Path::new(""));
+        let keys = OptionKeys::new(Path::new(""));
         let task = keys.defaults(scoreboard());
         let mut given = keys.given(command);
         let named = |setting: &mut Setting| matches!(setting.key.as_str(), "builtin" | "bin");

@@ -7,13 +7,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use swelkie_record::archive::State;
+use swelkie_record::archive::RunState;
 use swelkie_text::units::exact_duration;
-use swelkie_views::export::{self, Source, csv::Series};
+use swelkie_views::export::{self, ExportSource, csv::Series};
 
 use super::runs::{self, RunChoice};
 use super::{Failure, print, screen, values};
-use output::Output;
+use output::ExportWriter;
 
 /// Shown under `swelkie export --help`.
 pub const EXAMPLES: &str = "\
@@ -167,13 +167,13 @@ fn write(
     common: &Common,
     name: &str,
     messages: Messages,
-    export: impl FnOnce(&Source, &mut Output) -> io::Result<()>,
+    export: impl FnOnce(&ExportSource, &mut ExportWriter) -> io::Result<()>,
 ) -> Result<u8, Failure> {
     let window = window(common)?;
     let place = common.which.place()?;
     let archive = runs::opened(&place)?;
     let shown = place.display();
-    let source = screen::patiently("reading the run", || Source::read(&archive, window))
+    let source = screen::patiently("reading the run", || ExportSource::read(&archive, window))
         .map_err(|error| Failure::Ours(format!("{shown}: cannot read the run: {error}")))?;
     if messages == Messages::Needed && !source.has_messages() {
         return Err(Failure::Usage(format!(
@@ -206,7 +206,7 @@ fn window(common: &Common) -> Result<std::ops::Range<u64>, Failure> {
 }
 
 /// What is not in the file, and would be missed.
-fn warn_of(source: &Source, messages: Messages, run: &str) {
+fn warn_of(source: &ExportSource, messages: Messages, run: &str) {
     let left_out = source.messages.left_out;
     if messages == Messages::Used && !source.has_messages() {
         warn(&format!(
@@ -229,7 +229,7 @@ fn warn_of(source: &Source, messages: Messages, run: &str) {
             "{run}: {lines} lines are no records and are passed over"
         ));
     }
-    if source.archive.state == State::InProgress {
+    if source.archive.state == RunState::InProgress {
         warn(&format!(
             "{run}: the run is in progress; this is what there is of it so far"
         ));

@@ -9,19 +9,19 @@ use std::time::{Duration, Instant};
 use crate::hunt::{Hunt, hunt};
 use crate::options::Options;
 use crate::run::RunError;
-use crate::shrink::{Failing, Limits, Search, Setup};
+use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker};
 use crate::suite::{self, Seeds, file};
 use clap::Args;
 use swelkie_nodes::Seed;
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, grouped};
 use swelkie_views::hunt::{HuntFinding, Overview};
-use swelkie_views::summary::{Page, safe};
+use swelkie_views::summary::{SummaryWriter, safe};
 
-use super::progress::Line;
+use super::progress::ProgressLine;
 use super::shrink::{Smallest, play};
 use super::signals::Signals;
-use super::suite::{Keys, Setting, merged, without_default};
+use super::suite::{OptionKeys, Setting, merged, without_default};
 use super::test::drawn_seed;
 use super::{Failure, arguments, cores, print, screen, values};
 
@@ -56,33 +56,33 @@ pub struct HuntArguments {
     #[command(flatten)]
     tested: arguments::TargetFlags,
     #[command(flatten)]
-    cluster: arguments::Cluster,
+    cluster: arguments::ClusterArguments,
     #[command(flatten)]
     operations: arguments::Operations,
     #[command(flatten)]
-    network: arguments::Network,
+    network: arguments::NetworkArguments,
     #[command(flatten)]
     faults: arguments::Faults,
     #[command(flatten)]
     judging: arguments::VerdictFlags,
     #[command(flatten)]
-    limits: arguments::Limits,
+    limits: arguments::LimitArguments,
 }
 
 /// Hunts; returns the exit status.
 #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
 pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failure> {
     let start = Instant::now();
-    let keys = Keys::new(Path::new(""));
+    let keys = OptionKeys::new(Path::new(""));
     let (settings, rungs): (Vec<_>, Vec<_>) = rungs(&keys, command)?.into_iter().unzip();
     let seed = arguments.faults.seed.unwrap_or_else(drawn_seed);
     let signals = Signals::install()?;
-    let limits = Limits {
+    let limits = ShrinkLimits {
         jobs: arguments.jobs.unwrap_or_else(cores),
         budget: arguments.budget,
         stop: &|| signals.came().is_some(),
     };
-    let line = Line::new(arguments.quiet);
+    let line = ProgressLine::new(arguments.quiet);
     let hunt = hunt(&rungs, seed, &limits, &|hunt, new| {
         for finding in new {
             let after = short_duration(finding.time);
@@ -106,8 +106,8 @@ pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failur
         };
         let others = u32::try_from(hunt.findings.len() - index).unwrap_or(1);
         let budget = arguments.budget.saturating_sub(start.elapsed()) / others;
-        let search = Search::new(&finding.reason, Limits { budget, ..limits });
-        let small = Smallest::find(first, &search, &Line::new(arguments.quiet));
+        let search = Shrinker::new(&finding.reason, ShrinkLimits { budget, ..limits });
+        let small = Smallest::find(first, &search, &ProgressLine::new(arguments.quiet));
         let schedule = directory.join(format!("{}.toml", finding.reason.replace('/', "-")));
         let again = small.command(
             &keys,
@@ -130,7 +130,7 @@ pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failur
         causes,
     };
     let width = screen::width_of_stdout().unwrap_or(usize::MAX);
-    let mut page = Page::new(screen::color_on_stdout()).of_width(width);
+    let mut page = SummaryWriter::new(screen::color_on_stdout()).of_width(width);
     overview.tell(&mut page);
     if !hunt.findings.is_empty() {
         let file = directory.join("hunt.html");
@@ -162,7 +162,7 @@ fn ladder() -> &'static str {
 }
 
 /// The rungs that this program can be played on, each with its settings.
-fn rungs(keys: &Keys, command: &[OsString]) -> Result<Vec<(Vec<Setting>, Options)>, Failure> {
+fn rungs(keys: &OptionKeys, command: &[OsString]) -> Result<Vec<(Vec<Setting>, Options)>, Failure> {
     let given = keys.given(command);
     let (file, _) = file::parse("", ladder());
     let mut mistakes = Vec::new();

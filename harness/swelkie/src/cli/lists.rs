@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use swelkie_network::faults::Kind;
+use swelkie_network::faults::FaultKind;
 use swelkie_nodes::registry as nodes;
 use swelkie_text::hint;
 use swelkie_workloads::registry as workloads;
@@ -49,7 +49,7 @@ pub fn check_node(spec: &str) -> Result<(), String> {
 
 /// Every kind of fault.
 pub fn fault_words() -> Vec<(&'static str, &'static str)> {
-    Kind::ALL
+    FaultKind::ALL
         .into_iter()
         .map(|kind| (kind.name(), kind.doc()))
         .collect()
@@ -57,10 +57,10 @@ pub fn fault_words() -> Vec<(&'static str, &'static str)> {
 
 /// What is wrong with the name of a kind of fault.
 pub fn check_fault(word: &str) -> Result<(), String> {
-    if Kind::parse(word).is_some() {
+    if FaultKind::parse(word).is_some() {
         return Ok(());
     }
-    let names = Kind::ALL.map(Kind::name);
+    let names = FaultKind::ALL.map(FaultKind::name);
     let hint = hint(word, names);
     Err(format!(
         "no such fault{hint} (there are {})",
@@ -154,7 +154,7 @@ pub fn strategies() -> String {
 }
 
 /// What an entry does, promises and can be told.
-fn describe(entry: &nodes::Entry, out: &mut String) {
+fn describe(entry: &nodes::NodeEntry, out: &mut String) {
     let workloads = entry.workloads.join(", ");
     let _ = writeln!(out, "{}  [{workloads}]\n    {}", entry.name, entry.summary);
     if let Some(good_for) = nodes::good_for(entry.name) {

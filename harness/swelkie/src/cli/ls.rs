@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use clap::Args;
-use swelkie_record::archive::{self, State, StoredRun};
+use swelkie_record::archive::{self, RunState, StoredRun};
 use swelkie_views::listing::{RunRow, table};
 
 use super::{Failure, lists, print, screen};
@@ -26,7 +26,7 @@ pub struct LsArguments {
     #[arg(short, long)]
     workload: Option<String>,
     /// Runs that stand so only, several with commas
-    #[arg(long, value_delimiter = ',', value_parser = State::ALL.map(State::name))]
+    #[arg(long, value_delimiter = ',', value_parser = RunState::ALL.map(RunState::name))]
     verdict: Vec<String>,
     /// So many, the newest
     #[arg(short = 'n', long, value_name = "N")]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::plan::Plan;
 use swelkie_text::units::exact_duration;
 use swelkie_text::{counted, three_digits};
-use swelkie_views::summary::{Page, safe};
+use swelkie_views::summary::{SummaryWriter, safe};
 
 /// So many nodes are shown with their neighbours.
 const NEIGHBOURHOODS: usize = 25;
@@ -13,7 +13,7 @@ const NEIGHBOURHOODS: usize = 25;
 /// A resolved plan, for people.
 #[must_use]
 pub fn plan(plan: &Plan) -> String {
-    let mut page = Page::new(false);
+    let mut page = SummaryWriter::new(false);
     let summary = &plan.summary;
     page.fact("workload", &summary.workload);
     page.fact(
@@ -58,7 +58,7 @@ fn names(nodes: &[String]) -> String {
     }
 }
 
-fn topology(page: &mut Page, plan: &Plan) {
+fn topology(page: &mut SummaryWriter, plan: &Plan) {
     let (Some(topology), Some(name)) = (&plan.topology, &plan.summary.topology) else {
         return;
     };
@@ -77,7 +77,7 @@ fn topology(page: &mut Page, plan: &Plan) {
     }
 }
 
-fn schedule(page: &mut Page, plan: &Plan) {
+fn schedule(page: &mut SummaryWriter, plan: &Plan) {
     match plan.summary.faults {
         0 => page.fact("faults", "none"),
         count => page.fact("faults", &format!("{count}, as a file that repeats them:")),

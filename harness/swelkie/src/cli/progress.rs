@@ -14,12 +14,12 @@ use swelkie_text::units::{exact_duration, short_duration};
 
 use super::signals::Signals;
 
-pub use line::Line;
+pub use line::ProgressLine;
 pub use suite::SuiteProgress;
 
 /// Shows a run on stderr.
 pub struct Screen {
-    line: Line,
+    line: ProgressLine,
     signals: Signals,
     nodes: usize,
     limit: Duration,
@@ -29,7 +29,7 @@ impl Screen {
     /// Says what begins. A signal ends the run.
     pub fn new(plan: &Plan, quiet: bool, signals: Signals) -> Screen {
         let summary = &plan.summary;
-        let line = Line::new(quiet);
+        let line = ProgressLine::new(quiet);
         line.say(&opening(summary));
         Screen {
             line,

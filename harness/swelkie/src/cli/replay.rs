@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::options::{Binary, Options, Target};
-use crate::replay::{self, Recording};
+use crate::replay::{self, RecordedInput};
 use clap::{Args, Parser as _};
 use serde::Deserialize;
 use swelkie_drivers::programs::{DATA, SEED, node_seed};
@@ -83,7 +83,7 @@ pub fn run(arguments: &ReplayArguments) -> Result<u8, Failure> {
     start(&mut command, &recording, arguments.timing, ours)
 }
 
-fn recording(arguments: &ReplayArguments) -> Result<Recording, Failure> {
+fn recording(arguments: &ReplayArguments) -> Result<RecordedInput, Failure> {
     let path = arguments.run.join("messages.jsonl");
     let shown = path.display();
     let node = excerpt(arguments.node.as_bytes(), 40);
@@ -123,7 +123,7 @@ fn recording(arguments: &ReplayArguments) -> Result<Recording, Failure> {
     clippy::disallowed_methods,
     reason = "keeps to the wall clock on request"
 )]
-fn feed(recording: &Recording, mut to: impl Write, timing: bool) -> io::Result<()> {
+fn feed(recording: &RecordedInput, mut to: impl Write, timing: bool) -> io::Result<()> {
     let begin = Instant::now();
     let first = recording.deliveries.first().map(|delivery| delivery.time);
     for delivery in &recording.deliveries {
@@ -137,7 +137,7 @@ fn feed(recording: &Recording, mut to: impl Write, timing: bool) -> io::Result<(
 
 fn start(
     command: &mut Command,
-    recording: &Recording,
+    recording: &RecordedInput,
     timing: bool,
     ours: bool,
 ) -> Result<u8, Failure> {
@@ -181,7 +181,7 @@ fn finish(child: &mut Child, ours: bool) -> Result<u8, Failure> {
 
 /// What `results.json` tells us.
 #[derive(Deserialize)]
-struct Results {
+struct StoredResults {
     run: Run,
     plan: Planned,
 }
@@ -202,7 +202,7 @@ fn recorded_command(arguments: &ReplayArguments) -> Result<Command, Failure> {
     let advice = "name what to start after --: swelkie replay … -- ./my-node";
     let unknown = |why: String| Failure::Usage(format!("{}: {why}; {advice}", path.display()));
     let text = fs::read(&path).map_err(|error| unknown(error.to_string()))?;
-    let results: Results =
+    let results: StoredResults =
         serde_json::from_slice(&text).map_err(|error| unknown(error.to_string()))?;
     let options = recorded_options(&results)
         .ok_or_else(|| unknown("it does not say how the nodes were started".to_owned()))?;
@@ -220,7 +220,7 @@ fn recorded_command(arguments: &ReplayArguments) -> Result<Command, Failure> {
 }
 
 /// The options of the recorded run, read back from its command line.
-fn recorded_options(results: &Results) -> Option<Options> {
+fn recorded_options(results: &StoredResults) -> Option<Options> {
     let words = shlex::split(&results.run.command)?;
     let cli = Cli::try_parse_from(words).ok()?;
     match cli.command {

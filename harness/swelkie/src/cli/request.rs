@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
 use swelkie_engine::Recovery;
-use swelkie_network::{Latency, Shape, node_names};
+use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_nodes::Seed;
 use swelkie_text::units::Unit;
 use swelkie_workloads::KeyRange;
-use swelkie_workloads::registry::Transactions;
+use swelkie_workloads::registry::TransactionOptions;
 
-use super::arguments::{DuplicateRule, Network, TestArguments, TraceRule};
+use super::arguments::{DuplicateRule, NetworkArguments, TestArguments, TraceRule};
 use super::{Failure, lists};
 
 impl TestArguments {
@@ -41,7 +41,7 @@ impl TestArguments {
                 count: self.operations.key_count,
                 writes: self.operations.max_writes_per_key,
             },
-            transactions: Transactions {
+            transactions: TransactionOptions {
                 length: self.operations.max_txn_length,
                 models: self.judging.consistency_models.clone(),
             },
@@ -207,7 +207,7 @@ fn check_owners(programs: &BTreeMap<String, PathBuf>, nodes: &[String]) -> Resul
     )))
 }
 
-impl Network {
+impl NetworkArguments {
     /// `--latency`, `--latency-dist` and its options together.
     fn between_nodes(&self) -> Result<Latency, Failure> {
         let text = self.latency_dist.trim();
@@ -216,7 +216,7 @@ impl Network {
             Some((name, options)) => format!("{name} {}", options.replace(',', " ")),
             None => text.to_owned(),
         };
-        let shape = Shape::parse(&plain, self.latency, Some(Unit::Millis));
+        let shape = LatencyShape::parse(&plain, self.latency, Some(Unit::Millis));
         let mut shape =
             shape.map_err(|error| Failure::Usage(format!("--latency-dist {text}: {error}")))?;
         let name = shape.name();
@@ -227,13 +227,13 @@ impl Network {
         };
         if let Some(given) = self.latency_sd {
             match &mut shape {
-                Shape::Normal { sd } | Shape::LogNormal { sd } => *sd = given,
+                LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } => *sd = given,
                 _ => return misplaced("--latency-sd", "normal and lognormal"),
             }
         }
         if let Some(given) = self.latency_alpha {
             match &mut shape {
-                Shape::Pareto { alpha } => *alpha = given,
+                LatencyShape::Pareto { alpha } => *alpha = given,
                 _ => return misplaced("--latency-alpha", "pareto"),
             }
         }

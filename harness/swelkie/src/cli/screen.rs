@@ -11,7 +11,7 @@ use std::time::Duration;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use indicatif::{ProgressBar, ProgressStyle};
-use swelkie_views::summary::Page;
+use swelkie_views::summary::SummaryWriter;
 
 use super::{Color, Failure};
 
@@ -89,8 +89,8 @@ pub fn width_of_stdout() -> Option<usize> {
 }
 
 /// An empty page for stdout.
-pub fn page(color: bool) -> Page {
-    Page::new(color).of_width(width_of_stdout().unwrap_or(usize::MAX))
+pub fn page(color: bool) -> SummaryWriter {
+    SummaryWriter::new(color).of_width(width_of_stdout().unwrap_or(usize::MAX))
 }
 
 /// Whether the locale can show what is not ASCII; one that says nothing can.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use swelkie_record::archive::Archive;
 use swelkie_text::units::{Unit, parse_duration};
 use swelkie_views::show::following::{self, Following};
-use swelkie_views::show::moment::{self, Log, Window};
+use swelkie_views::show::moment::{self, LogWindow, Window};
 use swelkie_views::show::{self, Screen, figures};
 
 use super::runs::RunChoice;
@@ -179,7 +179,7 @@ fn around(
             false => arguments.limit,
         },
     };
-    let read = screen::patiently("reading messages", || Log::read(archive, &window));
+    let read = screen::patiently("reading messages", || LogWindow::read(archive, &window));
     let log = read.map_err(|error| Failure::Ours(in_run(archive, &error)))?;
     match arguments.json {
         true => json(&log),

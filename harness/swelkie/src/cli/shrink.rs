@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::run::RunError;
-use crate::shrink::{Failing, Limits, Search, Setup, reasons};
+use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker, reasons};
 use clap::{Args, Parser as _};
 use swelkie_engine::Rate;
 use swelkie_network::node_names;
@@ -17,10 +17,10 @@ use swelkie_record::report::Report;
 use swelkie_text::counted;
 use swelkie_text::units::exact_duration;
 
-use super::progress::Line;
+use super::progress::ProgressLine;
 use super::runs::{self, RunChoice};
 use super::signals::Signals;
-use super::suite::{Keys, Setting, again, merged};
+use super::suite::{OptionKeys, Setting, again, merged};
 use super::{Cli, Command, Failure, carry_out, cores, print, values};
 
 /// Shown under `swelkie shrink --help`.
@@ -86,7 +86,7 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
     })?;
     let command = words(&archive.report.run.command)
         .ok_or_else(|| Failure::Usage(format!("{place} does not say what was run")))?;
-    let keys = Keys::new(Path::new(""));
+    let keys = OptionKeys::new(Path::new(""));
     let given = keys.given(&command);
     let mut options = keys
         .parse(&merged(&[], &given))
@@ -98,15 +98,15 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
     let here = std::env::current_dir()?;
     let directory = archive.directory.strip_prefix(here);
     let signals = Signals::install()?;
-    let limits = Limits {
+    let limits = ShrinkLimits {
         jobs: cores(),
         budget,
         stop: &|| signals.came().is_some(),
     };
-    let line = Line::new(false);
+    let line = ProgressLine::new(false);
     line.stands(|| "does it fail again?".to_owned());
     let plan = options.plan().map_err(RunError::Usage)?;
-    let search = Search::new(reason, limits);
+    let search = Shrinker::new(reason, limits);
     let first = search.again(&Setup::of(&plan))?;
     let smallest = Smallest::find(first, &search, &line);
     print(&format!("{smallest}\n\n"))?;
@@ -136,7 +136,7 @@ impl fmt::Display for Smallest {
 
 impl Smallest {
     /// Looks for it.
-    pub fn find(first: Failing, search: &Search, line: &Line) -> Smallest {
+    pub fn find(first: Failing, search: &Shrinker, line: &ProgressLine) -> Smallest {
         let smallest = search.shrink(first.clone(), &mut |now| {
             line.stands(|| format!("{} runs: {now}", search.runs()));
         });
@@ -152,7 +152,7 @@ impl Smallest {
     /// The command that runs it. What it needs beside options is written to `schedule`.
     pub fn command(
         &self,
-        keys: &Keys,
+        keys: &OptionKeys,
         program: &OsStr,
         mut given: Vec<Setting>,
         schedule: &Path,
@@ -180,7 +180,7 @@ pub fn play(again: &str, seed: Seed) -> Result<Report, Failure> {
 }
 
 /// What the smallest run has of its own, as options.
-fn settings(keys: &Keys, smallest: &Failing, schedule: &Path) -> Vec<Setting> {
+fn settings(keys: &OptionKeys, smallest: &Failing, schedule: &Path) -> Vec<Setting> {
     let options = &smallest.setup.options;
     let count = options.nodes.len();
     let nodes = match options.nodes == node_names(count) {

@@ -23,7 +23,7 @@ use super::arguments::{CiOutput, Sweeping, TargetFlags};
 use super::progress::SuiteProgress;
 use super::{Failure, print, screen, values};
 
-pub use keys::{Keys, Setting, without_default};
+pub use keys::{OptionKeys, Setting, without_default};
 pub use play::{PlayOptions, Suite};
 pub use rung::{again, merged};
 pub use schema::schema;

@@ -10,7 +10,7 @@ use crate::suite::{self, Seeds};
 use super::Failure;
 use super::arguments::{KeepRule, Sweeping, TestArguments};
 use super::progress::SuiteProgress;
-use super::suite::{Keys, PlayOptions, Suite, merged};
+use super::suite::{OptionKeys, PlayOptions, Suite, merged};
 
 impl TestArguments {
     /// The seeds of all runs, if there are to be several.
@@ -53,7 +53,7 @@ impl From<KeepRule> for Keep {
 
 /// Runs a sweep. Returns the exit status.
 pub fn run(arguments: &TestArguments, seeds: Seeds, command: &[OsString]) -> Result<u8, Failure> {
-    let keys = Keys::new(Path::new(""));
+    let keys = OptionKeys::new(Path::new(""));
     let given = keys.given(command);
     let name = arguments.tested.workload.as_deref().unwrap_or("swelkie");
     let (rung, plan) = keys

@@ -13,7 +13,7 @@ use super::arguments::TestArguments;
 use super::progress::Screen;
 use super::reporter::Reporter;
 use super::signals::Signals;
-use super::suite::{Keys, again, merged};
+use super::suite::{OptionKeys, again, merged};
 use super::{Failure, print, screen, shrink, sweep};
 
 /// Shown under `swelkie test --help`.
@@ -92,7 +92,7 @@ fn closing(status: u8) -> &'static str {
 }
 
 fn plan(arguments: &TestArguments, command: &[OsString], seed: u64) -> Result<Plan, Failure> {
-    let given = Keys::new(Path::new("")).given(command);
+    let given = OptionKeys::new(Path::new("")).given(command);
     let again = again(&command[0], &merged(&[], &given));
     let options = arguments.options(seed, again(seed))?;
     options

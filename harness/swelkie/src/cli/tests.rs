@@ -9,7 +9,7 @@ use crate::options::{Concurrency, Options, Target, TopologyChoice};
 use clap::{CommandFactory as _, Parser as _};
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
-use swelkie_network::{Latency, Shape};
+use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::strategy::{Priority, Sensitivity};
 use swelkie_workloads::topology;
 
@@ -54,7 +54,7 @@ fn complaint(line: &str) -> String {
 
 /// The command that repeats a run with seed 7.
 fn again(line: &str) -> String {
-    let keys = super::suite::Keys::new(Path::new(""));
+    let keys = super::suite::OptionKeys::new(Path::new(""));
     let given = keys.given(&words(&format!("swelkie {line}")));
     super::suite::again("swelkie".as_ref(), &super::suite::merged(&[], &given))(7)
 }
@@ -174,28 +174,34 @@ fn rates_and_concurrencies_take_their_spellings() {
 #[test]
 fn latency_distributions_take_options_in_parentheses_words_or_flags() {
     let shape = |line: &str| accepted(&format!("--latency 100 {line}")).latency.shape;
-    assert_eq!(shape("--latency-dist uniform"), Shape::Uniform);
-    assert_eq!(shape("--latency-dist exponential"), Shape::Exponential);
-    assert_eq!(shape("--latency-dist normal"), Shape::Normal { sd: ms(25) });
+    assert_eq!(shape("--latency-dist uniform"), LatencyShape::Uniform);
+    assert_eq!(
+        shape("--latency-dist exponential"),
+        LatencyShape::Exponential
+    );
+    assert_eq!(
+        shape("--latency-dist normal"),
+        LatencyShape::Normal { sd: ms(25) }
+    );
     assert_eq!(
         shape("--latency-dist 'normal(sd=20ms)'"),
-        Shape::Normal { sd: ms(20) }
+        LatencyShape::Normal { sd: ms(20) }
     );
     assert_eq!(
         shape("--latency-dist 'lognormal sd=20'"),
-        Shape::LogNormal { sd: ms(20) }
+        LatencyShape::LogNormal { sd: ms(20) }
     );
     assert_eq!(
         shape("--latency-dist normal --latency-sd 10"),
-        Shape::Normal { sd: ms(10) }
+        LatencyShape::Normal { sd: ms(10) }
     );
     assert_eq!(
         shape("--latency-dist 'pareto(alpha=2.5)'"),
-        Shape::Pareto { alpha: 2.5 }
+        LatencyShape::Pareto { alpha: 2.5 }
     );
     assert_eq!(
         shape("--latency-dist pareto --latency-alpha 4"),
-        Shape::Pareto { alpha: 4.0 }
+        LatencyShape::Pareto { alpha: 4.0 }
     );
     assert_eq!(
         accepted("--client-latency '5ms exponential'").client_latency,

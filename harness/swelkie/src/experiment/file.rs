@@ -16,7 +16,7 @@ use super::matrix::{Combination, Values, combinations};
 use super::search::SearchBlock;
 use super::values::cell;
 use swelkie_lab::cell::{Cell, Expectation, Unfit};
-use swelkie_lab::estimate::Target;
+use swelkie_lab::estimate::ExpectedValue;
 use swelkie_lab::threshold::Search;
 
 const KEYS: [&str; 8] = [
@@ -222,7 +222,7 @@ pub fn expected(
     values: &Values,
     at: usize,
     count: usize,
-) -> Result<Option<Target>, Refusal> {
+) -> Result<Option<ExpectedValue>, Refusal> {
     let value = match values.len() {
         1 => &values[0],
         len if len == count => &values[at],

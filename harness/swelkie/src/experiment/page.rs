@@ -22,7 +22,7 @@ use chart::{Chart, Point, Series};
 use dimensions::{Varied, varied};
 use histogram::{histogram, labels};
 use swelkie_lab::SHARES;
-use swelkie_lab::estimate::Target;
+use swelkie_lab::estimate::ExpectedValue;
 use swelkie_lab::interval::Confidence;
 use swelkie_lab::measure::Figure;
 use swelkie_lab::result::CellResult;
@@ -163,7 +163,7 @@ fn against(cells: &[CellResult]) -> Vec<Chart> {
             });
             series.push(Series::measured(line, points.collect()));
             targets.extend(cells.iter().filter_map(|(x, cell)| {
-                let target: Target = cell.expect.get(&figure)?.parse().ok()?;
+                let target: ExpectedValue = cell.expect.get(&figure)?.parse().ok()?;
                 let text = format!("{target}, the target of {}", cell.strategy);
                 Some(Point::new(*x, target.value(), text))
             }));

@@ -51,17 +51,17 @@ const HEAD: &[u8] = b"{\"version\":";
 
 /// Results on disk. See the module.
 #[derive(Debug)]
-pub struct Store<R> {
+pub struct ResultStore<R> {
     file: File,
     found: BTreeMap<String, R>,
 }
 
-impl<R: Record> Store<R> {
+impl<R: Record> ResultStore<R> {
     /// Opens the results in a directory, which is made if it is not there.
     ///
     /// # Errors
     /// If they cannot be read or written, or are of a later version.
-    pub fn open(directory: &Path) -> io::Result<Store<R>> {
+    pub fn open(directory: &Path) -> io::Result<ResultStore<R>> {
         let path = directory.join(R::FILE);
         let unusable = |error: io::Error| {
             let shown = path.display();
@@ -81,7 +81,7 @@ impl<R: Record> Store<R> {
             file.set_len(whole as u64)?;
             file.seek(SeekFrom::End(0))?;
         }
-        Ok(Store { file, found })
+        Ok(ResultStore { file, found })
     }
 
     /// The results in a directory, by key, which somebody may be writing at the moment: nothing

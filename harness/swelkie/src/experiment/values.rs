@@ -14,7 +14,7 @@ use swelkie_text::units::{
 use swelkie_workloads::topology::{self, Topology, TopologyError};
 
 use super::matrix::{Combination, filled};
-use swelkie_lab::cell::{Cell, Graph, Unfit, names};
+use swelkie_lab::cell::{Cell, CellTopology, Unfit, names};
 use swelkie_lab::{Neighbourhoods, Origin};
 
 /// A trial has no more nodes, and no more broadcasts.
@@ -116,9 +116,9 @@ pub(crate) fn cell(values: &Combination, directory: &Path) -> Result<Cell, Unfit
 }
 
 /// A shape, or the graph of a file, which `swelkie test --topology` reads as well.
-fn graph(name: &str, nodes: u32, directory: &Path) -> Result<Graph, String> {
+fn graph(name: &str, nodes: u32, directory: &Path) -> Result<CellTopology, String> {
     if !topology::is_file(name) {
-        let shape = name.parse().map(Graph::Shape);
+        let shape = name.parse().map(CellTopology::Shape);
         return shape.map_err(|error: TopologyError| format!("topology: {error}"));
     }
     let path = directory.join(name);
@@ -127,7 +127,7 @@ fn graph(name: &str, nodes: u32, directory: &Path) -> Result<Graph, String> {
         .map_err(|error| format!("the topology {shown} cannot be read: {error}"))?;
     let graph = Topology::from_lists(&text, &names(nodes))
         .map_err(|error| format!("the topology {shown} does not fit {nodes} nodes: {error}"))?;
-    Ok(Graph::File {
+    Ok(CellTopology::File {
         name: name.to_owned(),
         digest: Seed(0).child(&text).0,
         neighbours: Arc::new(Neighbourhoods::from(&graph)),

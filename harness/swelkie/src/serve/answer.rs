@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use hyper::body::{Body as HttpBody, Frame, SizeHint};
+use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::HeaderValue;
 use hyper::{Response, StatusCode};
 use maud::Markup;
@@ -22,24 +22,24 @@ pub const HTML: &str = "text/html; charset=utf-8";
 pub const TEXT: &str = "text/plain; charset=utf-8";
 
 /// An answer on its way.
-pub type Answer = Response<Body>;
+pub type Answer = Response<ResponseBody>;
 
 /// What is sent.
-pub enum Body {
+pub enum ResponseBody {
     /// All of it at once.
     Whole(Option<Bytes>),
     /// A file, as long as it was when it was asked for, as fast as its reader takes it.
     File(io::Take<File>),
 }
 
-impl HttpBody for Body {
+impl Body for ResponseBody {
     type Data = Bytes;
     type Error = io::Error;
 
     fn poll_frame(self: Pin<&mut Self>, _: &mut Context) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         let chunk = match self.get_mut() {
-            Body::Whole(bytes) => bytes.take().map(Ok),
-            Body::File(file) => {
+            ResponseBody::Whole(bytes) => bytes.take().map(Ok),
+            ResponseBody::File(file) => {
                 let mut chunk = vec![0; CHUNK.min(file.limit() as usize)];
                 let read = file.read(&mut chunk);
                 let read = read.map(|length| {
@@ -55,30 +55,35 @@ impl HttpBody for Body {
 
     fn size_hint(&self) -> SizeHint {
         SizeHint::with_exact(match self {
-            Body::Whole(bytes) => bytes.as_ref().map_or(0, |bytes| bytes.len() as u64),
-            Body::File(file) => file.limit(),
+            ResponseBody::Whole(bytes) => bytes.as_ref().map_or(0, |bytes| bytes.len() as u64),
+            ResponseBody::File(file) => file.limit(),
         })
     }
 }
 
-impl Body {
+impl ResponseBody {
     /// Text.
-    pub fn text(text: impl Into<Bytes>) -> Body {
-        Body::Whole(Some(text.into()))
+    pub fn text(text: impl Into<Bytes>) -> ResponseBody {
+        ResponseBody::Whole(Some(text.into()))
     }
 
     /// A file.
     ///
     /// # Errors
     /// If its size cannot be read.
-    pub fn file(file: File) -> io::Result<Body> {
+    pub fn file(file: File) -> io::Result<ResponseBody> {
         let size = file.metadata()?.len();
-        Ok(Body::File(file.take(size)))
+        Ok(ResponseBody::File(file.take(size)))
     }
 }
 
 /// An answer of a kind, and what a browser may do with it.
-pub fn answer(status: StatusCode, kind: &'static str, policy: &'static str, body: Body) -> Answer {
+pub fn answer(
+    status: StatusCode,
+    kind: &'static str,
+    policy: &'static str,
+    body: ResponseBody,
+) -> Answer {
     let mut answer = Response::new(body);
     *answer.status_mut() = status;
     let own = [("content-type", kind), ("content-security-policy", policy)];
@@ -96,7 +101,7 @@ pub fn shown(markup: Markup) -> Answer {
         StatusCode::OK,
         HTML,
         guard::OWN_PAGE,
-        Body::text(markup.into_string()),
+        ResponseBody::text(markup.into_string()),
     )
 }
 
@@ -121,6 +126,6 @@ impl From<io::Error> for Problem {
 impl From<Problem> for Answer {
     fn from(Problem(status, text): Problem) -> Answer {
         let page = pages::problem(status, &text).into_string();
-        answer(status, HTML, guard::OWN_PAGE, Body::text(page))
+        answer(status, HTML, guard::OWN_PAGE, ResponseBody::text(page))
     }
 }

@@ -58,7 +58,7 @@ fn below(directory: &OwnedFd, name: &OsStr) -> io::Result<OwnedFd> {
 
 /// The regular files of a run, by name.
 #[derive(Debug, Default)]
-pub struct Files {
+pub struct ServedFiles {
     /// The first ones.
     pub list: Vec<RunFile>,
     /// Whether there are more.
@@ -78,14 +78,18 @@ pub struct RunFile {
 ///
 /// # Errors
 /// If the run's directory cannot be read.
-pub fn list(store: &Path, run: &[OsString]) -> io::Result<Files> {
-    let mut files = Files::default();
+pub fn list(store: &Path, run: &[OsString]) -> io::Result<ServedFiles> {
+    let mut files = ServedFiles::default();
     collect(&directory(store, run)?, &mut Vec::new(), &mut files)?;
     Ok(files)
 }
 
 /// Adds what is in a directory.
-fn collect(directory: &OwnedFd, path: &mut Vec<OsString>, files: &mut Files) -> io::Result<()> {
+fn collect(
+    directory: &OwnedFd,
+    path: &mut Vec<OsString>,
+    files: &mut ServedFiles,
+) -> io::Result<()> {
     let mut names = Vec::new();
     for entry in Dir::read_from(directory)? {
         let name = entry?.file_name().to_bytes().to_vec();

@@ -21,8 +21,8 @@ use percent_encoding::percent_decode_str;
 use swelkie_record::archive::{self, StoredRun, Window};
 use swelkie_text::units::{Unit, parse_duration};
 
-use super::answer::{Answer, Body, HTML, Problem, TEXT, answer, shown};
-use super::files::{self, Files};
+use super::answer::{Answer, HTML, Problem, ResponseBody, TEXT, answer, shown};
+use super::files::{self, ServedFiles};
 use super::{guard, pages};
 use swelkie_views::listing::RunRow;
 use swelkie_views::page::{self, PageOptions};
@@ -33,22 +33,22 @@ const RUNS: usize = 100;
 
 /// What is asked for.
 #[derive(Debug)]
-pub struct Target {
+pub struct RequestTarget {
     /// The pieces of the path, decoded.
     path: Vec<OsString>,
     query: Vec<(String, String)>,
 }
 
-impl Target {
+impl RequestTarget {
     /// Takes a request apart. A path is decoded once, piece by piece; what could lead anywhere
     /// else than down (`..`, an empty piece, slashes and NUL written as `%2f` and `%00`) is no
     /// path at all.
-    pub fn parse(path: &str, query: Option<&str>) -> Option<Target> {
+    pub fn parse(path: &str, query: Option<&str>) -> Option<RequestTarget> {
         let path = path.strip_prefix('/')?;
         let path = path.strip_suffix('/').unwrap_or(path);
         let pieces = path.split('/').filter(|_| !path.is_empty());
         let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes());
-        Some(Target {
+        Some(RequestTarget {
             path: pieces.map(decode).collect::<Option<_>>()?,
             query: query.into_owned().collect(),
         })
@@ -96,13 +96,13 @@ impl Handler {
     }
 
     /// Answers, reading files.
-    pub fn answer(&self, target: &Target) -> Result<Answer, Problem> {
+    pub fn answer(&self, target: &RequestTarget) -> Result<Answer, Problem> {
         let asset = |kind, text: &'static str| {
             Ok(answer(
                 StatusCode::OK,
                 kind,
                 guard::OWN_PAGE,
-                Body::text(text),
+                ResponseBody::text(text),
             ))
         };
         match &*target.path {
@@ -119,7 +119,7 @@ impl Handler {
     }
 
     #[expect(clippy::disallowed_methods, reason = "says how long runs have taken")]
-    fn runs(&self, target: &Target) -> Result<Answer, Problem> {
+    fn runs(&self, target: &RequestTarget) -> Result<Answer, Problem> {
         let (verdict, skip) = (target.value("verdict"), target.value("skip"));
         let skip = skip.and_then(|skip| skip.parse().ok()).unwrap_or(0);
         let (names, now) = (archive::names(&self.store)?, SystemTime::now());
@@ -163,7 +163,7 @@ impl Handler {
     #[expect(clippy::disallowed_methods, reason = "says how long a run has taken")]
     fn run(&self, run: &[OsString]) -> Result<Answer, Problem> {
         let entry = self.open(run)?;
-        let files: Files = files::list(&self.store, run)?;
+        let files: ServedFiles = files::list(&self.store, run)?;
         let unfinished = entry
             .archive
             .as_ref()
@@ -184,7 +184,7 @@ impl Handler {
 
     /// The report as the run left it; where there is none, or a part of the run is asked for,
     /// it is drawn now.
-    fn report(&self, run: &[OsString], target: &Target) -> Result<Answer, Problem> {
+    fn report(&self, run: &[OsString], target: &RequestTarget) -> Result<Answer, Problem> {
         let entry = self.open(run)?;
         let archive = entry
             .archive
@@ -198,7 +198,7 @@ impl Handler {
                 StatusCode::OK,
                 HTML,
                 guard::REPORT,
-                Body::file(file)?,
+                ResponseBody::file(file)?,
             ));
         }
         let mut options = PageOptions::default();
@@ -217,7 +217,7 @@ impl Handler {
             StatusCode::OK,
             HTML,
             guard::REPORT,
-            Body::text(page),
+            ResponseBody::text(page),
         ))
     }
 
@@ -232,7 +232,7 @@ impl Handler {
             StatusCode::OK,
             kind,
             guard::RAW_FILE,
-            Body::file(file)?,
+            ResponseBody::file(file)?,
         ))
     }
 }
@@ -261,14 +261,17 @@ mod tests {
             "",
             "x",
         ] {
-            assert!(Target::parse(path, None).is_none(), "{path}");
+            assert!(RequestTarget::parse(path, None).is_none(), "{path}");
         }
     }
 
     #[test]
     fn what_is_encoded_twice_is_the_name_of_a_file_and_nothing_else() {
-        let target = Target::parse("/a/b/%252e%252e", None).expect("a path");
+        let target = RequestTarget::parse("/a/b/%252e%252e", None).expect("a path");
         assert_eq!(target.path, ["a", "b", "%2e%2e"]);
-        assert_eq!(Target::parse("/", None).expect("a path").path.len(), 0);
+        assert_eq!(
+            RequestTarget::parse("/", None).expect("a path").path.len(),
+            0
+        );
     }
 }

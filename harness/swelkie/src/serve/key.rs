@@ -14,28 +14,28 @@ use std::fs::File;
 use std::io::{self, Read as _};
 
 /// A secret of this server.
-pub struct Key {
+pub struct AccessKey {
     /// Browsers send a cookie to every port of a host: each server has a name of its own.
     cookie: String,
     token: String,
 }
 
 /// Without the secret.
-impl fmt::Debug for Key {
+impl fmt::Debug for AccessKey {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.debug_struct("Key").finish_non_exhaustive()
     }
 }
 
-impl Key {
+impl AccessKey {
     /// Draws a key for the server of this port.
     ///
     /// # Errors
     /// If the system has no random bytes.
-    pub fn draw(port: u16) -> io::Result<Key> {
+    pub fn draw(port: u16) -> io::Result<AccessKey> {
         let mut bytes = [0; 24];
         File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-        Ok(Key {
+        Ok(AccessKey {
             cookie: format!("swelkie-{port}"),
             token: bytes.map(|byte| format!("{byte:02x}")).concat(),
         })
@@ -50,7 +50,7 @@ impl Key {
     /// The header that leaves the token with a browser, for this host and no script.
     #[must_use]
     pub fn set_cookie(&self) -> String {
-        let Key { cookie, token } = self;
+        let AccessKey { cookie, token } = self;
         format!("{cookie}={token}; Path=/; HttpOnly; SameSite=Strict")
     }
 
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn only_the_whole_token_under_the_name_of_the_port_is_let_in() {
-        let key = Key::draw(4000).expect("drawn");
+        let key = AccessKey::draw(4000).expect("drawn");
         let token = key.token.clone();
         assert!(key.is_among(&format!("a=b; swelkie-4000={token}; c=")));
         for cookies in [
@@ -89,7 +89,7 @@ mod tests {
         ] {
             assert!(!key.is_among(&cookies), "{cookies}");
         }
-        assert!(!Key::draw(4000).expect("drawn").fits(&token));
+        assert!(!AccessKey::draw(4000).expect("drawn").fits(&token));
         assert!(!format!("{key:?}").contains(&token));
     }
 }

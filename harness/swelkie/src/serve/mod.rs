@@ -41,8 +41,8 @@ use tokio::sync::Semaphore;
 
 use answer::{Answer, Problem};
 use guard::Refusal;
-use handler::{Handler, Target};
-use key::Key;
+use handler::{Handler, RequestTarget};
+use key::AccessKey;
 
 pub use guard::Listening;
 pub use listen::Listen;
@@ -59,7 +59,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub struct Server {
     listener: TcpListener,
     listening: Listening,
-    key: Key,
+    key: AccessKey,
     handler: Handler,
 }
 
@@ -70,7 +70,7 @@ impl Server {
     /// If it cannot listen there; the text says what to do.
     pub fn bind(store: PathBuf, listen: &Listen) -> Result<Server, String> {
         let (listener, listening) = listen.bind()?;
-        let key = Key::draw(listening.address.port());
+        let key = AccessKey::draw(listening.address.port());
         Ok(Server {
             listener,
             listening,
@@ -119,7 +119,7 @@ impl Server {
 #[derive(Debug)]
 struct ServerState {
     listening: Listening,
-    key: Key,
+    key: AccessKey,
     note: Mutex<Option<TempPath>>,
     handler: Arc<Handler>,
 }
@@ -162,7 +162,7 @@ async fn respond(shared: &ServerState, request: &Request<Incoming>) -> Answer {
     if let Err(refusal) = admit(&shared.listening, request) {
         return refused(refusal);
     }
-    let target = Target::parse(request.uri().path(), request.uri().query());
+    let target = RequestTarget::parse(request.uri().path(), request.uri().query());
     let token = target.as_ref().and_then(|target| target.value("token"));
     if token.is_some_and(|token| shared.key.fits(token)) {
         return shared.let_in(request);

@@ -9,10 +9,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
-use swelkie_record::archive::State;
+use swelkie_record::archive::RunState;
 use swelkie_text::{excerpt, grouped, printable};
 
-use super::files::Files;
+use super::files::ServedFiles;
 use swelkie_views::listing::{COLUMNS, RunRow, word};
 
 /// The style of all pages.
@@ -72,7 +72,7 @@ pub fn runs(view: &Runs) -> Markup {
             .iter()
             .filter(|column| !matches!(column.0, "when" | "workload"))
     };
-    let link = |state: State| {
+    let link = |state: RunState| {
         let current = (view.verdict == Some(state.name())).then_some("page");
         html! { a href={ "/?verdict=" (state.name()) } aria-current=[current] { (word(state)) } }
     };
@@ -82,7 +82,7 @@ pub fn runs(view: &Runs) -> Markup {
             p { "in " code { (excerpt(view.store.as_bytes(), 200)) } }
             nav aria-label="Verdicts" {
                 a href="/" { "all" }
-                @for state in State::ALL { (link(state)) }
+                @for state in RunState::ALL { (link(state)) }
             }
             div #live .scroll {
                 @if view.runs.is_empty() {
@@ -114,18 +114,18 @@ fn cell(run: &RunRow, column: &str, text: &str) -> Markup {
     }
 }
 
-fn state(state: State) -> Markup {
+fn state(state: RunState) -> Markup {
     html! { span.state.(state.name()) { (word(state)) } }
 }
 
 /// A run: where its report is, how far it got if it is not over, and its files.
-pub fn run(run: &RunRow, so_far: Option<&str>, files: &Files) -> Markup {
+pub fn run(run: &RunRow, so_far: Option<&str>, files: &ServedFiles) -> Markup {
     let here = address(run.name.split('/').map(str::as_bytes));
     page(
         &excerpt(run.name.as_bytes(), 200),
         html! {
             p { (state(run.verdict)) ": " (printable(&run.headline)) }
-            @if run.verdict != State::Unreadable {
+            @if run.verdict != RunState::Unreadable {
                 form action={ "/" (here) "/report.html" } {
                     a href={ "/" (here) "/report.html" } { "Report" }
                     label { "of messages sent from " input name="from" placeholder="0s"; }
@@ -134,7 +134,7 @@ pub fn run(run: &RunRow, so_far: Option<&str>, files: &Files) -> Markup {
                 }
             }
             @if let Some(text) = so_far {
-                pre id=[(run.verdict == State::InProgress).then_some("live")] tabindex="0" { (text) }
+                pre id=[(run.verdict == RunState::InProgress).then_some("live")] tabindex="0" { (text) }
             }
             h2 { "Files" }
             table { tbody {

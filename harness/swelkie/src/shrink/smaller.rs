@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
-use swelkie_network::faults::{Cluster, Fault, Schedule};
+use swelkie_network::faults::{Fault, Participants, Schedule};
 
 use super::{Failing, NEVER_SUCCEEDED, Setup, operations};
 use crate::options::Options;
@@ -126,7 +126,7 @@ fn latencies(Failing { setup, .. }: &Failing) -> Vec<Setup> {
 
 /// The setup with other nodes or less time, its faults among them.
 fn carried(setup: &Setup, options: Options) -> Setup {
-    let cluster = Cluster {
+    let cluster = Participants {
         nodes: options
             .nodes
             .iter()

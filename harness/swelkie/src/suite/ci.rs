@@ -37,8 +37,8 @@ pub fn result(rung: &Rung, case: &Case) -> Option<ci::Case> {
             }
             return Some(told);
         }
-        End::NotRun { why, .. } => ci::Outcome::NotRun(why.clone()),
-        End::Skipped(why) => ci::Outcome::Skipped(why.clone()),
+        End::NotRun { why, .. } => ci::CaseOutcome::NotRun(why.clone()),
+        End::Skipped(why) => ci::CaseOutcome::Skipped(why.clone()),
     };
     Some(ci::Case {
         suite: rung.name.clone(),

@@ -5,20 +5,20 @@ use std::time::{Duration, Instant};
 
 use swelkie_text::units::exact_duration;
 
-use super::{Limits, Rung};
+use super::{Rung, SuiteLimits};
 
 /// Why a run is ended before its time. It is asked from all threads.
-pub struct Clock<'a> {
-    pub limits: &'a Limits<'a>,
+pub struct Cancellation<'a> {
+    pub limits: &'a SuiteLimits<'a>,
     start: Instant,
     /// Set once the whole budget is used up.
     over: AtomicBool,
 }
 
-impl<'a> Clock<'a> {
+impl<'a> Cancellation<'a> {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub fn start(limits: &'a Limits<'a>) -> Clock<'a> {
-        Clock {
+    pub fn start(limits: &'a SuiteLimits<'a>) -> Cancellation<'a> {
+        Cancellation {
             limits,
             start: Instant::now(),
             over: AtomicBool::new(false),

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
 use swelkie_nodes::registry::{self, Promises};
 use swelkie_text::three_digits;
-use swelkie_views::summary::style::Page;
+use swelkie_views::summary::style::SummaryWriter;
 
 use super::table::{RungRow, failures};
 use super::{Case, Rung};
@@ -35,7 +35,7 @@ pub fn keys() -> [&'static str; 5] {
 }
 
 /// Nodes in order: valid ones first, the best first.
-pub struct Comparison<'a> {
+pub struct Ranking<'a> {
     nodes: Vec<Compared<'a>>,
     /// Whether the table is to choose by.
     to_choose: bool,
@@ -50,16 +50,11 @@ struct Compared<'a> {
     figures: [Option<[f64; 3]>; 5],
 }
 
-impl<'a> Comparison<'a> {
+impl<'a> Ranking<'a> {
     /// Of rungs that were played with [`reports`](super::Limits), sorted by one of the [`keys`];
     /// `to_choose`: by what they survive before that.
     #[must_use]
-    pub fn new(
-        rungs: &'a [Rung],
-        cases: &'a [Case],
-        sort: &str,
-        to_choose: bool,
-    ) -> Comparison<'a> {
+    pub fn new(rungs: &'a [Rung], cases: &'a [Case], sort: &str, to_choose: bool) -> Ranking<'a> {
         let by = keys().iter().position(|key| *key == sort).unwrap_or(0);
         let rows = rungs.iter().enumerate();
         let mut rows: Vec<Compared> = rows
@@ -69,7 +64,7 @@ impl<'a> Comparison<'a> {
         if to_choose {
             rows.sort_by_key(Compared::frailty);
         }
-        Comparison {
+        Ranking {
             nodes: rows,
             to_choose,
         }
@@ -95,7 +90,7 @@ impl<'a> Comparison<'a> {
 
     /// For people: the table, then what went wrong and the commands that repeat it.
     #[must_use]
-    pub fn table(&self, mut page: Page) -> String {
+    pub fn table(&self, mut page: SummaryWriter) -> String {
         let heads = match self.to_choose {
             true => ["node", "good for", "survives"],
             false => ["node", "mode", "verdict"],

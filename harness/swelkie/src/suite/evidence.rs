@@ -9,7 +9,7 @@ use super::{Case, End, seed_list};
 
 /// One kind of evidence and the runs that have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Evidence {
+pub struct EvidenceGroup {
     /// `lost`, or what happened instead of evidence: `not-run`, `unexpected`.
     pub kind: String,
     /// In how many runs.
@@ -18,7 +18,7 @@ pub struct Evidence {
     pub seeds: Vec<u64>,
 }
 
-impl fmt::Display for Evidence {
+impl fmt::Display for EvidenceGroup {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let seeds = if self.seeds.len() == 1 {
             "seed"
@@ -31,7 +31,7 @@ impl fmt::Display for Evidence {
 }
 
 /// The evidence of the cases that failed, by kind, the most frequent first.
-pub fn evidence<'c>(cases: impl IntoIterator<Item = &'c Case>) -> Vec<Evidence> {
+pub fn evidence<'c>(cases: impl IntoIterator<Item = &'c Case>) -> Vec<EvidenceGroup> {
     let mut seeds: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for case in cases.into_iter().filter(|case| case.failed()) {
         match &case.end {
@@ -52,9 +52,9 @@ pub fn evidence<'c>(cases: impl IntoIterator<Item = &'c Case>) -> Vec<Evidence> 
         seeds.sort_unstable();
         seeds.dedup();
         let kind = kind.to_owned();
-        Evidence { kind, runs, seeds }
+        EvidenceGroup { kind, runs, seeds }
     });
-    let mut grouped: Vec<Evidence> = grouped.collect();
+    let mut grouped: Vec<EvidenceGroup> = grouped.collect();
     grouped.sort_by_key(|evidence| std::cmp::Reverse(evidence.runs));
     grouped
 }

@@ -42,14 +42,14 @@ pub struct File<'t> {
     /// The first seed of rungs that name none.
     pub seed: Option<u64>,
     /// What holds for every rung that does not say otherwise.
-    pub defaults: Block<'t>,
+    pub defaults: RungBlock<'t>,
     /// The rungs, in the order of the file.
-    pub rungs: Vec<Block<'t>>,
+    pub rungs: Vec<RungBlock<'t>>,
 }
 
 /// A rung, or what all rungs have in common.
 #[derive(Clone, Debug, Default)]
-pub struct Block<'t> {
+pub struct RungBlock<'t> {
     /// Where it begins.
     pub span: Range<usize>,
     /// Its name; the defaults have none.
@@ -68,7 +68,7 @@ pub struct Block<'t> {
     pub options: DeTable<'t>,
 }
 
-impl Block<'_> {
+impl RungBlock<'_> {
     /// Its name.
     #[must_use]
     pub fn called(&self) -> &str {
@@ -137,10 +137,10 @@ fn read<'t>(toml: &mut TomlReader, text: &'t str, file: &mut File<'t>) -> Option
     Some(())
 }
 
-fn block<'t>(toml: &mut TomlReader, table: &Item<'t>, what: &str) -> Block<'t> {
-    let mut block = Block {
+fn block<'t>(toml: &mut TomlReader, table: &Item<'t>, what: &str) -> RungBlock<'t> {
+    let mut block = RungBlock {
         span: table.span(),
-        ..Block::default()
+        ..RungBlock::default()
     };
     for (key, value) in toml.entries(table, what).into_iter().flatten() {
         match key.get_ref().as_ref() {
@@ -166,8 +166,8 @@ fn block<'t>(toml: &mut TomlReader, table: &Item<'t>, what: &str) -> Block<'t> {
 }
 
 /// Whether a rung has a name of its own, and needs one that stands above.
-fn check(toml: &mut TomlReader, rung: &Block, above: &[Block]) {
-    let names = || above.iter().map(Block::called);
+fn check(toml: &mut TomlReader, rung: &RungBlock, above: &[RungBlock]) {
+    let names = || above.iter().map(RungBlock::called);
     match &rung.name {
         None => {
             let mistake = Mistake::at(rung.span.clone(), "this rung has no name");

@@ -43,11 +43,11 @@ use crate::options::Options;
 
 pub use case::{Case, End, Judged};
 pub use ci::{result, results};
-pub use compare::{Comparison, keys};
-pub use evidence::{Evidence, evidence};
+pub use compare::{Ranking, keys};
+pub use evidence::{EvidenceGroup, evidence};
 pub use expect::Expectation;
 pub use json::json;
-pub use play::{Limits, SuiteState, Watcher, play};
+pub use play::{SuiteLimits, SuiteState, Watcher, play};
 pub use seeds::{Seeds, seed_list};
 pub use shipped::{SHIPPED, shipped};
 pub use status::{Counts, exit_status};

@@ -21,13 +21,13 @@ use std::time::Duration;
 
 use swelkie_engine::Progress;
 
-use super::clock::Clock;
-use super::queue::{Job, Queue};
-use super::worker::{Event, Worker};
+use super::clock::Cancellation;
+use super::queue::{Job, RunQueue};
+use super::worker::{Worker, WorkerEvent};
 use super::{Case, End, Rung};
 
 /// How a suite is played.
-pub struct Limits<'a> {
+pub struct SuiteLimits<'a> {
     /// How many simulations at once.
     pub jobs: usize,
     /// How long all of it may take.
@@ -73,8 +73,8 @@ pub trait Watcher {
 impl Watcher for () {}
 
 /// Plays all rungs. The cases come in the order of the rungs, and of the seeds in each.
-pub fn play(rungs: &[Rung], limits: &Limits, watcher: &mut dyn Watcher) -> Vec<Case> {
-    let (clock, whole) = (Clock::start(limits), AtomicU64::new(0));
+pub fn play(rungs: &[Rung], limits: &SuiteLimits, watcher: &mut dyn Watcher) -> Vec<Case> {
+    let (clock, whole) = (Cancellation::start(limits), AtomicU64::new(0));
     let mut player = Player {
         rungs,
         limits,
@@ -94,8 +94,8 @@ pub fn play(rungs: &[Rung], limits: &Limits, watcher: &mut dyn Watcher) -> Vec<C
 
 struct Player<'a> {
     rungs: &'a [Rung],
-    limits: &'a Limits<'a>,
-    clock: &'a Clock<'a>,
+    limits: &'a SuiteLimits<'a>,
+    clock: &'a Cancellation<'a>,
     /// How many whole reports there are.
     whole: &'a AtomicU64,
     watcher: &'a mut dyn Watcher,
@@ -174,7 +174,7 @@ impl Player<'_> {
         } else {
             1
         };
-        let queue = Mutex::new(Queue::new(self.rungs, wave));
+        let queue = Mutex::new(RunQueue::new(self.rungs, wave));
         let (sender, receiver) = mpsc::channel();
         let worker = Worker {
             rungs: self.rungs,
@@ -192,15 +192,15 @@ impl Player<'_> {
             let mut live: Option<(Job, Progress)> = None;
             loop {
                 match receiver.recv_timeout(Duration::from_millis(100)) {
-                    Ok(Event::Ended(order, case)) => {
+                    Ok(WorkerEvent::Ended(order, case)) => {
                         live = None;
                         self.done += 1;
                         self.failed += u64::from(case.failed());
                         self.watcher.ended(&self.rungs[case.rung], &case);
                         ended.push((order, *case));
                     }
-                    Ok(Event::Live(job, progress)) => live = Some((job, progress)),
-                    Ok(Event::Line(line)) => self.watcher.line(&line),
+                    Ok(WorkerEvent::Live(job, progress)) => live = Some((job, progress)),
+                    Ok(WorkerEvent::Line(line)) => self.watcher.line(&line),
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => break,
                 }
@@ -218,7 +218,7 @@ impl Player<'_> {
     }
 
     /// Puts the cases of a wave where they belong, and skips those that were not begun.
-    fn settle(&mut self, wave: &[usize], mut ended: Vec<(u64, Case)>, queue: &Queue) {
+    fn settle(&mut self, wave: &[usize], mut ended: Vec<(u64, Case)>, queue: &RunQueue) {
         let first_failed = ended.iter().position(|(_, case)| case.failed());
         if let Some(first) = first_failed.filter(|_| self.limits.fail_fast) {
             let case = &ended[first].1;

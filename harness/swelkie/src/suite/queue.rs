@@ -21,7 +21,7 @@ pub struct Job {
 }
 
 /// The runs of a wave that have not begun.
-pub struct Queue<'a> {
+pub struct RunQueue<'a> {
     rungs: &'a [Rung],
     wave: Vec<Queued>,
     /// Which place of the wave is played.
@@ -40,15 +40,15 @@ struct Queued {
     spent: bool,
 }
 
-impl<'a> Queue<'a> {
-    pub fn new(rungs: &'a [Rung], wave: &[usize]) -> Queue<'a> {
+impl<'a> RunQueue<'a> {
+    pub fn new(rungs: &'a [Rung], wave: &[usize]) -> RunQueue<'a> {
         let place = |&rung: &usize| Queued {
             rung,
             begun: 0,
             since: None,
             spent: false,
         };
-        Queue {
+        RunQueue {
             rungs,
             wave: wave.iter().map(place).collect(),
             at: 0,

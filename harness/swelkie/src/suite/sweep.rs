@@ -6,7 +6,7 @@ use std::time::Duration;
 use swelkie_lab::interval::{Confidence, Interval, Proportion};
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, grouped};
-use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, Page, safe};
+use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
 use swelkie_views::summary::{shown, summary};
 
 use super::{Case, Counts, Rung, evidence, seed_list, worst};
@@ -40,7 +40,7 @@ impl Sweep {
 pub fn sweep(rung: &Rung, cases: &[Case], wall: Duration, color: bool) -> String {
     let counts = Counts::of(cases);
     let first = cases.iter().find(|case| case.failed());
-    let mut page = Page::new(color);
+    let mut page = SummaryWriter::new(color);
     verdict(&mut page, counts);
     if let Some(report) = first.and_then(|case| case.judged()?.report.as_ref()) {
         page.gap();
@@ -85,7 +85,7 @@ pub fn sweep(rung: &Rung, cases: &[Case], wall: Duration, color: bool) -> String
     page.text()
 }
 
-fn verdict(page: &mut Page, counts: Counts) {
+fn verdict(page: &mut SummaryWriter, counts: Counts) {
     let ended = counts.passed + counts.failed;
     let (word, style, rest) = match counts {
         Counts {

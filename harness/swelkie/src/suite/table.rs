@@ -7,7 +7,7 @@ use std::time::Duration;
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, excerpt, grouped};
 use swelkie_views::summary::shown;
-use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, Page, safe};
+use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
 
 use super::{Case, Counts, Rung, Worst, evidence, seed_list, worst};
 
@@ -16,7 +16,13 @@ const COLUMNS: usize = 4;
 
 /// The summary of a suite, with a newline at its end.
 #[must_use]
-pub fn table(mut page: Page, name: &str, rungs: &[Rung], cases: &[Case], wall: Duration) -> String {
+pub fn table(
+    mut page: SummaryWriter,
+    name: &str,
+    rungs: &[Rung],
+    cases: &[Case],
+    wall: Duration,
+) -> String {
     let rows: Vec<RungRow> = (rungs.iter().enumerate())
         .map(|(index, rung)| RungRow::of(index, rung, cases))
         .collect();
@@ -37,7 +43,7 @@ pub fn table(mut page: Page, name: &str, rungs: &[Rung], cases: &[Case], wall: D
 }
 
 /// What passes here and would not there is worth a line.
-fn refused(page: &mut Page, row: &RungRow) {
+fn refused(page: &mut SummaryWriter, row: &RungRow) {
     let judged = row.cases.iter().filter_map(|case| case.judged());
     let kinds: BTreeSet<&str> = (judged.flat_map(|one| &one.refused))
         .map(String::as_str)
@@ -139,7 +145,7 @@ fn titles(figures: &[String], rungs: &[Rung]) -> Vec<String> {
 }
 
 /// `FAILED  ci: 1 of 3 rungs failed, 1 skipped; 41 of 63 runs as expected (12.3 s)`
-fn heading(page: &mut Page, name: &str, rows: &[RungRow], wall: Duration) {
+fn heading(page: &mut SummaryWriter, name: &str, rows: &[RungRow], wall: Duration) {
     let mut counts = Counts::default();
     rows.iter().for_each(|row| counts += row.counts);
     let failed = rows.iter().filter(|row| row.counts.failed > 0).count();
@@ -174,7 +180,7 @@ fn heading(page: &mut Page, name: &str, rows: &[RungRow], wall: Duration) {
 }
 
 /// What went wrong in a rung: the kinds and their seeds, then its first case.
-pub(super) fn failures(page: &mut Page, row: &RungRow) {
+pub(super) fn failures(page: &mut SummaryWriter, row: &RungRow) {
     let cases = || row.cases.iter().copied();
     if row.passed() {
         return;

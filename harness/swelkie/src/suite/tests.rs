@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_views::summary::Page;
+use swelkie_views::summary::SummaryWriter;
 
 use super::*;
 use crate::options::{Keep, Target};
@@ -19,8 +19,8 @@ fn rung(name: &str, builtin: &str, seeds: &[u64]) -> Rung {
     }
 }
 
-fn limits(jobs: usize) -> Limits<'static> {
-    Limits {
+fn limits(jobs: usize) -> SuiteLimits<'static> {
+    SuiteLimits {
         jobs,
         budget: None,
         fail_fast: false,
@@ -117,7 +117,7 @@ fn after_the_first_failure_nothing_counts_whatever_was_under_way() {
         rung("later", "flood", &[1]),
     ];
     for jobs in [1, 4] {
-        let limits = Limits {
+        let limits = SuiteLimits {
             fail_fast: true,
             ..limits(jobs)
         };
@@ -243,7 +243,7 @@ fn a_signal_ends_the_run_that_goes_on_and_skips_the_rest() {
     rungs[1].needs = Some(0);
     let asked = AtomicU64::new(0);
     let stop = || (asked.fetch_add(1, Ordering::Relaxed) > 10).then_some(15);
-    let limits = Limits {
+    let limits = SuiteLimits {
         stop: &stop,
         ..limits(2)
     };
@@ -262,10 +262,10 @@ fn a_comparison_counts_the_runs_that_were_played_and_not_those_that_were_skipped
     let rungs = [rung("hard", "broken-never-gossip", &[5, 6, 7])];
     let mut cases = play(&rungs, &limits(1), &mut ());
     cases[2].end = End::Skipped("the suite was interrupted".to_owned());
-    let comparison = Comparison::new(&rungs, &cases, "msgs", false);
+    let comparison = Ranking::new(&rungs, &cases, "msgs", false);
     let node = &comparison.json()["nodes"][0];
     assert_eq!((&node["runs"], &node["failed"]), (&2.into(), &2.into()));
-    let table = comparison.table(Page::new(false));
+    let table = comparison.table(SummaryWriter::new(false));
     assert!(table.contains("INVALID 2 of 2 "), "{table}");
 }
 
@@ -277,7 +277,7 @@ fn a_billion_runs_that_do_not_get_a_turn_are_not_listed_one_by_one() {
         count: Some(1_000_000_000),
         during: None,
     };
-    let limits = Limits {
+    let limits = SuiteLimits {
         stop: &|| Some(2),
         ..limits(2)
     };
@@ -308,7 +308,7 @@ fn a_budget_that_is_used_up_ends_a_run_and_says_whose_it_was() {
     assert_eq!(exit_status(&cases, None), 2);
 
     let rungs = [long("slow")];
-    let limits = Limits {
+    let limits = SuiteLimits {
         budget: Some(Duration::from_millis(300)),
         ..limits(1)
     };

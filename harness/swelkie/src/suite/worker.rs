@@ -13,8 +13,8 @@ use swelkie_record::report::Report;
 use swelkie_text::panic_message;
 use swelkie_text::units::short_duration;
 
-use super::clock::{Clock, used_up};
-use super::queue::{Job, Queue};
+use super::clock::{Cancellation, used_up};
+use super::queue::{Job, RunQueue};
 use super::{Case, End, Judged, Rung};
 use crate::options::Options;
 use crate::run::{self, RunError};
@@ -27,7 +27,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// What a worker tells.
-pub enum Event {
+pub enum WorkerEvent {
     /// A case has ended; its place in the order of the wave.
     Ended(u64, Box<Case>),
     /// A real run stands so.
@@ -39,15 +39,15 @@ pub enum Event {
 /// What every worker shares.
 pub struct Worker<'a, 'r> {
     pub rungs: &'a [Rung],
-    pub queue: &'a Mutex<Queue<'r>>,
-    pub clock: &'a Clock<'a>,
+    pub queue: &'a Mutex<RunQueue<'r>>,
+    pub clock: &'a Cancellation<'a>,
     /// How many whole reports there are.
     pub whole: &'a AtomicU64,
 }
 
 impl Worker<'_, '_> {
     /// Plays what the queue gives until there is nothing more.
-    pub fn work(&self, sender: &Sender<Event>) {
+    pub fn work(&self, sender: &Sender<WorkerEvent>) {
         while self.clock.signal(false).is_none() {
             let Some(job) = lock(self.queue).next() else {
                 return;
@@ -63,7 +63,7 @@ impl Worker<'_, '_> {
                 lock(self.queue).close();
             }
             if sender
-                .send(Event::Ended(job.order, Box::new(case)))
+                .send(WorkerEvent::Ended(job.order, Box::new(case)))
                 .is_err()
             {
                 return;
@@ -72,7 +72,7 @@ impl Worker<'_, '_> {
     }
 
     /// Runs a case, whatever happens.
-    fn run(&self, job: &Job, sender: &Sender<Event>) -> End {
+    fn run(&self, job: &Job, sender: &Sender<WorkerEvent>) -> End {
         let rung = &self.rungs[job.rung];
         let options = Options {
             seed: Seed(job.seed),
@@ -124,22 +124,26 @@ impl Worker<'_, '_> {
 
 /// Ends a run when its time is up, and passes on how a real one stands.
 struct RunWatcher<'a> {
-    clock: &'a Clock<'a>,
+    clock: &'a Cancellation<'a>,
     job: &'a Job,
     live: bool,
-    sender: &'a Sender<Event>,
+    sender: &'a Sender<WorkerEvent>,
 }
 
 impl run::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
         // Nobody looks any more: so be it.
         if self.live {
-            let _ = self.sender.send(Event::Live(*self.job, progress.clone()));
+            let _ = self
+                .sender
+                .send(WorkerEvent::Live(*self.job, progress.clone()));
         }
     }
 
     fn line(&mut self, now: Time, line: &str) {
-        let _ = self.sender.send(Event::Line(format!("{now}  {line}")));
+        let _ = self
+            .sender
+            .send(WorkerEvent::Line(format!("{now}  {line}")));
     }
 
     fn stop(&mut self) -> Option<i32> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
-use swelkie_engine::{Engine, Outcome, Rate};
+use swelkie_engine::{Engine, FinishedRun, Rate};
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::{Context, Message, Node, NodeId, Seed, Time};
 use swelkie_record::judge::{Demands, JournalFacts, judge};
@@ -17,7 +17,7 @@ use crate::options::{Options, Target};
 const LIMIT: Duration = Duration::from_secs(5);
 
 /// A simulated g-counter run of these nodes.
-fn count(nodes: usize, seed: u64, mut make: impl FnMut(usize) -> Box<dyn Node>) -> Outcome {
+fn count(nodes: usize, seed: u64, mut make: impl FnMut(usize) -> Box<dyn Node>) -> FinishedRun {
     let mut options = Options::new("g-counter", Target::Builtin("g-counter".to_owned()));
     (options.sim, options.no_store, options.seed) = (true, true, Seed(seed));
     options.nodes = node_names(nodes);
@@ -38,7 +38,7 @@ fn count(nodes: usize, seed: u64, mut make: impl FnMut(usize) -> Box<dyn Node>) 
     engine.into_outcome()
 }
 
-fn validity(outcome: &Outcome) -> Validity {
+fn validity(outcome: &FinishedRun) -> Validity {
     judge(outcome, &Demands::default(), |_| JournalFacts::default())
         .verdict
         .validity

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
-use swelkie_engine::{Ended, Engine, Outcome};
-use swelkie_network::{Latency, Shape, node_names};
+use swelkie_engine::{Ended, Engine, FinishedRun};
+use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_nodes::{Body, Context, Message, Node, NodeId, Seed, Timer};
 use swelkie_record::judge::{Demands, JournalFacts, judge};
 
@@ -47,7 +47,7 @@ impl Node for Forever {
 const LOW: u64 = 500;
 
 /// A run of `Forever` on so many nodes.
-fn storm(nodes: usize, latency: Latency) -> Outcome {
+fn storm(nodes: usize, latency: Latency) -> FinishedRun {
     run(
         || Box::new(Forever::default()),
         latency,
@@ -63,7 +63,7 @@ fn run(
     node: impl Fn() -> Box<dyn Node>,
     latency: Latency,
     change: impl FnOnce(&mut Options),
-) -> Outcome {
+) -> FinishedRun {
     let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
     (options.sim, options.no_store, options.latency) = (true, true, latency);
     change(&mut options);
@@ -83,7 +83,7 @@ fn a_node_that_forwards_for_ever_ends_the_run_as_a_storm_at_any_latency() {
         Latency::constant(Duration::from_millis(100)),
         Latency {
             mean: Duration::from_millis(30),
-            shape: Shape::Exponential,
+            shape: LatencyShape::Exponential,
         },
     ];
     for latency in latencies {
@@ -197,7 +197,7 @@ impl Node for Careful {
 fn gossip_that_comes_in_while_a_node_asks_others_before_it_answers_is_no_storm() {
     let exponential = Latency {
         mean: Duration::from_millis(1000),
-        shape: Shape::Exponential,
+        shape: LatencyShape::Exponential,
     };
     for (latency, fixed) in [
         (Latency::constant(Duration::from_millis(1500)), true),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
-use swelkie_network::faults::{self, Cluster, Schedule};
+use swelkie_network::faults::{self, Participants, Schedule};
 use swelkie_nodes::{NodeId, Seed};
 
 /// The client that speaks `init` and `topology`.
@@ -254,7 +254,7 @@ fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
 
 fn schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule {
     let services = swelkie_engine::services::all();
-    let cluster = Cluster {
+    let cluster = Participants {
         nodes: nodes
             .iter()
             .map(|name| NodeId::from(name.as_str()))

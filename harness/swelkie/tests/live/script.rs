@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
-use swelkie_drivers::live::{self, Core, Report};
-use swelkie_drivers::programs::{Hooks, NodeCommand, NodeSettings, Settings, resolve_program};
+use swelkie_drivers::live::{self, Core, LiveReport};
+use swelkie_drivers::programs::{
+    Hooks, NodeCommand, NodeSettings, ProgramSettings, resolve_program,
+};
 use swelkie_engine::{Exit, Input, Output};
 use swelkie_nodes::{Body, NodeId, Seed, Time};
 
@@ -120,7 +122,7 @@ impl<F: FnMut(&mut Engine, Time, &Input)> Core for Scripted<F> {
 /// A finished run.
 pub struct Outcome {
     pub log: Vec<(Time, Input)>,
-    pub report: Report,
+    pub report: LiveReport,
     /// When nothing was left of the nodes.
     pub gone: Time,
     pub dir: tempfile::TempDir,
@@ -188,13 +190,13 @@ pub fn python(script: &str) -> NodeCommand {
 }
 
 /// Settings for nodes `n0`, `n1`, … in a directory.
-pub fn settings(commands: Vec<NodeCommand>, dir: &Path) -> Settings {
+pub fn settings(commands: Vec<NodeCommand>, dir: &Path) -> ProgramSettings {
     let node = |(index, command): (usize, NodeCommand)| NodeSettings {
         name: format!("n{index}").into(),
         command,
     };
     let nodes = commands.into_iter().enumerate().map(node).collect();
-    Settings::new(nodes, PathBuf::from(dir), Seed(7))
+    ProgramSettings::new(nodes, PathBuf::from(dir), Seed(7))
 }
 
 /// A core that starts `n0` and then follows the rule.
@@ -219,7 +221,7 @@ pub fn scripted_without_lines<F: FnMut(&mut Engine, Time, &Input)>(rule: F) -> S
 pub fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
     mut core: Scripted<F>,
     commands: Vec<NodeCommand>,
-    change: impl FnOnce(&mut Settings),
+    change: impl FnOnce(&mut ProgramSettings),
 ) -> Outcome {
     let dir = tempfile::tempdir().unwrap();
     let mut settings = settings(commands, dir.path());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
-use swelkie_network::faults::Kind;
+use swelkie_network::faults::FaultKind;
 use swelkie_record::report::Report;
 
 use super::{LATENCY, carry_out, simulated};
@@ -16,26 +16,28 @@ const BEGIN: Duration = Duration::from_secs(2);
 const END: Duration = Duration::from_secs(6);
 
 /// Where a fault of each kind acts here, and how much.
-fn keys(kind: Kind) -> &'static str {
+fn keys(kind: FaultKind) -> &'static str {
     match kind {
-        Kind::Partition | Kind::Hold => r#"targets = ["n0"]"#,
-        Kind::OneWay => "from = \"n0\"\nto = [\"n1\", \"n2\"]",
-        Kind::Loss | Kind::Duplicate => r#"probability = "30%""#,
-        Kind::Reorder => "probability = \"30%\"\ndelay = \"100ms\"",
-        Kind::Latency => r#"latency = "200ms""#,
-        Kind::Slow => "targets = [\"n0\"]\ndelay = \"100ms\"",
-        Kind::Bandwidth => r#"bandwidth = "1kB/s""#,
-        Kind::Kill | Kind::Stop | Kind::Pause | Kind::Restart | Kind::Power => {
-            r#"targets = ["n1"]"#
-        }
-        Kind::Clock => "targets = [\"n1\"]\nahead = \"5s\"",
+        FaultKind::Partition | FaultKind::Hold => r#"targets = ["n0"]"#,
+        FaultKind::OneWay => "from = \"n0\"\nto = [\"n1\", \"n2\"]",
+        FaultKind::Loss | FaultKind::Duplicate => r#"probability = "30%""#,
+        FaultKind::Reorder => "probability = \"30%\"\ndelay = \"100ms\"",
+        FaultKind::Latency => r#"latency = "200ms""#,
+        FaultKind::Slow => "targets = [\"n0\"]\ndelay = \"100ms\"",
+        FaultKind::Bandwidth => r#"bandwidth = "1kB/s""#,
+        FaultKind::Kill
+        | FaultKind::Stop
+        | FaultKind::Pause
+        | FaultKind::Restart
+        | FaultKind::Power => r#"targets = ["n1"]"#,
+        FaultKind::Clock => "targets = [\"n1\"]\nahead = \"5s\"",
     }
 }
 
 #[test]
 fn every_kind_of_fault_acts_begins_and_ends_as_planned() {
     // The others are for programs.
-    for kind in Kind::ALL.into_iter().filter(|kind| !kind.is_virtual()) {
+    for kind in FaultKind::ALL.into_iter().filter(|kind| !kind.is_virtual()) {
         Acted::new(kind);
     }
 }
@@ -50,9 +52,9 @@ struct Acted {
 }
 
 impl Acted {
-    fn new(kind: Kind) -> Acted {
+    fn new(kind: FaultKind) -> Acted {
         let more = keys(kind);
-        let lasts = if kind == Kind::Restart {
+        let lasts = if kind == FaultKind::Restart {
             ""
         } else {
             "for = \"4s\""
@@ -70,7 +72,11 @@ impl Acted {
         assert!(fault.touched > 0, "{fault:?}");
         assert!(report.warnings.is_empty(), "{kind}: {:?}", report.warnings);
         let (begin, end) = (files.at(BEGIN), files.at(END));
-        let ended = if kind == Kind::Restart { begin } else { end };
+        let ended = if kind == FaultKind::Restart {
+            begin
+        } else {
+            end
+        };
         let times = (
             fault.began.map(|at| at.nanos()),
             fault.ended.map(|at| at.nanos()),
@@ -98,7 +104,7 @@ impl Acted {
 
 #[test]
 fn a_killed_or_stopped_node_is_down_until_the_end_and_then_starts_again() {
-    for kind in [Kind::Kill, Kind::Stop] {
+    for kind in [FaultKind::Kill, FaultKind::Stop] {
         let acted = Acted::new(kind);
         assert_eq!(
             (acted.fault.touched, acted.figure("nodes.restarts")),
@@ -140,7 +146,7 @@ fn a_killed_or_stopped_node_is_down_until_the_end_and_then_starts_again() {
 
 #[test]
 fn a_paused_node_hears_and_says_nothing_and_then_everything_in_order() {
-    let acted = Acted::new(Kind::Pause);
+    let acted = Acted::new(FaultKind::Pause);
     assert_eq!(
         (
             acted.fault.touched,
@@ -172,7 +178,7 @@ fn a_paused_node_hears_and_says_nothing_and_then_everything_in_order() {
 
 #[test]
 fn a_restarted_node_is_up_again_at_once() {
-    let acted = Acted::new(Kind::Restart);
+    let acted = Acted::new(FaultKind::Restart);
     assert_eq!(
         (acted.fault.touched, acted.figure("nodes.restarts")),
         (1, 1)

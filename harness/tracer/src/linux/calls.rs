@@ -2,7 +2,7 @@
 //! dispatcher and whoever wants to know. All others run natively, at full speed.
 //!
 //! A handler says what becomes of the call. It changes the state of the node, never that of the thread:
-//! that follows from its [`Action`].
+//! that follows from its [`CallAction`].
 
 mod disk;
 mod files;
@@ -18,7 +18,7 @@ use crate::system::Tracer;
 use crate::system::clock::{Clock, Moment, NEVER};
 use crate::system::machine;
 use crate::system::sys::{self, Registers, Tid};
-use crate::system::thread::{Action, ThreadId};
+use crate::system::thread::{CallAction, ThreadId};
 
 pub(crate) use disk::sync_file;
 pub(crate) use process::{clone_arguments, found_child, tell_host_name};
@@ -38,7 +38,7 @@ pub(crate) struct Call {
 pub(crate) struct Syscall {
     pub(crate) number: c_long,
     pub(crate) name: &'static str,
-    pub(crate) handler: fn(&mut Tracer, &Call) -> Action,
+    pub(crate) handler: fn(&mut Tracer, &Call) -> CallAction,
 }
 
 macro_rules! table {
@@ -141,8 +141,8 @@ table! {
 }
 
 /// Every program has a way to do without these.
-fn not_there(_: &mut Tracer, _: &Call) -> Action {
-    Action::Return(-i64::from(ENOSYS))
+fn not_there(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Return(-i64::from(ENOSYS))
 }
 
 /// The entry of a call; none if the program is not for this kind of machine.

@@ -8,7 +8,7 @@
 //! Who goes round like that needs no turn before another thread of the node had one. So it costs no time,
 //! and the run is the same wherever it was when that was noticed.
 
-use crate::system::sys::{self, Event, Floats, Registers, Tid, Until};
+use crate::system::sys::{self, Floats, Registers, StopReason, Tid, Until};
 
 /// How many instructions a way round may have.
 const LONGEST: u32 = 8_192;
@@ -53,7 +53,7 @@ impl Snapshot {
 impl Circle {
     /// Follows a thread that stands still, step by step, and finds the way round that it is on. What happened
     /// to it instead, if anything did.
-    pub(crate) fn find(tid: Tid) -> Result<Option<Circle>, Event> {
+    pub(crate) fn find(tid: Tid) -> Result<Option<Circle>, StopReason> {
         let mut place = Snapshot::of(tid, sys::registers(tid));
         let (mut length, mut longest) = (0, 64);
         while longest <= LONGEST {
@@ -71,7 +71,7 @@ impl Circle {
     }
 
     /// Lets the thread go round once more. Tells whether it is where it was.
-    pub(crate) fn closes(&self, tid: Tid) -> Result<bool, Event> {
+    pub(crate) fn closes(&self, tid: Tid) -> Result<bool, StopReason> {
         for _ in 0..self.length {
             step(tid)?;
         }
@@ -79,10 +79,10 @@ impl Circle {
     }
 }
 
-fn step(tid: Tid) -> Result<(), Event> {
+fn step(tid: Tid) -> Result<(), StopReason> {
     sys::go_on(tid, Until::Step, 0);
     match sys::wait_only(tid) {
-        Event::Signal(libc::SIGTRAP) => Ok(()),
+        StopReason::Signal(libc::SIGTRAP) => Ok(()),
         event => Err(event),
     }
 }

@@ -4,13 +4,13 @@ use crate::Exit;
 use crate::system::Tracer;
 use crate::system::calls::{self, Call};
 use crate::system::clock::NEVER;
-use crate::system::futexes::{ANY, Key};
+use crate::system::futexes::{ANY, FutexKey};
 use crate::system::proc;
 use crate::system::processor;
 use crate::system::schedule::{RETRY, TURN};
 use crate::system::space;
-use crate::system::sys::{self, Event, Tid, Until};
-use crate::system::thread::{Action, Continuation, Resume, State, ThreadId, Wait};
+use crate::system::sys::{self, StopReason, Tid, Until};
+use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, ThreadState, Wait};
 
 impl Tracer {
     pub(super) fn call(&mut self, id: ThreadId) -> bool {
@@ -19,7 +19,7 @@ impl Tracer {
         thread.calls += 1;
         let others = thread.calls > TURN && !node.ready.is_empty();
         if others || node.clock.is_ahead() {
-            self.make_ready(id, Resume::Event(Event::Call));
+            self.make_ready(id, Resume::Event(StopReason::Call));
             return false;
         }
         node.clock.work(1);
@@ -53,26 +53,26 @@ impl Tracer {
         let thread = self.threads.get_mut(&id).expect("it runs");
         thread.call = Some((call, None));
         match action {
-            Action::Native => self.go_on(id, Until::Event, 0),
-            Action::Then(after) => {
+            CallAction::Native => self.go_on(id, Until::Event, 0),
+            CallAction::Then(after) => {
                 thread.call.as_mut().expect("just set").1 = Some(after);
                 self.go_on(id, Until::Return, 0)
             }
-            Action::Instead(registers, after) => {
+            CallAction::Instead(registers, after) => {
                 thread.call.as_mut().expect("just set").1 = Some(after);
                 sys::set_registers(tid, &registers);
                 self.go_on(id, Until::Return, 0)
             }
-            Action::Return(result) => self.resume(id, Resume::Return(result)),
-            Action::Wait(wait, until) => {
-                thread.state = State::Waiting(wait, until);
+            CallAction::Return(result) => self.resume(id, Resume::Return(result)),
+            CallAction::Wait(wait, until) => {
+                thread.state = ThreadState::Waiting(wait, until);
                 false
             }
-            Action::Yield => {
+            CallAction::Yield => {
                 self.make_ready(id, Resume::Return(0));
                 false
             }
-            Action::Vanish => {
+            CallAction::Vanish => {
                 self.vanish(id);
                 false
             }
@@ -124,7 +124,7 @@ impl Tracer {
             }
         };
         thread.call = Some((call, None));
-        thread.state = State::Waiting(wait.0, wait.1);
+        thread.state = ThreadState::Waiting(wait.0, wait.1);
         false
     }
 
@@ -153,7 +153,7 @@ impl Tracer {
         }
         self.make_ready(thread, Resume::Run);
         if waits {
-            self.threads.get_mut(&id).expect("it runs").state = State::Parent(child);
+            self.threads.get_mut(&id).expect("it runs").state = ThreadState::Parent(child);
             self.go_on(id, Until::Event, 0);
         }
         !waits && self.go_on(id, Until::Event, 0)
@@ -192,7 +192,7 @@ impl Tracer {
 
     /// A child runs another program or has ended: its parent may go on.
     fn release(&mut self, child: Tid) {
-        let waits = |thread: &crate::system::thread::Thread| matches!(thread.state, State::Parent(of) if of == child);
+        let waits = |thread: &crate::system::thread::Thread| matches!(thread.state, ThreadState::Parent(of) if of == child);
         let found = self.threads.iter().find(|(_, thread)| waits(thread));
         if let Some((&id, thread)) = found {
             let event = sys::wait_only(thread.tid);
@@ -253,19 +253,19 @@ impl Tracer {
             std::thread::yield_now();
         }
         self.cleared(id);
-        self.threads.get_mut(&id).expect("it ran").state = State::Vanished;
+        self.threads.get_mut(&id).expect("it ran").state = ThreadState::Vanished;
     }
 
     /// Wakes who waits for the end of a thread.
     fn cleared(&mut self, id: ThreadId) {
         let thread = &self.threads[&id];
         if thread.clears != 0 {
-            self.wake(Key::Private(thread.space, thread.clears), 1, ANY);
+            self.wake(FutexKey::Private(thread.space, thread.clears), 1, ANY);
         }
     }
 
     pub(super) fn ended(&mut self, id: ThreadId, exit: Exit) {
-        if !matches!(self.threads[&id].state, State::Vanished) {
+        if !matches!(self.threads[&id].state, ThreadState::Vanished) {
             self.cleared(id);
         }
         let thread = self.threads.remove(&id).expect("it ran");
@@ -290,7 +290,7 @@ impl Tracer {
             state.exit = Some(exit);
         }
         let parents = self.threads.iter().filter(|(_, thread)| {
-            thread.node == node && matches!(thread.state, State::Waiting(Wait::Child, _))
+            thread.node == node && matches!(thread.state, ThreadState::Waiting(Wait::Child, _))
         });
         for id in parents.map(|(&id, _)| id).collect::<Vec<_>>() {
             self.make_ready(id, Resume::Again);

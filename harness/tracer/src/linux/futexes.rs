@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 /// Which memory, and where: an address space's number, or a file's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Key {
+pub(crate) enum FutexKey {
     Private(u64, u64),
     Shared(u64, u64),
 }
@@ -20,7 +20,7 @@ pub(crate) const ANY: u32 = u32::MAX;
 /// The queues of all futexes; `T` is a thread.
 #[derive(Debug)]
 pub(crate) struct Futexes<T> {
-    queues: FxHashMap<Key, VecDeque<(T, u32)>>,
+    queues: FxHashMap<FutexKey, VecDeque<(T, u32)>>,
 }
 
 impl<T: Copy + PartialEq> Futexes<T> {
@@ -30,7 +30,7 @@ impl<T: Copy + PartialEq> Futexes<T> {
         }
     }
 
-    pub(crate) fn wait(&mut self, key: Key, thread: T, mask: u32) {
+    pub(crate) fn wait(&mut self, key: FutexKey, thread: T, mask: u32) {
         self.queues
             .entry(key)
             .or_default()
@@ -38,7 +38,7 @@ impl<T: Copy + PartialEq> Futexes<T> {
     }
 
     /// Takes out those who waited longest, `count` at most.
-    pub(crate) fn wake(&mut self, key: Key, count: usize, mask: u32) -> Vec<T> {
+    pub(crate) fn wake(&mut self, key: FutexKey, count: usize, mask: u32) -> Vec<T> {
         let Some(queue) = self.queues.get_mut(&key) else {
             return Vec::new();
         };
@@ -57,7 +57,7 @@ impl<T: Copy + PartialEq> Futexes<T> {
     }
 
     /// Lets those who waited longest wait for another futex, `count` at most. Tells how many.
-    pub(crate) fn requeue(&mut self, from: Key, to: Key, count: usize) -> usize {
+    pub(crate) fn requeue(&mut self, from: FutexKey, to: FutexKey, count: usize) -> usize {
         let moved = self.wake(from, count, ANY);
         for &thread in &moved {
             self.wait(to, thread, ANY);
@@ -78,8 +78,8 @@ impl<T: Copy + PartialEq> Futexes<T> {
 mod tests {
     use super::*;
 
-    const A: Key = Key::Private(1, 0x10);
-    const B: Key = Key::Private(1, 0x20);
+    const A: FutexKey = FutexKey::Private(1, 0x10);
+    const B: FutexKey = FutexKey::Private(1, 0x20);
 
     #[test]
     fn who_waited_longest_wakes_first_and_masks_choose() {

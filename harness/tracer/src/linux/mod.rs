@@ -30,10 +30,10 @@ use std::rc::Rc;
 use affinity::Core;
 use disk::Disk;
 use futexes::Futexes;
-use node::Node;
+use node::VirtualHost;
 use rustc_hash::{FxHashMap, FxHashSet};
-use sys::{Event, Page, Tid, Until, Watchdog};
-use thread::{Resume, State, Thread, ThreadId, Wait};
+use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
+use thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 
 pub use filter::gate;
 
@@ -50,10 +50,10 @@ struct Process {
 
 /// The processes of a run's nodes.
 pub struct Tracer {
-    nodes: Vec<Node>,
+    nodes: Vec<VirtualHost>,
     threads: BTreeMap<ThreadId, Thread>,
     processes: BTreeMap<Tid, Process>,
-    spaces: FxHashMap<u64, Rc<Page>>,
+    spaces: FxHashMap<u64, Rc<SharedPage>>,
     futexes: Futexes<ThreadId>,
     /// By their directories, over all lives of a node.
     disks: FxHashMap<PathBuf, Disk>,
@@ -107,19 +107,19 @@ impl Tracer {
                 .insert(directory.clone(), Disk::new(directory.clone()));
         }
         let begins = start.begins;
-        let mut node = Node::new(process, start);
+        let mut node = VirtualHost::new(process, start);
         node.open_gate()?;
         loop {
             match sys::wait_only(process) {
-                Event::Exec => break,
-                Event::Ended(exit) => {
+                StopReason::Exec => break,
+                StopReason::Ended(exit) => {
                     node.drain();
                     let words = String::from_utf8_lossy(&node.errors).trim().to_owned();
                     return Err(io::Error::other(format!(
                         "it ended before it began ({exit:?}) {words}"
                     )));
                 }
-                Event::Signal(signal) => sys::go_on(process, Until::Event, signal),
+                StopReason::Signal(signal) => sys::go_on(process, Until::Event, signal),
                 _ => sys::go_on(process, Until::Event, 0),
             };
         }
@@ -137,7 +137,7 @@ impl Tracer {
         let thread = self.add_thread(process, process, index, space);
         let begins = self.nodes[index].clock.moment(begins);
         let thread = self.threads.get_mut(&thread).expect("just added");
-        thread.state = State::Waiting(Wait::Retry(Resume::Event(Event::Exec)), begins);
+        thread.state = ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), begins);
         Ok(index)
     }
 
@@ -215,7 +215,7 @@ impl Tracer {
     /// When a node goes on by itself, in nanoseconds of the run.
     #[must_use]
     pub fn next(&self, node: usize) -> Option<u64> {
-        let Node {
+        let VirtualHost {
             clock,
             timers,
             ready,
@@ -228,7 +228,7 @@ impl Tracer {
             .threads
             .values()
             .filter_map(|thread| match thread.state {
-                State::Waiting(_, until) if thread.node == node && until != clock::NEVER => {
+                ThreadState::Waiting(_, until) if thread.node == node && until != clock::NEVER => {
                     Some(clock.run_time(until))
                 }
                 _ => None,
@@ -287,7 +287,7 @@ impl Tracer {
 
     fn add_thread(&mut self, tid: Tid, process: Tid, node: usize, space: u64) -> ThreadId {
         let id = self.new_id();
-        let state = State::Running;
+        let state = ThreadState::Running;
         let thread = Thread {
             tid,
             process,

@@ -13,7 +13,7 @@ use crate::system::thread::ThreadId;
 use crate::system::timers::Timers;
 use crate::{Exit, Random, Start};
 
-pub(crate) struct Node {
+pub(crate) struct VirtualHost {
     /// Its first process.
     pub(crate) main: Tid,
     pub(crate) exit: Option<Exit>,
@@ -54,9 +54,9 @@ pub(crate) struct Node {
     stderr: File,
 }
 
-impl Node {
-    pub(crate) fn new(main: Tid, start: Start) -> Node {
-        Node {
+impl VirtualHost {
+    pub(crate) fn new(main: Tid, start: Start) -> VirtualHost {
+        VirtualHost {
             main,
             exit: None,
             clock: Clock::new(),
@@ -133,7 +133,7 @@ impl Node {
         self.stdin = None;
     }
 
-    /// As [`Node::drain`], for a node that has mostly written nothing. It may have, unseen, to a duplicate of
+    /// As [`VirtualHost::drain`], for a node that has mostly written nothing. It may have, unseen, to a duplicate of
     /// stdout; what goes to one of stderr can wait.
     pub(crate) fn listen(&mut self) {
         if self.unread > 0 {

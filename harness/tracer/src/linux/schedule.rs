@@ -11,8 +11,8 @@ use crate::system::circles::Circle;
 use crate::system::clock::{Clock, NEVER};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::proc;
-use crate::system::sys::{self, Event, Tid, Trapping, Until, WaitStatus};
-use crate::system::thread::{Resume, State, Thread, ThreadId, Wait};
+use crate::system::sys::{self, StopReason, Tid, Trapping, Until, WaitStatus};
+use crate::system::thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 use crate::system::vdso;
 use crate::{Exit, Halt};
 
@@ -124,13 +124,13 @@ impl Tracer {
     /// Lets a thread run until it waits or it is another one's turn. Tells if it was interrupted.
     fn turn(&mut self, id: ThreadId, watch: &mut dyn FnMut() -> bool) -> Option<Interruption> {
         let thread = self.threads.get_mut(&id)?;
-        if !matches!(thread.state, State::Ready(_)) {
+        if !matches!(thread.state, ThreadState::Ready(_)) {
             return None;
         }
         thread.calls = 0;
-        let (mut tid, State::Ready(mut resume)) = (
+        let (mut tid, ThreadState::Ready(mut resume)) = (
             thread.tid,
-            std::mem::replace(&mut thread.state, State::Running),
+            std::mem::replace(&mut thread.state, ThreadState::Running),
         ) else {
             unreachable!("just seen");
         };
@@ -155,7 +155,7 @@ impl Tracer {
             match sys::wait() {
                 WaitStatus::Event(who, event) if who == tid => {
                     self.read_clock(id);
-                    if event == Event::Interrupted
+                    if event == StopReason::Interrupted
                         && let Some(why) = silence.why
                     {
                         self.interrupted(id, why);
@@ -170,11 +170,11 @@ impl Tracer {
                     runs = self.see(id, event);
                 }
                 // The process keeps its number, and loses the thread that had it.
-                WaitStatus::Event(who, Event::Exec) if sys::event_number(who) == tid => {
+                WaitStatus::Event(who, StopReason::Exec) if sys::event_number(who) == tid => {
                     self.threads.retain(|_, thread| thread.tid != who);
                     self.threads.get_mut(&id).expect("it runs").tid = who;
                     tid = who;
-                    runs = self.see(id, Event::Exec);
+                    runs = self.see(id, StopReason::Exec);
                 }
                 WaitStatus::Event(who, event) => self.aside(who, event),
                 WaitStatus::Tick => self.tick(id, &mut silence, watch),
@@ -241,7 +241,7 @@ impl Tracer {
                     Err(event) => Resume::Event(event),
                 };
                 // It is still its turn.
-                thread.state = State::Ready(resume);
+                thread.state = ThreadState::Ready(resume);
                 node.ready.push_front(id);
             }
             Interruption::Busy => {
@@ -259,7 +259,7 @@ impl Tracer {
                     ));
                 }
                 self.threads.get_mut(&id).expect("seen").state =
-                    State::Waiting(Wait::Retry(Resume::Run), until);
+                    ThreadState::Waiting(Wait::Retry(Resume::Run), until);
             }
         }
     }
@@ -268,13 +268,13 @@ impl Tracer {
     fn circle(&mut self, id: ThreadId, circle: Circle) {
         let thread = self.threads.get_mut(&id).expect("it ran");
         thread.circle = Some(circle);
-        thread.state = State::Waiting(Wait::Memory, NEVER);
+        thread.state = ThreadState::Waiting(Wait::Memory, NEVER);
         self.nodes[thread.node].circling.push(id);
     }
 
     fn is_circling(&self, id: ThreadId) -> bool {
         let thread = self.threads.get(&id);
-        thread.is_some_and(|thread| matches!(thread.state, State::Waiting(Wait::Memory, _)))
+        thread.is_some_and(|thread| matches!(thread.state, ThreadState::Waiting(Wait::Memory, _)))
     }
 
     /// Another thread has had its turn: those that look for what it may have written go on.
@@ -309,15 +309,17 @@ impl Tracer {
     }
 
     /// Something happened to the thread whose turn it is. Tells whether it still runs.
-    fn see(&mut self, id: ThreadId, event: Event) -> bool {
+    fn see(&mut self, id: ThreadId, event: StopReason) -> bool {
         match event {
-            Event::Call => self.call(id),
-            Event::Returned => self.returned(id),
-            Event::Born | Event::BornWaiting => self.born(id, event == Event::BornWaiting),
-            Event::Exec => self.exec(id),
-            Event::Signal(signal) => self.signal(id, signal),
-            Event::Released | Event::Interrupted => self.go_on(id, Until::Event, 0),
-            Event::Ended(exit) => {
+            StopReason::Call => self.call(id),
+            StopReason::Returned => self.returned(id),
+            StopReason::Born | StopReason::BornWaiting => {
+                self.born(id, event == StopReason::BornWaiting)
+            }
+            StopReason::Exec => self.exec(id),
+            StopReason::Signal(signal) => self.signal(id, signal),
+            StopReason::Released | StopReason::Interrupted => self.go_on(id, Until::Event, 0),
+            StopReason::Ended(exit) => {
                 self.ended(id, exit);
                 false
             }
@@ -325,7 +327,7 @@ impl Tracer {
     }
 
     /// Something happened to a thread whose turn it is not.
-    fn aside(&mut self, tid: Tid, event: Event) {
+    fn aside(&mut self, tid: Tid, event: StopReason) {
         let found = self.threads.iter().find(|(_, thread)| thread.tid == tid);
         let Some(id) = found.map(|(&id, _)| id) else {
             // Not heard of yet.
@@ -333,7 +335,7 @@ impl Tracer {
             return;
         };
         match event {
-            Event::Ended(exit) => self.ended(id, exit),
+            StopReason::Ended(exit) => self.ended(id, exit),
             event => self.make_ready(id, Resume::Event(event)),
         }
     }
@@ -341,12 +343,12 @@ impl Tracer {
     /// Waits until processes that are about to end have done so.
     pub(crate) fn settle(&mut self, node: usize) {
         let dying = |thread: &crate::system::thread::Thread| {
-            thread.node == node && matches!(thread.state, State::Dying)
+            thread.node == node && matches!(thread.state, ThreadState::Dying)
         };
         while self.threads.values().any(dying) {
             match sys::wait() {
                 // Whatever it was about to do, it is killed.
-                WaitStatus::Event(tid, event) if !matches!(event, Event::Ended(_)) => {
+                WaitStatus::Event(tid, event) if !matches!(event, StopReason::Ended(_)) => {
                     sys::go_on(tid, Until::Event, 0);
                 }
                 WaitStatus::Event(tid, event) => self.aside(tid, event),
@@ -358,8 +360,8 @@ impl Tracer {
 
     pub(crate) fn make_ready(&mut self, id: ThreadId, resume: Resume) {
         let thread = self.threads.get_mut(&id).expect("known");
-        if !matches!(thread.state, State::Dying | State::Vanished) {
-            thread.state = State::Ready(resume);
+        if !matches!(thread.state, ThreadState::Dying | ThreadState::Vanished) {
+            thread.state = ThreadState::Ready(resume);
             self.nodes[thread.node].ready.push_back(id);
         }
     }
@@ -410,7 +412,8 @@ impl Tracer {
             page.set(vdso::LIMIT, node.clock.limit);
             page.set(vdso::WALL, node.clock.wall);
         }
-        let free = until == Until::Event && signal == 0 && matches!(thread.state, State::Running);
+        let free =
+            until == Until::Event && signal == 0 && matches!(thread.state, ThreadState::Running);
         if let Some(explorer) = &mut node.explorer
             && free
             && let Some(stall) = explorer.look(node.clock.now())
@@ -435,13 +438,13 @@ impl Tracer {
         for _ in 0..stall.instructions {
             sys::go_on(tid, Until::Step, 0);
             match sys::wait_only(tid) {
-                Event::Signal(libc::SIGTRAP) => {
+                StopReason::Signal(libc::SIGTRAP) => {
                     let explorer = self.nodes[node].explorer.as_mut();
                     explorer
                         .expect("it stalls")
                         .learn(sys::registers(tid).position());
                 }
-                Event::Ended(exit) => return self.ended(id, exit),
+                StopReason::Ended(exit) => return self.ended(id, exit),
                 event => {
                     resume = Resume::Event(event);
                     break;
@@ -456,7 +459,7 @@ impl Tracer {
     pub(super) fn hold(&mut self, id: ThreadId, resume: Resume, span: u64) {
         let thread = self.threads.get_mut(&id).expect("it runs");
         let until = self.nodes[thread.node].clock.after(span);
-        thread.state = State::Waiting(Wait::Retry(resume), until);
+        thread.state = ThreadState::Waiting(Wait::Retry(resume), until);
     }
 
     /// The thread that ran may have looked at the clock.

@@ -8,15 +8,15 @@ use rustc_hash::FxHashMap;
 
 use crate::system::proc;
 use crate::system::processor;
-use crate::system::sys::{self, Event, Page, Registers, Tid, Until};
+use crate::system::sys::{self, Registers, SharedPage, StopReason, Tid, Until};
 use crate::system::vdso;
 
 /// Changes a program that has just been loaded and has not run yet. `random` fills what the kernel
 /// gives each program to begin its random numbers with.
-pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result<Rc<Page>> {
+pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result<Rc<SharedPage>> {
     // The call that loaded it has to come back before others can be made.
     sys::go_on(tid, Until::Return, 0);
-    if sys::wait_only(tid) != Event::Returned {
+    if sys::wait_only(tid) != StopReason::Returned {
         return Err(gone());
     }
     let registers = sys::registers(tid);
@@ -95,15 +95,15 @@ pub(crate) fn keep_fault_handler(tid: Tid, action: &[u8; 32]) {
 }
 
 /// Maps the clock's page and one for code into the program, and the former here as well.
-fn map_clock(injector: &mut Injector) -> io::Result<Rc<Page>> {
-    const SIZE: u64 = Page::SIZE as u64;
+fn map_clock(injector: &mut Injector) -> io::Result<Rc<SharedPage>> {
+    const SIZE: u64 = SharedPage::SIZE as u64;
     const READ: u64 = libc::PROT_READ as u64;
     let name = injector.put(b"clock\0");
     let fd = injector.call(libc::SYS_memfd_create, [name, 0, 0, 0, 0, 0])?;
     injector.call(libc::SYS_ftruncate, [fd, SIZE, 0, 0, 0, 0])?;
     let path = proc::descriptor(injector.tid, fd as i32);
     let file = File::options().read(true).write(true).open(path)?;
-    let page = Page::map(&file)?;
+    let page = SharedPage::map(&file)?;
     let (rights, flags) = (
         READ | libc::PROT_WRITE as u64,
         libc::MAP_SHARED | libc::MAP_FIXED,
@@ -189,8 +189,8 @@ impl Injector {
         loop {
             sys::go_on(self.tid, Until::Step, 0);
             match sys::wait_only(self.tid) {
-                Event::Call => {}
-                Event::Signal(libc::SIGTRAP) => break,
+                StopReason::Call => {}
+                StopReason::Signal(libc::SIGTRAP) => break,
                 _ => return Err(gone()),
             }
         }

@@ -122,14 +122,14 @@ const FLOATS: usize = size_of::<libc::user_fpregs_struct>() / size_of::<u64>();
 
 /// Why a thread stands still.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
+pub(crate) enum StopReason {
     /// It is about to make a system call that the filter sends here.
     Call,
     /// It comes back from a system call.
     Returned,
     /// It has made a thread or a process.
     Born,
-    /// As [`Event::Born`], and it waits until the child runs another program or ends.
+    /// As [`StopReason::Born`], and it waits until the child runs another program or ends.
     BornWaiting,
     /// That child does so now.
     Released,
@@ -143,29 +143,29 @@ pub(crate) enum Event {
     Ended(Exit),
 }
 
-fn decode(status: c_int) -> Event {
+fn decode(status: c_int) -> StopReason {
     if libc::WIFEXITED(status) {
-        return Event::Ended(Exit::Code(libc::WEXITSTATUS(status)));
+        return StopReason::Ended(Exit::Code(libc::WEXITSTATUS(status)));
     }
     if libc::WIFSIGNALED(status) {
-        return Event::Ended(Exit::Signal(libc::WTERMSIG(status)));
+        return StopReason::Ended(Exit::Signal(libc::WTERMSIG(status)));
     }
     match (status >> 16, libc::WSTOPSIG(status)) {
-        (libc::PTRACE_EVENT_SECCOMP, _) => Event::Call,
-        (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK, _) => Event::Born,
-        (libc::PTRACE_EVENT_VFORK, _) => Event::BornWaiting,
-        (libc::PTRACE_EVENT_VFORK_DONE, _) => Event::Released,
-        (libc::PTRACE_EVENT_EXEC, _) => Event::Exec,
-        (0, signal) if signal == libc::SIGTRAP | 0x80 => Event::Returned,
-        (0, signal) => Event::Signal(signal),
-        _ => Event::Interrupted,
+        (libc::PTRACE_EVENT_SECCOMP, _) => StopReason::Call,
+        (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK, _) => StopReason::Born,
+        (libc::PTRACE_EVENT_VFORK, _) => StopReason::BornWaiting,
+        (libc::PTRACE_EVENT_VFORK_DONE, _) => StopReason::Released,
+        (libc::PTRACE_EVENT_EXEC, _) => StopReason::Exec,
+        (0, signal) if signal == libc::SIGTRAP | 0x80 => StopReason::Returned,
+        (0, signal) => StopReason::Signal(signal),
+        _ => StopReason::Interrupted,
     }
 }
 
 /// What [`wait`] waited for.
 pub(crate) enum WaitStatus {
     /// Something happened to a traced thread.
-    Event(Tid, Event),
+    Event(Tid, StopReason),
     /// Nothing did for 10 ms: see [`Watchdog`].
     Tick,
     /// Nobody is left.
@@ -182,17 +182,17 @@ pub(crate) fn wait() -> WaitStatus {
 }
 
 /// What happened to this thread next, however long that takes.
-pub(crate) fn wait_only(tid: Tid) -> Event {
+pub(crate) fn wait_only(tid: Tid) -> StopReason {
     loop {
         match wait_for(tid, libc::__WALL) {
             Some((_, event)) => return event,
             None if last_error() == libc::EINTR => {}
-            None => return Event::Ended(Exit::Signal(libc::SIGKILL)),
+            None => return StopReason::Ended(Exit::Signal(libc::SIGKILL)),
         }
     }
 }
 
-fn wait_for(tid: Tid, flags: c_int) -> Option<(Tid, Event)> {
+fn wait_for(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
     let mut status = 0;
     // SAFETY: the status is a place of ours.
     let found = unsafe { libc::waitpid(tid, &raw mut status, flags) };
@@ -257,7 +257,7 @@ pub(crate) fn set_trap(tid: Tid, address: u64) {
     }
 }
 
-/// Stops a thread that runs or waits in the kernel; [`Event::Interrupted`] follows.
+/// Stops a thread that runs or waits in the kernel; [`StopReason::Interrupted`] follows.
 pub(crate) fn interrupt(tid: Tid) {
     request(libc::PTRACE_INTERRUPT, tid, 0, 0);
 }
@@ -578,18 +578,18 @@ pub(crate) fn cpuid(leaf: u32, part: u32) -> [u32; 4] {
 }
 
 /// A page that a node's processes share with the tracer.
-pub(crate) struct Page(*mut AtomicU64);
+pub(crate) struct SharedPage(*mut AtomicU64);
 
-impl Page {
+impl SharedPage {
     pub(crate) const SIZE: usize = 4096;
 
     /// Maps the beginning of a file.
-    pub(crate) fn map(file: &impl AsRawFd) -> io::Result<Page> {
+    pub(crate) fn map(file: &impl AsRawFd) -> io::Result<SharedPage> {
         // SAFETY: a new mapping at an address that the kernel chooses.
         let address = unsafe {
             libc::mmap(
                 std::ptr::null_mut(),
-                Page::SIZE,
+                SharedPage::SIZE,
                 libc::PROT_READ | libc::PROT_WRITE,
                 libc::MAP_SHARED,
                 file.as_raw_fd(),
@@ -598,12 +598,12 @@ impl Page {
         };
         match address {
             libc::MAP_FAILED => Err(io::Error::last_os_error()),
-            address => Ok(Page(address.cast())),
+            address => Ok(SharedPage(address.cast())),
         }
     }
 
     fn word(&self, index: usize) -> &AtomicU64 {
-        assert!(index < Page::SIZE / size_of::<u64>());
+        assert!(index < SharedPage::SIZE / size_of::<u64>());
         // SAFETY: within the page, which is mapped as long as this exists.
         unsafe { &*self.0.add(index) }
     }
@@ -617,10 +617,10 @@ impl Page {
     }
 }
 
-impl Drop for Page {
+impl Drop for SharedPage {
     fn drop(&mut self) {
         // SAFETY: mapped in `map`; no reference outlives this.
-        unsafe { libc::munmap(self.0.cast(), Page::SIZE) };
+        unsafe { libc::munmap(self.0.cast(), SharedPage::SIZE) };
     }
 }
 
@@ -657,7 +657,7 @@ pub(crate) fn vdso() -> &'static [u8] {
         if address.is_null() {
             &[]
         } else {
-            std::slice::from_raw_parts(address, Page::SIZE)
+            std::slice::from_raw_parts(address, SharedPage::SIZE)
         }
     }
 }

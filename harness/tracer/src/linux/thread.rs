@@ -12,7 +12,7 @@ use std::os::fd::OwnedFd;
 use crate::system::calls::Call;
 use crate::system::circles::Circle;
 use crate::system::clock::Moment;
-use crate::system::sys::{Event, Registers, Tid};
+use crate::system::sys::{Registers, StopReason, Tid};
 
 /// Threads in the order of their birth, which is the same in each run; their numbers may not be.
 pub(crate) type ThreadId = u64;
@@ -23,7 +23,7 @@ pub(crate) struct Thread {
     pub(crate) node: usize,
     /// Which memory it runs in.
     pub(crate) space: u64,
-    pub(crate) state: State,
+    pub(crate) state: ThreadState,
     /// The call it made last, and what is left to do when it comes back.
     pub(crate) call: Option<(Call, Option<Continuation>)>,
     /// An address that becomes 0 when it ends; who joins it waits there.
@@ -43,7 +43,7 @@ pub(crate) struct Thread {
     pub(crate) computes: bool,
 }
 
-pub(crate) enum State {
+pub(crate) enum ThreadState {
     Ready(Resume),
     Running,
     Waiting(Wait, Moment),
@@ -66,14 +66,14 @@ pub(crate) enum Resume {
     /// Its call was interrupted by a signal; the kernel knows whether that means again.
     Interrupted,
     /// This has yet to be seen to.
-    Event(Event),
+    Event(StopReason),
 }
 
 /// What a thread waits for.
 pub(crate) enum Wait {
     Time,
     Futex,
-    Files(Files),
+    Files(PolledFiles),
     /// One that is not among the blocked ones: the thread's own, or these.
     Signal(Option<u64>),
     Child,
@@ -84,15 +84,15 @@ pub(crate) enum Wait {
 }
 
 /// Descriptors, and what has to be written if none gets ready in time.
-pub(crate) struct Files {
+pub(crate) struct PolledFiles {
     pub(crate) wanted: Vec<(i32, i16)>,
     /// The same ones, for the tracer to look at; none if it may not, or if there are no such ones.
     pub(crate) duplicates: Option<Vec<(OwnedFd, i16)>>,
-    pub(crate) results: Results,
+    pub(crate) results: ReadinessBuffers,
 }
 
 /// Where a call tells which descriptors are ready.
-pub(crate) enum Results {
+pub(crate) enum ReadinessBuffers {
     None,
     /// Nowhere: it reads, or fails.
     Read,
@@ -107,7 +107,7 @@ pub(crate) enum Results {
 }
 
 /// What becomes of a call.
-pub(crate) enum Action {
+pub(crate) enum CallAction {
     /// The kernel answers it, at once.
     Native,
     /// As [`Action::Native`], and then something is to be done.

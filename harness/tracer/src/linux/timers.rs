@@ -21,7 +21,7 @@ pub(crate) enum Id {
 
 /// A timer that runs. `A` is what happens when it ends.
 #[derive(Debug)]
-pub(crate) struct Timer<A> {
+pub(crate) struct KernelTimer<A> {
     name: Name,
     pub(crate) until: Moment,
     /// It begins anew each time it ends; 0: it does not.
@@ -30,20 +30,20 @@ pub(crate) struct Timer<A> {
 }
 
 #[derive(Debug)]
-pub(crate) struct Timers<A>(Vec<Timer<A>>);
+pub(crate) struct Timers<A>(Vec<KernelTimer<A>>);
 
 impl<A> Timers<A> {
     pub(crate) fn new() -> Timers<A> {
         Timers(Vec::new())
     }
 
-    pub(crate) fn get(&self, name: Name) -> Option<&Timer<A>> {
+    pub(crate) fn get(&self, name: Name) -> Option<&KernelTimer<A>> {
         self.0.iter().find(|timer| timer.name == name)
     }
 
     pub(crate) fn set(&mut self, name: Name, until: Moment, interval: u64, action: A) {
         self.stop(name);
-        self.0.push(Timer {
+        self.0.push(KernelTimer {
             name,
             until,
             interval,

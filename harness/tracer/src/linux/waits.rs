@@ -2,10 +2,10 @@
 
 use crate::system::Tracer;
 use crate::system::calls::{self, Alarm};
-use crate::system::node::Node;
+use crate::system::node::VirtualHost;
 use crate::system::proc;
-use crate::system::sys::{self, Event, Tid};
-use crate::system::thread::{Continuation, Results, Resume, State, ThreadId, Wait};
+use crate::system::sys::{self, StopReason, Tid};
+use crate::system::thread::{Continuation, ReadinessBuffers, Resume, ThreadId, ThreadState, Wait};
 
 impl Tracer {
     /// Ends what was to last until now.
@@ -13,7 +13,7 @@ impl Tracer {
         let clock = &self.nodes[node].clock;
         let mut over: Vec<(u64, ThreadId)> = Vec::new();
         for (&id, thread) in &self.threads {
-            if let State::Waiting(_, until) = thread.state
+            if let ThreadState::Waiting(_, until) = thread.state
                 && thread.node == node
                 && clock.steady(until) <= clock.now()
             {
@@ -24,7 +24,7 @@ impl Tracer {
         for (_, id) in over {
             self.time_out(id);
         }
-        let Node {
+        let VirtualHost {
             clock,
             timers,
             signalled,
@@ -45,7 +45,9 @@ impl Tracer {
         const SLACK: u64 = 50_000;
         let thread = self.threads.get_mut(&id).expect("it waits");
         self.nodes[thread.node].clock.spend(SLACK);
-        let State::Waiting(wait, _) = std::mem::replace(&mut thread.state, State::Running) else {
+        let ThreadState::Waiting(wait, _) =
+            std::mem::replace(&mut thread.state, ThreadState::Running)
+        else {
             unreachable!("it waits");
         };
         let resume = match wait {
@@ -55,7 +57,7 @@ impl Tracer {
                 Resume::Return(-i64::from(libc::ETIMEDOUT))
             }
             Wait::Signal(_) => Resume::Return(-i64::from(libc::EAGAIN)),
-            Wait::Files(files) if matches!(files.results, Results::Read) => {
+            Wait::Files(files) if matches!(files.results, ReadinessBuffers::Read) => {
                 Resume::Return(-i64::from(libc::EAGAIN))
             }
             Wait::Files(files) => {
@@ -80,7 +82,7 @@ impl Tracer {
         let mut given: Vec<(Tid, u64)> = Vec::new();
         let mut hears = Vec::new();
         for (&id, thread) in &self.threads {
-            let State::Waiting(wait, _) = &thread.state else {
+            let ThreadState::Waiting(wait, _) = &thread.state else {
                 continue;
             };
             let (blocked, resume) = match wait {
@@ -106,7 +108,7 @@ impl Tracer {
         for (id, resume) in hears {
             self.futexes.forget(id);
             let thread = self.threads.get_mut(&id).expect("it waits");
-            if let (State::Waiting(_, until), Some((call, after))) =
+            if let (ThreadState::Waiting(_, until), Some((call, after))) =
                 (&thread.state, &mut thread.call)
                 && calls::has_rest(call)
             {
@@ -131,7 +133,7 @@ impl Tracer {
             .threads
             .iter()
             .filter_map(|(&id, thread)| match &thread.state {
-                State::Waiting(Wait::Files(files), _) if thread.node == node => {
+                ThreadState::Waiting(Wait::Files(files), _) if thread.node == node => {
                     Some((id, thread.tid, files))
                 }
                 _ => None,
@@ -139,23 +141,23 @@ impl Tracer {
         let ready = waiting.filter(|(_, tid, files)| self.is_ready(*tid, files));
         let ready: Vec<ThreadId> = ready.map(|(id, ..)| id).collect();
         for &id in &ready {
-            self.make_ready(id, Resume::Event(Event::Call));
+            self.make_ready(id, Resume::Event(StopReason::Call));
         }
         !ready.is_empty()
     }
 }
 
 /// Tells a program that none of its descriptors is ready.
-fn clear(tid: Tid, results: &Results) {
+fn clear(tid: Tid, results: &ReadinessBuffers) {
     match *results {
-        Results::None | Results::Read => {}
-        Results::Poll { address, count } => {
+        ReadinessBuffers::None | ReadinessBuffers::Read => {}
+        ReadinessBuffers::Poll { address, count } => {
             const SIZE: u64 = size_of::<libc::pollfd>() as u64;
             for entry in 0..count as u64 {
                 sys::write(tid, address + entry * SIZE + 6, &[0; 2]);
             }
         }
-        Results::Select { sets, count } => {
+        ReadinessBuffers::Select { sets, count } => {
             for set in sets.into_iter().filter(|&set| set != 0) {
                 sys::write(tid, set, &vec![0; count.div_ceil(64) * 8]);
             }

@@ -25,7 +25,7 @@ use rustc_hash::FxHashMap;
 use swelkie_record::report::Report;
 use swelkie_text::{Arrange as _, printable};
 
-use super::{Attached, Case, Outcome, Results, Status, head, shortened, troubles};
+use super::{Attached, Case, CaseOutcome, Results, Status, head, shortened, troubles};
 use crate::summary::summary;
 
 /// Names and values, by name.
@@ -182,8 +182,8 @@ pub fn is_told(name: &str) -> bool {
 fn testcase(case: &Case, name: &str, shared: &Properties, attached: &Attached) -> Markup {
     let (kind, message) = (line(case.kind()), line(case.headline()));
     let why = || match &case.outcome {
-        Outcome::Judged(report) => paragraph(&story(report)),
-        Outcome::NotRun(why) | Outcome::Skipped(why) => paragraph(why),
+        CaseOutcome::Judged(report) => paragraph(&story(report)),
+        CaseOutcome::NotRun(why) | CaseOutcome::Skipped(why) => paragraph(why),
     };
     let (out, err) = (system_out(case, shared, attached), system_err(attached));
     html! {

@@ -56,7 +56,7 @@ pub struct Case {
     /// that the results of two branches can be compared.
     pub name: String,
     /// What came of it.
-    pub outcome: Outcome,
+    pub outcome: CaseOutcome,
     /// How long it took on the wall.
     pub duration: Duration,
     /// What it should have been.
@@ -77,7 +77,7 @@ pub enum Expected {
 
 /// What came of a run.
 #[derive(Clone, Debug)]
-pub enum Outcome {
+pub enum CaseOutcome {
     /// It has a verdict.
     Judged(Box<Report>),
     /// It could not be run, and why.
@@ -108,7 +108,7 @@ impl Case {
             class: class(&report.plan.workload, &report.plan.target),
             name: format!("{} · seed {}", troubles(&report), report.plan.seed),
             duration: Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default(),
-            outcome: Outcome::Judged(Box::new(report)),
+            outcome: CaseOutcome::Judged(Box::new(report)),
             expected: Expected::Valid,
         }
     }
@@ -120,7 +120,7 @@ impl Case {
             suite: suite.to_owned(),
             class,
             name: format!("seed {seed}"),
-            outcome: Outcome::NotRun(why),
+            outcome: CaseOutcome::NotRun(why),
             duration: Duration::ZERO,
             expected: Expected::Valid,
         }
@@ -128,7 +128,7 @@ impl Case {
 
     /// Forgets what is not told of a valid run: a series may have a hundred thousand.
     pub fn lighten(&mut self) {
-        if let (Status::Passed, Outcome::Judged(report)) = (self.status(), &mut self.outcome) {
+        if let (Status::Passed, CaseOutcome::Judged(report)) = (self.status(), &mut self.outcome) {
             report.links = Vec::new();
             report.faults.iter_mut().for_each(|fault| fault.hit.clear());
             report.figures.0.retain(|name, _| junit::is_told(name));
@@ -139,16 +139,16 @@ impl Case {
     #[must_use]
     pub fn status(&self) -> Status {
         match &self.outcome {
-            Outcome::Judged(_) if self.expected == Expected::Met => Status::Passed,
-            Outcome::Judged(report) => match (report.exit_status, report.validity) {
+            CaseOutcome::Judged(_) if self.expected == Expected::Met => Status::Passed,
+            CaseOutcome::Judged(report) => match (report.exit_status, report.validity) {
                 (0, _) if self.expected != Expected::Valid => Status::Failed,
                 (0, Validity::Valid) => Status::Passed,
                 // What an interrupted run shows to be broken is broken.
                 (1 | 130 | 143, Validity::Invalid) => Status::Failed,
                 _ => Status::Error,
             },
-            Outcome::NotRun(_) => Status::Error,
-            Outcome::Skipped(_) => Status::Skipped,
+            CaseOutcome::NotRun(_) => Status::Error,
+            CaseOutcome::Skipped(_) => Status::Skipped,
         }
     }
 
@@ -161,7 +161,7 @@ impl Case {
             (_, Status::Failed) if self.expected != Expected::Valid => "NOT AS EXPECTED",
             (_, Status::Failed) => "INVALID",
             (_, Status::Skipped) => "skipped",
-            (Outcome::Judged(report), _) => match report.exit_status {
+            (CaseOutcome::Judged(report), _) => match report.exit_status {
                 130 | 143 => "interrupted",
                 254 => "not run",
                 _ => "unknown",
@@ -174,7 +174,7 @@ impl Case {
     #[must_use]
     pub fn headline(&self) -> &str {
         match (&self.outcome, &self.expected) {
-            (Outcome::Judged(_), Expected::Unmet(why)) => why,
+            (CaseOutcome::Judged(_), Expected::Unmet(why)) => why,
             (outcome, _) => outcome.headline(),
         }
     }
@@ -183,7 +183,7 @@ impl Case {
     #[must_use]
     pub fn report(&self) -> Option<&Report> {
         match &self.outcome {
-            Outcome::Judged(report) => Some(report),
+            CaseOutcome::Judged(report) => Some(report),
             _ => None,
         }
     }
@@ -215,11 +215,11 @@ impl Case {
     }
 }
 
-impl Outcome {
+impl CaseOutcome {
     fn headline(&self) -> &str {
         match self {
-            Outcome::Judged(report) => &report.headline,
-            Outcome::NotRun(why) | Outcome::Skipped(why) => why,
+            CaseOutcome::Judged(report) => &report.headline,
+            CaseOutcome::NotRun(why) | CaseOutcome::Skipped(why) => why,
         }
     }
 }

@@ -45,7 +45,7 @@ fn results(cases: Vec<Case>) -> Results {
     Results { name, cases }
 }
 
-fn left_out(outcome: Outcome) -> Case {
+fn left_out(outcome: CaseOutcome) -> Case {
     Case {
         outcome,
         ..Case::not_run("broadcast", class("broadcast", "flood"), 9, String::new())
@@ -98,8 +98,8 @@ fn a_broken_promise_is_a_failure_and_a_run_that_says_nothing_is_an_error() {
         Case::judged("a", unknown),
         Case::judged("a", interrupted),
         Case::judged("b", cut_short),
-        left_out(Outcome::NotRun("no such file".to_owned())),
-        left_out(Outcome::Skipped("the time was up".to_owned())),
+        left_out(CaseOutcome::NotRun("no such file".to_owned())),
+        left_out(CaseOutcome::Skipped("the time was up".to_owned())),
     ];
     let xml = junit(&results(cases), &nothing);
     let xml = parsed(&xml);
@@ -210,7 +210,7 @@ fn no_text_of_a_node_is_xml_or_an_attachment() {
     };
     let cases = vec![
         Case::judged(HOSTILE, hostile()),
-        left_out(Outcome::NotRun(HOSTILE.to_owned())),
+        left_out(CaseOutcome::NotRun(HOSTILE.to_owned())),
     ];
     let mut results = results(cases);
     results.name = HOSTILE.to_owned();
@@ -297,9 +297,9 @@ fn an_annotation_is_one_command_whatever_the_node_wrote() {
 #[test]
 fn github_is_told_ten_errors_of_which_the_last_counts_the_rest() {
     let mut cases: Vec<Case> = (0..13)
-        .map(|_| left_out(Outcome::NotRun("no such file".to_owned())))
+        .map(|_| left_out(CaseOutcome::NotRun("no such file".to_owned())))
         .collect();
-    cases.push(left_out(Outcome::Skipped("the time was up".to_owned())));
+    cases.push(left_out(CaseOutcome::Skipped("the time was up".to_owned())));
     cases.push(Case::judged("a", report(&[], 1)));
     let log = annotations(Host::GitHub, &results(cases.clone()));
     assert_eq!(log.lines().count(), 10, "{log}");

@@ -23,7 +23,7 @@ pub use plans::Difference;
 
 /// Two runs compared.
 #[derive(Clone, Debug, Serialize)]
-pub struct Comparison {
+pub struct RunDiff {
     /// The first run.
     pub first: Head,
     /// The second run.
@@ -31,7 +31,7 @@ pub struct Comparison {
     /// What differs in what was run.
     pub plan: Vec<Difference>,
     /// Kinds of evidence and how often each run has them.
-    pub evidence: Vec<Evidence>,
+    pub evidence: Vec<EvidenceDiff>,
     /// All figures: those that are worse, then the others, the largest change first.
     pub figures: Vec<FigureRow>,
     /// Below this share of the first value, a change is none.
@@ -53,7 +53,7 @@ pub struct Head {
 
 /// A kind of evidence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Evidence {
+pub struct EvidenceDiff {
     /// `lost`
     pub kind: String,
     /// How often in the first run.
@@ -81,7 +81,7 @@ pub struct FigureRow {
 
 /// Compares two runs, each with what it is called.
 #[must_use]
-pub fn compare(first: (&str, &Report), second: (&str, &Report), at_least: f64) -> Comparison {
+pub fn compare(first: (&str, &Report), second: (&str, &Report), at_least: f64) -> RunDiff {
     let head = |(name, report): (&str, &Report)| Head {
         name: name.to_owned(),
         validity: report.validity,
@@ -95,7 +95,7 @@ pub fn compare(first: (&str, &Report), second: (&str, &Report), at_least: f64) -
         Ordering::Equal => figures.iter().any(|row| row.worse == Some(true)),
         Ordering::Greater => false,
     };
-    Comparison {
+    RunDiff {
         first: head(first),
         second: head(second),
         plan: plans::differences(one, other),
@@ -160,7 +160,7 @@ fn less_is_better(name: &str) -> Option<bool> {
 }
 
 /// Counted by figures where there are such, for the list holds only the first few.
-fn evidence(first: &Report, second: &Report) -> Vec<Evidence> {
+fn evidence(first: &Report, second: &Report) -> Vec<EvidenceDiff> {
     let count = |report: &Report| {
         let mut kinds: BTreeMap<String, u64> = BTreeMap::new();
         for anomaly in &report.anomalies {
@@ -179,7 +179,7 @@ fn evidence(first: &Report, second: &Report) -> Vec<Evidence> {
     let of = |kinds: &BTreeMap<String, u64>, kind| kinds.get(kind).copied().unwrap_or(0);
     kinds
         .into_iter()
-        .map(|kind| Evidence {
+        .map(|kind| EvidenceDiff {
             kind: kind.clone(),
             first: of(&first, kind),
             second: of(&second, kind),

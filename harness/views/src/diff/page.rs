@@ -3,17 +3,17 @@
 use swelkie_checkers::{Figure, Validity};
 use swelkie_text::{counted, excerpt, grouped, three_digits};
 
-use super::{Comparison, Evidence, FigureRow, Head};
+use super::{EvidenceDiff, FigureRow, Head, RunDiff};
 use crate::show::Screen;
-use crate::summary::{BAD, FAINT, GOOD, HINT, Page, TITLE, safe, shown};
+use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, safe, shown};
 
 /// Without `all`, figures that say the same as their neighbours are left out.
 const ASIDE: [&str; 4] = [".min", ".mean", ".p95", ".max"];
 
 /// The comparison, `all` with every figure.
 #[must_use]
-pub fn page(comparison: &Comparison, screen: &Screen, all: bool) -> String {
-    let mut page = Page::new(screen.color);
+pub fn page(comparison: &RunDiff, screen: &Screen, all: bool) -> String {
+    let mut page = SummaryWriter::new(screen.color);
     heads(&mut page, comparison, screen.width);
     differences(&mut page, comparison, screen.width);
     evidence(&mut page, &comparison.evidence);
@@ -26,7 +26,7 @@ pub fn page(comparison: &Comparison, screen: &Screen, all: bool) -> String {
     screen.finish(page)
 }
 
-fn heads(page: &mut Page, comparison: &Comparison, width: usize) {
+fn heads(page: &mut SummaryWriter, comparison: &RunDiff, width: usize) {
     for (word, head) in [("first", &comparison.first), ("second", &comparison.second)] {
         page.fact(word, &safe(&head.name));
         let (verdict, style) = verdict(head);
@@ -47,7 +47,7 @@ fn verdict(head: &Head) -> (&'static str, anstyle::Style) {
     }
 }
 
-fn differences(page: &mut Page, comparison: &Comparison, width: usize) {
+fn differences(page: &mut SummaryWriter, comparison: &RunDiff, width: usize) {
     page.gap();
     if comparison.plan.is_empty() {
         page.line("Both ran the same plan.");
@@ -74,7 +74,7 @@ fn differences(page: &mut Page, comparison: &Comparison, width: usize) {
     page.table(3, &rows);
 }
 
-fn evidence(page: &mut Page, evidence: &[Evidence]) {
+fn evidence(page: &mut SummaryWriter, evidence: &[EvidenceDiff]) {
     if evidence.is_empty() {
         return;
     }
@@ -96,7 +96,7 @@ fn evidence(page: &mut Page, evidence: &[Evidence]) {
     page.table(1, &rows);
 }
 
-fn figures(page: &mut Page, comparison: &Comparison, all: bool) {
+fn figures(page: &mut SummaryWriter, comparison: &RunDiff, all: bool) {
     let aside =
         |name: &str| name.starts_with("harness.") || ASIDE.iter().any(|end| name.ends_with(end));
     let is_shown = |row: &&FigureRow| all || row.changed && !aside(&row.name);

@@ -35,11 +35,11 @@ fn report(target: &str, latency: u64, messages: f64) -> Report {
     report
 }
 
-fn compared(first: &Report, second: &Report) -> Comparison {
+fn compared(first: &Report, second: &Report) -> RunDiff {
     compare(("old", first), ("new", second), 0.1)
 }
 
-fn worse(comparison: &Comparison, name: &str) -> Option<bool> {
+fn worse(comparison: &RunDiff, name: &str) -> Option<bool> {
     let row = comparison.figures.iter().find(|row| row.name == name);
     row.expect("there is such a figure").worse
 }

@@ -9,14 +9,14 @@ use std::io::{self, Write};
 
 use swelkie_text::printable;
 
-use super::Source;
-use super::topology::{Edge, Graph, graph};
+use super::ExportSource;
+use super::topology::{TopologyEdge, TopologyGraph, graph};
 
 /// Writes the graph.
 ///
 /// # Errors
 /// What writing gives.
-pub fn write(source: &Source, mut out: impl Write) -> io::Result<()> {
+pub fn write(source: &ExportSource, mut out: impl Write) -> io::Result<()> {
     let graph = graph(source);
     let (word, arrow) = match graph.directed {
         true => ("digraph", "->"),
@@ -29,7 +29,12 @@ pub fn write(source: &Source, mut out: impl Write) -> io::Result<()> {
     for node in &graph.nodes {
         writeln!(out, "  {};", quoted(node))?;
     }
-    let most = graph.edges.iter().map(Edge::messages).max().unwrap_or(0);
+    let most = graph
+        .edges
+        .iter()
+        .map(TopologyEdge::messages)
+        .max()
+        .unwrap_or(0);
     for edge in &graph.edges {
         let [from, to] = [edge.from, edge.to].map(|node| quoted(&graph.nodes[node]));
         writeln!(
@@ -42,7 +47,7 @@ pub fn write(source: &Source, mut out: impl Write) -> io::Result<()> {
     out.flush()
 }
 
-fn attributes(graph: &Graph, edge: &Edge, most: u64) -> String {
+fn attributes(graph: &TopologyGraph, edge: &TopologyEdge, most: u64) -> String {
     let style = match edge {
         edge if edge.messages() == 0 => ", style=dashed, color=gray",
         edge if graph.told && !edge.told => ", style=dotted",
@@ -60,12 +65,12 @@ fn attributes(graph: &Graph, edge: &Edge, most: u64) -> String {
 }
 
 /// How thick an edge is: 1 for nothing, 5 for the most that any carried.
-fn width(edge: &Edge, most: u64) -> f64 {
+fn width(edge: &TopologyEdge, most: u64) -> f64 {
     1.0 + 4.0 * edge.messages() as f64 / most.max(1) as f64
 }
 
 /// `12 / 9, 3 dropped`
-fn label(graph: &Graph, edge: &Edge) -> String {
+fn label(graph: &TopologyGraph, edge: &TopologyEdge) -> String {
     let counts = match graph.directed {
         true => edge.there.messages.to_string(),
         false => format!("{} / {}", edge.there.messages, edge.back.messages),
@@ -77,9 +82,9 @@ fn label(graph: &Graph, edge: &Edge) -> String {
 }
 
 /// All that is known of an edge.
-fn sentence(graph: &Graph, edge: &Edge) -> String {
+fn sentence(graph: &TopologyGraph, edge: &TopologyEdge) -> String {
     let [from, to] = [edge.from, edge.to].map(|node| graph.nodes[node].as_str());
-    let way = |from: &str, to: &str, traffic: &super::topology::Traffic| {
+    let way = |from: &str, to: &str, traffic: &super::topology::LinkTraffic| {
         format!(
             "{from} to {to}: {} messages, {} bytes, {} dropped",
             traffic.messages, traffic.bytes, traffic.dropped
@@ -93,7 +98,7 @@ fn sentence(graph: &Graph, edge: &Edge) -> String {
 }
 
 /// What the picture shows.
-fn caption(source: &Source, graph: &Graph) -> String {
+fn caption(source: &ExportSource, graph: &TopologyGraph) -> String {
     let plan = &source.archive.report.plan;
     let what = match (graph.told, &plan.topology) {
         (true, Some(shape)) => format!("topology {shape}"),

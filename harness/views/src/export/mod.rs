@@ -7,7 +7,7 @@
 //!              operations, faults
 //! ```
 //!
-//! Each format is a function from a [`Source`] to a writer and decides nothing else: where
+//! Each format is a function from an [`ExportSource`] to a writer and decides nothing else: where
 //! it is written, and how that is told, is the command line's. Rows go out as they are made;
 //! what is in memory is the run as [`archive`](swelkie_record::archive) has it, never the file.
 //!
@@ -21,4 +21,4 @@ mod source;
 mod topology;
 mod trace;
 
-pub use source::Source;
+pub use source::ExportSource;

@@ -25,8 +25,8 @@ use swelkie_engine::FaultRecord;
 use swelkie_record::archive::{MessageOutcome, NONE, Role, Row};
 use swelkie_text::{Arrange as _, excerpt};
 
-use super::Source;
-use super::trace::{Slice, Trace};
+use super::ExportSource;
+use super::trace::{Slice, TraceWriter};
 
 /// At most so many characters of a body.
 const BODY: usize = 1_000;
@@ -37,12 +37,12 @@ const NAME: usize = 60;
 ///
 /// # Errors
 /// What reading bodies and writing give.
-pub fn write(source: &Source, out: &mut dyn Write) -> io::Result<()> {
+pub fn write(source: &ExportSource, out: &mut dyn Write) -> io::Result<()> {
     let nodes = &source.archive.report.plan.nodes;
     let others = ["clients", "services", "faults", "nobody"].map(str::to_owned);
     let processes = nodes.iter().cloned().chain(others).collect();
     let mut writer = PerfettoWriter {
-        trace: Trace::new(io::BufWriter::new(out), processes)?,
+        trace: TraceWriter::new(io::BufWriter::new(out), processes)?,
         nodes: nodes.len() as u32,
         lives: vec![0; nodes.len()],
         sent: FxHashMap::default(),
@@ -62,8 +62,8 @@ pub fn write(source: &Source, out: &mut dyn Write) -> io::Result<()> {
 }
 
 struct PerfettoWriter<'a, W> {
-    source: &'a Source<'a>,
-    trace: Trace<W>,
+    source: &'a ExportSource<'a>,
+    trace: TraceWriter<W>,
     nodes: u32,
     /// By node: the number of its life.
     lives: Vec<u32>,
@@ -247,7 +247,7 @@ impl<W: Write> PerfettoWriter<'_, W> {
 
     /// Whether this is the message that a node is started with.
     fn begins_life(&self, row: &Row) -> bool {
-        let Source { messages, .. } = self.source;
+        let ExportSource { messages, .. } = self.source;
         messages.kinds[row.kind as usize] == "init"
             && messages.roles[row.dest as usize] == Role::Node
             && messages.roles[row.src as usize] == Role::Client

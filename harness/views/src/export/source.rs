@@ -6,11 +6,11 @@ use std::ops::Range;
 use swelkie_checkers::Nanos;
 use swelkie_engine::FaultRecord;
 use swelkie_nodes::Time;
-use swelkie_record::archive::{Archive, Messages, Operation, Operations, Row, Window};
+use swelkie_record::archive::{Archive, Messages, Operations, Row, StoredOperation, Window};
 
 /// A run as exports read it.
 #[derive(Debug)]
-pub struct Source<'a> {
+pub struct ExportSource<'a> {
     /// The run.
     pub archive: &'a Archive,
     /// All of its messages, those outside the window too: causes and lives need them.
@@ -23,13 +23,13 @@ pub struct Source<'a> {
     pub window: Range<Nanos>,
 }
 
-impl<'a> Source<'a> {
+impl<'a> ExportSource<'a> {
     /// Reads a run.
     ///
     /// # Errors
     /// What reading gives.
-    pub fn read(archive: &'a Archive, window: Range<Nanos>) -> io::Result<Source<'a>> {
-        Ok(Source {
+    pub fn read(archive: &'a Archive, window: Range<Nanos>) -> io::Result<ExportSource<'a>> {
+        Ok(ExportSource {
             archive,
             messages: archive.messages(&Window::ALL)?,
             operations: archive.operations()?,
@@ -56,7 +56,7 @@ impl<'a> Source<'a> {
     }
 
     /// The operations that were invoked in the window.
-    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+    pub fn operations(&self) -> impl Iterator<Item = &StoredOperation> {
         (self.operations.all.iter()).filter(|one| self.window.contains(&one.invoked))
     }
 

@@ -6,10 +6,10 @@ use rustc_hash::FxHashMap;
 use swelkie_record::archive::{MessageOutcome, Role};
 use swelkie_text::InsertAll as _;
 
-use super::Source;
+use super::ExportSource;
 
 /// The nodes, and who had to do with whom.
-pub(super) struct Graph {
+pub(super) struct TopologyGraph {
     /// The nodes' names.
     pub nodes: Vec<String>,
     /// Whether nodes were told these neighbours. Else they are those that sent each other
@@ -17,30 +17,30 @@ pub(super) struct Graph {
     pub told: bool,
     /// Whether some edge goes one way only.
     pub directed: bool,
-    pub edges: Vec<Edge>,
+    pub edges: Vec<TopologyEdge>,
 }
 
 /// Two nodes. In an undirected graph the first one has the lower number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Edge {
+pub(super) struct TopologyEdge {
     pub from: usize,
     pub to: usize,
     /// Whether it is of the topology that nodes were told.
     pub told: bool,
-    pub there: Traffic,
+    pub there: LinkTraffic,
     /// The other way; nothing in a directed graph.
-    pub back: Traffic,
+    pub back: LinkTraffic,
 }
 
 /// What went over a link, one way. Copies are not counted as messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Traffic {
+pub(super) struct LinkTraffic {
     pub messages: u64,
     pub bytes: u64,
     pub dropped: u64,
 }
 
-impl Edge {
+impl TopologyEdge {
     /// Messages both ways.
     pub fn messages(&self) -> u64 {
         self.there.messages + self.back.messages
@@ -52,10 +52,10 @@ impl Edge {
     }
 }
 
-type Links = BTreeMap<(usize, usize), Traffic>;
+type Links = BTreeMap<(usize, usize), LinkTraffic>;
 
 /// The graph of a run, with the traffic of the window.
-pub(super) fn graph(source: &Source) -> Graph {
+pub(super) fn graph(source: &ExportSource) -> TopologyGraph {
     let report = &source.archive.report;
     let nodes = report.plan.nodes.clone();
     let told = source.messages.topology().filter(|told| !told.is_empty());
@@ -81,18 +81,18 @@ pub(super) fn graph(source: &Source) -> Graph {
         })
         .insert_all();
     let of = |link| traffic.get(&link).copied().unwrap_or_default();
-    let edges = all.into_iter().map(|(from, to)| Edge {
+    let edges = all.into_iter().map(|(from, to)| TopologyEdge {
         from,
         to,
         told: is_told && links.contains(&(from, to)),
         there: of((from, to)),
         back: if directed {
-            Traffic::default()
+            LinkTraffic::default()
         } else {
             of((to, from))
         },
     });
-    Graph {
+    TopologyGraph {
         edges: edges.collect(),
         nodes,
         told: is_told,
@@ -101,7 +101,7 @@ pub(super) fn graph(source: &Source) -> Graph {
 }
 
 /// What messages say.
-fn counted(source: &Source) -> Links {
+fn counted(source: &ExportSource) -> Links {
     let messages = &source.messages;
     let is_node = |end: u32| messages.roles[end as usize] == Role::Node;
     let mut links = Links::new();
@@ -122,11 +122,11 @@ fn counted(source: &Source) -> Links {
 }
 
 /// What the report says of a run that kept no messages: no drops.
-fn reported(source: &Source, nodes: &[String]) -> Links {
+fn reported(source: &ExportSource, nodes: &[String]) -> Links {
     let index: FxHashMap<&str, usize> = nodes.iter().map(String::as_str).zip(0..).collect();
     let links = source.archive.report.links.iter().filter_map(|link| {
         let ends = (*index.get(&*link.src)?, *index.get(&*link.dest)?);
-        let traffic = Traffic {
+        let traffic = LinkTraffic {
             messages: link.messages,
             bytes: link.bytes,
             dropped: 0,

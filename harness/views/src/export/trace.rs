@@ -21,7 +21,7 @@ use swelkie_checkers::Nanos;
 pub(super) const INSTANT: Nanos = 1_000;
 
 /// Writes events.
-pub(super) struct Trace<W> {
+pub(super) struct TraceWriter<W> {
     out: W,
     empty: bool,
     threads: FxHashMap<(u32, String), u32>,
@@ -69,11 +69,11 @@ fn micros(at: Nanos) -> f64 {
     at as f64 / 1_000.0
 }
 
-impl<W: Write> Trace<W> {
+impl<W: Write> TraceWriter<W> {
     /// Begins the document. Processes are numbered from 1, and named once they have a thread.
-    pub fn new(mut out: W, processes: Vec<String>) -> io::Result<Trace<W>> {
+    pub fn new(mut out: W, processes: Vec<String>) -> io::Result<TraceWriter<W>> {
         out.write_all(b"{\"displayTimeUnit\":\"ns\",\"traceEvents\":[\n")?;
-        Ok(Trace {
+        Ok(TraceWriter {
             out,
             empty: true,
             threads: FxHashMap::default(),

@@ -32,7 +32,7 @@ fn report(change: impl FnOnce(&mut Report)) -> Report {
     report
 }
 
-fn entry(name: &str, report: Report, state: State) -> StoredRun {
+fn entry(name: &str, report: Report, state: RunState) -> StoredRun {
     let archive = Archive {
         directory: "store".into(),
         report,
@@ -60,9 +60,9 @@ fn some() -> Vec<RunRow> {
         report.figures.count("ops.count", 1300);
     });
     [
-        entry("a", report(|_| ()), State::InProgress),
-        entry("b", report(|_| ()), State::Killed),
-        entry("c", invalid, State::Invalid),
+        entry("a", report(|_| ()), RunState::InProgress),
+        entry("b", report(|_| ()), RunState::Killed),
+        entry("c", invalid, RunState::Invalid),
         StoredRun {
             name: "broadcast/d".into(),
             directory: "store".into(),
@@ -148,7 +148,7 @@ fn ages_have_the_unit_that_a_person_would_use() {
         assert_eq!(ago(seconds), text);
     }
     let from_the_future = RunRow::of(
-        &entry("a", report(|_| ()), State::Killed),
+        &entry("a", report(|_| ()), RunState::Killed),
         now() - Duration::from_secs(3600),
     );
     assert_eq!(from_the_future.age_s, None);

@@ -35,7 +35,7 @@ pub struct BlockRange {
     bytes: usize,
 }
 
-struct Block {
+struct BodyBlock {
     row: usize,
     end: usize,
     bytes: Vec<u8>,
@@ -48,9 +48,9 @@ impl Blocks {
         let mut bodies = messages.bodies();
         let (mut row, mut total) = (0, 0);
         while row < messages.rows.len() {
-            let mut batch: Vec<Block> = Vec::new();
+            let mut batch: Vec<BodyBlock> = Vec::new();
             while batch.len() < ABREAST && row < messages.rows.len() {
-                let mut block = Block {
+                let mut block = BodyBlock {
                     row,
                     end: row,
                     bytes: Vec::new(),

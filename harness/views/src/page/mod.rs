@@ -33,7 +33,7 @@ use std::path::Path;
 
 use swelkie_record::archive::{Archive, Window};
 
-use recording::Recording;
+use recording::PageData;
 
 /// What a page may hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub struct Page {
 /// to be left out.
 #[must_use]
 pub fn page(archive: &Archive, options: &PageOptions) -> Page {
-    let recording = Recording::read(archive, options);
+    let recording = PageData::read(archive, options);
     let html = shell::html(&archive.report, &recording);
     Page {
         html,

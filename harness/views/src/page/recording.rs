@@ -19,7 +19,7 @@ use super::topology::{self, GraphLayout};
 use super::{PageOptions, bodies, messages};
 
 /// The data of a page.
-pub struct Recording {
+pub struct PageData {
     /// See [`Columns::pack`].
     pub data: Vec<u8>,
     /// Compressed bodies.
@@ -61,9 +61,9 @@ struct EndHeader<'a> {
     role: &'static str,
 }
 
-impl Recording {
+impl PageData {
     /// Reads what there is; what there is not is said.
-    pub fn read(archive: &Archive, options: &PageOptions) -> Recording {
+    pub fn read(archive: &Archive, options: &PageOptions) -> PageData {
         let mut left_out = Vec::new();
         let operations = archive.operations().unwrap_or_else(|error| {
             left_out.push(format!(
@@ -161,7 +161,7 @@ impl Recording {
             };
             serde_json::to_vec(&header).expect("a report serialises")
         });
-        Recording {
+        PageData {
             data,
             blocks: blocks.blocks,
             messages: messages.rows.len(),

@@ -15,7 +15,7 @@ use swelkie_text::{excerpt, grouped, three_digits};
 
 use super::assets::ASSETS;
 use super::figures;
-use super::recording::Recording;
+use super::recording::PageData;
 
 /// Characters of a text that are shown.
 const TEXT: usize = 4_000;
@@ -58,7 +58,7 @@ const PARTS: [Part; 8] = [
 ];
 
 /// The whole file.
-pub fn html(report: &Report, recording: &Recording) -> String {
+pub fn html(report: &Report, recording: &PageData) -> String {
     let (word, class) = verdict(report);
     let title = format!("{word}: {} {}", report.plan.workload, report.plan.target);
     let (missing, others) = parts(report);
@@ -126,7 +126,7 @@ fn sign(class: &str) -> &'static str {
     }
 }
 
-fn header(report: &Report, recording: &Recording, word: &str) -> Markup {
+fn header(report: &Report, recording: &PageData, word: &str) -> Markup {
     let plan = &report.plan;
     let (_, class) = verdict(report);
     let (missing, others) = parts(report);
@@ -250,7 +250,7 @@ fn first_line(text: &str) -> String {
 }
 
 /// What nodes did wrong besides, what the reader should know, what the page does not have.
-fn notes(report: &Report, recording: &Recording) -> Markup {
+fn notes(report: &Report, recording: &PageData) -> Markup {
     let warnings = report.warnings.iter().chain(&report.run.not_drawn);
     let warnings: Vec<&String> = warnings.collect();
     html! {
@@ -359,7 +359,7 @@ fn part((id, title, about): &Part) -> Markup {
 }
 
 /// The recording, in an alphabet that has no markup.
-fn data(recording: &Recording) -> Markup {
+fn data(recording: &PageData) -> Markup {
     html! {
         script #data-run type="application/octet-stream" { (PreEscaped(BASE64_STANDARD.encode(&recording.data))) }
         @for (index, block) in recording.blocks.iter().enumerate() {

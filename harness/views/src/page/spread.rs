@@ -10,7 +10,7 @@ use serde::Serialize;
 use swelkie_checkers::{Element, History};
 use swelkie_engine::services;
 use swelkie_record::archive::{Archive, Completion, Operations, Role};
-use swelkie_record::propagation::{Follow, Known, Manifest, Propagation};
+use swelkie_record::propagation::{AddedElements, Follow, Manifest, Propagation};
 
 use super::columns::Columns;
 use super::operations::shortened;
@@ -27,7 +27,7 @@ const LONGEST_TEXT: usize = 4096;
 /// The elements of a run, and their paths.
 pub struct ElementPaths {
     history: History,
-    known: Known,
+    known: AddedElements,
     /// How many of them were followed.
     followed: usize,
     propagation: io::Result<Propagation>,
@@ -50,7 +50,7 @@ impl ElementPaths {
     /// Follows as many elements as memory allows, those of the evidence first.
     pub fn read(archive: &Archive, operations: &Operations, limit: u64) -> ElementPaths {
         let history = archive.history(operations);
-        let known = Known::of(&history);
+        let known = AddedElements::of(&history);
         let places = history.nodes.len() + services::all().len();
         let room = MAX_CELLS / places.max(1);
         let count = history.elements.len();

@@ -4,7 +4,7 @@ use swelkie_checkers::Figures;
 use swelkie_text::InsertAll as _;
 
 use super::Screen;
-use crate::summary::{Page, safe, shown};
+use crate::summary::{SummaryWriter, safe, shown};
 
 /// The figures whose names fit: `*` stands for any characters; a pattern without it is
 /// looked for anywhere in a name.
@@ -37,7 +37,7 @@ fn fits(pattern: &str, name: &str) -> bool {
 /// Names and values, a line each.
 #[must_use]
 pub fn page(figures: &Figures, screen: &Screen) -> String {
-    let mut page = Page::new(screen.color);
+    let mut page = SummaryWriter::new(screen.color);
     let width = figures.0.keys().map(|name| name.chars().count()).max();
     let width = width.unwrap_or(0) + 2;
     for (name, &figure) in &figures.0 {

@@ -39,7 +39,7 @@ pub struct Screen {
 
 impl Screen {
     /// The finished page: a screen that takes ASCII only gets no more.
-    pub(crate) fn finish(&self, page: crate::summary::Page) -> String {
+    pub(crate) fn finish(&self, page: crate::summary::SummaryWriter) -> String {
         let text = page.text();
         if self.ascii { ascii(&text) } else { text }
     }

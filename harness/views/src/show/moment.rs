@@ -49,9 +49,9 @@ impl Window<'_> {
 
 /// A part of a run's log.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Log {
+pub struct LogWindow {
     /// In order.
-    pub events: Vec<Event>,
+    pub events: Vec<LoggedEvent>,
     /// So many in the window before these.
     pub left_out_before: u64,
     /// So many in the window after these.
@@ -63,7 +63,7 @@ pub struct Log {
 
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Event {
+pub struct LoggedEvent {
     /// When.
     pub time_ns: Nanos,
     /// `send`, `deliver`, `drop`, `duplicate`; `invoke`, `ok`, `fail`, `info`; `begin`,
@@ -89,8 +89,8 @@ pub struct Event {
 struct EventWindow {
     at: Nanos,
     each: usize,
-    before: VecDeque<Event>,
-    after: Vec<Event>,
+    before: VecDeque<LoggedEvent>,
+    after: Vec<LoggedEvent>,
     left_out: [u64; 2],
 }
 
@@ -105,7 +105,7 @@ impl EventWindow {
         }
     }
 
-    fn add(&mut self, event: Event) {
+    fn add(&mut self, event: LoggedEvent) {
         if event.time_ns < self.at {
             self.before.push_back(event);
             if self.before.len() > self.each {
@@ -129,11 +129,11 @@ impl EventWindow {
             ..self
         };
         let streams = [(self.before, self.after), (other.before, other.after)];
-        let mut events: Vec<Event> = streams
+        let mut events: Vec<LoggedEvent> = streams
             .into_iter()
             .flat_map(|(before, after)| before.into_iter().chain(after))
             .collect();
-        let rank = |event: &Event| match event.event.as_str() {
+        let rank = |event: &LoggedEvent| match event.event.as_str() {
             "invoke" | "begin" => 0,
             "ok" | "fail" | "info" | "end" => 2,
             _ => 1,
@@ -146,12 +146,12 @@ impl EventWindow {
     }
 }
 
-impl Log {
+impl LogWindow {
     /// Reads what happened in a window. Files that are not there have nothing in them.
     ///
     /// # Errors
     /// What reading gives.
-    pub fn read(archive: &Archive, window: &Window) -> io::Result<Log> {
+    pub fn read(archive: &Archive, window: &Window) -> io::Result<LogWindow> {
         let mut last = archive.report.milestones.end.nanos();
         let mut history = EventWindow::new(window);
         if let Some(source) = open(archive, "history.jsonl")? {
@@ -164,7 +164,7 @@ impl Log {
             })?);
         }
         let both = history.merge(messages);
-        Ok(Log {
+        Ok(LogWindow {
             events: both.before.into_iter().chain(both.after).collect(),
             left_out_before: both.left_out[0],
             left_out_after: both.left_out[1],

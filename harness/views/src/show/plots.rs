@@ -17,7 +17,7 @@ use swelkie_checkers::{Element, Nanos, Outcome, Value};
 use swelkie_engine::FaultRecord;
 use swelkie_nodes::Time;
 use swelkie_record::archive::{
-    Archive, Completion, MessageOutcome, Messages, Operation, Operations, Role, Window,
+    Archive, Completion, MessageOutcome, Messages, Operations, Role, StoredOperation, Window,
 };
 use swelkie_record::propagation::{Follow, Propagation};
 use swelkie_text::units::short_duration;
@@ -25,7 +25,7 @@ use swelkie_text::{counted, grouped, three_digits};
 
 use super::glyphs::Glyphs;
 use super::{Screen, value};
-use crate::summary::{BAD, DOUBTFUL, FAINT, GOOD, HINT, Page, safe};
+use crate::summary::{BAD, DOUBTFUL, FAINT, GOOD, HINT, SummaryWriter, safe};
 
 /// Faults that are drawn, unless all are wanted.
 const FAULTS: usize = 12;
@@ -108,7 +108,7 @@ pub fn page(archive: &Archive, screen: &Screen, all: bool) -> io::Result<String>
         }
         rows.extend(reached(archive, &operations, &spread, &axis));
     }
-    let mut page = Page::new(screen.color);
+    let mut page = SummaryWriter::new(screen.color);
     let glyphs = Glyphs::choose(screen.ascii);
     for row in &rows {
         let most = row.values.iter().copied().fold(0.0, f64::max);
@@ -144,13 +144,19 @@ pub fn page(archive: &Archive, screen: &Screen, all: bool) -> io::Result<String>
     Ok(screen.finish(page))
 }
 
-fn line(page: &mut Page, label: &str, (cells, style): (&str, Style), note: &str) {
+fn line(page: &mut SummaryWriter, label: &str, (cells, style): (&str, Style), note: &str) {
     let label: String = safe(label).chars().take(LABELS - 1).collect();
     let (cells, note) = (page.paint(cells, style), page.paint(note, FAINT));
     page.line(&format!("{label:<LABELS$}{cells} {note}"));
 }
 
-fn draw_faults(page: &mut Page, faults: &[FaultRecord], axis: &Axis, glyphs: &Glyphs, most: usize) {
+fn draw_faults(
+    page: &mut SummaryWriter,
+    faults: &[FaultRecord],
+    axis: &Axis,
+    glyphs: &Glyphs,
+    most: usize,
+) {
     let began = |fault: &&FaultRecord| fault.began.is_some();
     let faults: Vec<&FaultRecord> = faults.iter().filter(began).collect();
     for fault in faults.iter().take(most) {
@@ -240,7 +246,7 @@ fn of_operations(operations: &Operations, axis: &Axis) -> Vec<TimeSeries> {
 }
 
 /// Whether a client's operation ended so; with no ending, whether it is one of the final reads.
-fn is_so(one: &Operation, ending: Option<Completion>) -> bool {
+fn is_so(one: &StoredOperation, ending: Option<Completion>) -> bool {
     ending.map_or(one.recovery, |ending| {
         !one.recovery && one.completion == ending
     })

@@ -15,7 +15,7 @@ use swelkie_record::archive::Archive;
 use swelkie_record::report::{PlanSummary, Report, RunInfo};
 
 use super::following::{Error, Following};
-use super::moment::{Log, Window};
+use super::moment::{LogWindow, Window};
 use super::{Screen, following, moment, plots};
 
 const SCREEN: Screen = Screen {
@@ -268,7 +268,7 @@ fn a_moment_is_a_log_in_order_with_nothing_that_acts_on_a_terminal() {
         node: None,
         limit: 100,
     };
-    let log = Log::read(&archive, &window).expect("read");
+    let log = LogWindow::read(&archive, &window).expect("read");
     same(
         &moment::page(
             &log,
@@ -307,11 +307,11 @@ fn a_log_is_cut_at_both_ends_of_its_moment() {
         node: None,
         limit: usize::MAX,
     };
-    let whole = Log::read(&archive, &all).expect("read");
+    let whole = LogWindow::read(&archive, &all).expect("read");
     assert_eq!((whole.left_out_before, whole.left_out_after), (0, 0));
     assert!(whole.events.is_sorted_by_key(|event| event.time_ns));
     for limit in [1, 2, 6, 10] {
-        let part = Log::read(
+        let part = LogWindow::read(
             &archive,
             &Window {
                 limit,
@@ -324,7 +324,7 @@ fn a_log_is_cut_at_both_ends_of_its_moment() {
         assert_eq!(part.events, whole.events[begin..end], "limit {limit}");
         assert!(part.events.len() <= limit + 1);
     }
-    let of_n2 = Log::read(
+    let of_n2 = LogWindow::read(
         &archive,
         &Window {
             node: Some("n2"),
@@ -332,7 +332,7 @@ fn a_log_is_cut_at_both_ends_of_its_moment() {
         },
     )
     .expect("read");
-    let concerned = |event: &moment::Event| {
+    let concerned = |event: &moment::LoggedEvent| {
         event.to.is_none() || event.from == "n2" || event.to.as_deref() == Some("n2")
     };
     assert!(
@@ -351,7 +351,7 @@ fn colours_change_nothing_but_colours_and_ascii_has_no_other_characters() {
         node: None,
         limit: 100,
     };
-    let log = Log::read(&archive, &window).expect("read");
+    let log = LogWindow::read(&archive, &window).expect("read");
     let pages = |screen: &Screen| {
         [
             plotted(&archive, screen),

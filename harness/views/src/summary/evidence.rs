@@ -9,7 +9,7 @@ use swelkie_record::causes::Cause;
 use swelkie_record::report::{OffenceReport, Report};
 use swelkie_text::{counted, grouped, printable};
 
-use super::style::{BAD, FAINT, HINT, Page, TITLE, safe};
+use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
 
 /// As many are told; the rest is counted.
 const CAUSES: usize = 5;
@@ -22,7 +22,7 @@ const OTHERS: usize = 60;
 
 /// What is behind the evidence: a cause that is proved in its own words, with a command that
 /// shows one of its cases; of others the first cases themselves. `all` shows every case.
-pub fn causes(page: &mut Page, report: &Report, all: bool) {
+pub fn causes(page: &mut SummaryWriter, report: &Report, all: bool) {
     if report.causes.is_empty() {
         return;
     }
@@ -64,7 +64,12 @@ pub fn causes(page: &mut Page, report: &Report, all: bool) {
 }
 
 /// The first cases, and how many more there are.
-fn cases<'a>(page: &mut Page, told: impl Iterator<Item = &'a Anomaly>, most: usize, cause: &Cause) {
+fn cases<'a>(
+    page: &mut SummaryWriter,
+    told: impl Iterator<Item = &'a Anomaly>,
+    most: usize,
+    cause: &Cause,
+) {
     let mut shown = 0;
     for anomaly in told.take(most) {
         let kind = page.paint(&safe(&anomaly.kind), BAD);
@@ -82,7 +87,7 @@ fn cases<'a>(page: &mut Page, told: impl Iterator<Item = &'a Anomaly>, most: usi
 }
 
 /// What a history shows that was judged by itself.
-pub fn anomalies(page: &mut Page, anomalies: &[Anomaly]) {
+pub fn anomalies(page: &mut SummaryWriter, anomalies: &[Anomaly]) {
     page.gap();
     for anomaly in anomalies {
         let kind = page.paint(&safe(&anomaly.kind), BAD);
@@ -91,7 +96,7 @@ pub fn anomalies(page: &mut Page, anomalies: &[Anomaly]) {
 }
 
 /// `  kind: text`, further lines of the text indented below.
-fn item(page: &mut Page, kind: &str, text: &str) {
+fn item(page: &mut SummaryWriter, kind: &str, text: &str) {
     let text = printable(text);
     let mut lines = text.lines();
     let first = lines.next().unwrap_or_default();
@@ -105,7 +110,12 @@ fn item(page: &mut Page, kind: &str, text: &str) {
 
 /// What nodes did wrong without breaking a promise by it: one story of each kind. What
 /// a strict run tells as an anomaly is not told twice.
-pub fn offences(page: &mut Page, offences: &[OffenceReport], anomalies: &[Anomaly], all: bool) {
+pub fn offences(
+    page: &mut SummaryWriter,
+    offences: &[OffenceReport],
+    anomalies: &[Anomaly],
+    all: bool,
+) {
     let told = |offence: &OffenceReport| {
         anomalies.iter().any(|anomaly| {
             let is_it = anomaly.kind == offence.kind || anomaly.text.starts_with(&offence.story);
@@ -145,7 +155,7 @@ pub fn offences(page: &mut Page, offences: &[OffenceReport], anomalies: &[Anomal
 }
 
 /// Who develops for both wants to know, strict or not.
-fn refused_by_maelstrom(page: &mut Page, offences: &[OffenceReport]) {
+fn refused_by_maelstrom(page: &mut SummaryWriter, offences: &[OffenceReport]) {
     let kinds = OffenceReport::refused_by_maelstrom(offences);
     if !kinds.is_empty() {
         page.gap();
@@ -189,7 +199,7 @@ fn often(alike: &[&OffenceReport]) -> String {
 }
 
 /// No offence: the network or a pause may have been to blame.
-fn late_replies(page: &mut Page, late: &[&OffenceReport]) {
+fn late_replies(page: &mut SummaryWriter, late: &[&OffenceReport]) {
     let count: u64 = late.iter().map(|offence| offence.count).sum();
     if count > 0 {
         let replies = counted(count, "reply", "replies");
@@ -202,7 +212,7 @@ fn late_replies(page: &mut Page, late: &[&OffenceReport]) {
 }
 
 /// What the reader should know before trusting the figures.
-pub fn warnings(page: &mut Page, warnings: &[String]) {
+pub fn warnings(page: &mut SummaryWriter, warnings: &[String]) {
     if warnings.is_empty() {
         return;
     }
@@ -214,7 +224,7 @@ pub fn warnings(page: &mut Page, warnings: &[String]) {
 }
 
 /// When each fault acted and how much it touched.
-pub fn faults(page: &mut Page, faults: &[FaultRecord], all: bool) {
+pub fn faults(page: &mut SummaryWriter, faults: &[FaultRecord], all: bool) {
     if faults.is_empty() {
         return;
     }

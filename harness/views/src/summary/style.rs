@@ -21,18 +21,18 @@ pub const TITLE: Style = Style::new().bold();
 pub const LABELS: usize = 14;
 
 /// A page that is being written.
-pub struct Page {
+pub struct SummaryWriter {
     out: String,
     color: bool,
     /// Where prose goes on below.
     width: usize,
 }
 
-impl Page {
+impl SummaryWriter {
     /// An empty page.
     #[must_use]
-    pub fn new(color: bool) -> Page {
-        Page {
+    pub fn new(color: bool) -> SummaryWriter {
+        SummaryWriter {
             out: String::new(),
             color,
             width: usize::MAX,
@@ -41,8 +41,8 @@ impl Page {
 
     /// The same, on a screen of so many columns.
     #[must_use]
-    pub fn of_width(self, width: usize) -> Page {
-        Page { width, ..self }
+    pub fn of_width(self, width: usize) -> SummaryWriter {
+        SummaryWriter { width, ..self }
     }
 
     /// Its columns.

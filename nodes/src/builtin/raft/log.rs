@@ -31,7 +31,7 @@ pub struct Ballot {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Tail<'a> {
+struct LogTail<'a> {
     /// How many entries stay.
     after: usize,
     #[serde(borrow)]
@@ -48,7 +48,7 @@ impl Log {
     pub fn restore(cx: &Context) -> (Ballot, Log) {
         let (mut ballot, mut log) = (Ballot::default(), Log::default());
         for record in cx.stored().flat_map(std::str::from_utf8) {
-            if let Ok(Tail { after, entries }) = serde_json::from_str(record) {
+            if let Ok(LogTail { after, entries }) = serde_json::from_str(record) {
                 log.0.truncate(after);
                 log.0.extend(entries.into_iter().map_while(read));
             } else if let Ok(stored) = serde_json::from_str(record) {
@@ -97,7 +97,7 @@ impl Log {
             .count();
         if known < read.len() {
             let (after, entries) = (after + known, entries[known..read.len()].to_vec());
-            cx.store(&Tail { after, entries });
+            cx.store(&LogTail { after, entries });
             cx.sync();
             self.0.truncate(after);
             self.0.extend(read.into_iter().skip(known));

@@ -46,7 +46,7 @@ pub struct Raft {
     peers: Vec<NodeId>,
     ballot: Ballot,
     log: Log,
-    role: Role,
+    role: RaftRole,
     /// The leader of this term, if it is known.
     leader: Option<NodeId>,
     /// So many entries are on a majority of nodes, and so many were carried out.
@@ -59,23 +59,23 @@ pub struct Raft {
     deadline: Time,
 }
 
-enum Role {
+enum RaftRole {
     Follower,
     /// Who votes for it.
     Candidate(FxHashSet<NodeId>),
     /// How much of the log each follower was sent, and how much it has.
-    Leader(FxHashMap<NodeId, Progress>),
+    Leader(FxHashMap<NodeId, FollowerProgress>),
 }
 
 #[derive(Clone, Copy, Default)]
-struct Progress {
+struct FollowerProgress {
     sent: usize,
     stored: usize,
 }
 
 /// What nodes tell each other. All but requests of clients carry a term.
 #[derive(Deserialize)]
-struct Kind<'a> {
+struct MessageKind<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     #[serde(default)]
@@ -132,7 +132,7 @@ impl Raft {
             peers: Vec::new(),
             ballot: Ballot::default(),
             log: Log::default(),
-            role: Role::Follower,
+            role: RaftRole::Follower,
             leader: None,
             committed: 0,
             done: 0,
@@ -164,7 +164,7 @@ impl Raft {
         self.ballot = ballot;
         cx.store(&self.ballot);
         cx.sync();
-        self.role = Role::Follower;
+        self.role = RaftRole::Follower;
         self.leader = None;
     }
 
@@ -176,7 +176,7 @@ impl Raft {
         };
         self.enter(ballot, cx);
         self.be_patient(cx);
-        self.role = Role::Candidate(FxHashSet::default());
+        self.role = RaftRole::Candidate(FxHashSet::default());
         for peer in &self.peers {
             let last = self.log.len();
             let last_term = self.log.term(last).expect("the last entry");
@@ -205,7 +205,7 @@ impl Raft {
 
     fn count(&mut self, voter: NodeId, cx: &mut Context) {
         let majority = self.majority();
-        let Role::Candidate(votes) = &mut self.role else {
+        let RaftRole::Candidate(votes) = &mut self.role else {
             return;
         };
         votes.insert(voter);
@@ -213,8 +213,8 @@ impl Raft {
             return;
         }
         let sent = self.log.len();
-        let progress = |peer: &NodeId| (peer.clone(), Progress { sent, stored: 0 });
-        self.role = Role::Leader(self.peers.iter().map(progress).collect());
+        let progress = |peer: &NodeId| (peer.clone(), FollowerProgress { sent, stored: 0 });
+        self.role = RaftRole::Leader(self.peers.iter().map(progress).collect());
         self.leader = Some(cx.id().clone());
         // Entries of earlier terms are settled with the first one of its own.
         let nothing = RawValue::from_string("{}".to_owned()).expect("JSON");
@@ -250,7 +250,7 @@ impl Raft {
 
     /// Sends a follower what is new, or all that it may lack.
     fn append(&mut self, peer: &NodeId, again: bool, cx: &mut Context) {
-        let Role::Leader(followers) = &mut self.role else {
+        let RaftRole::Leader(followers) = &mut self.role else {
             return;
         };
         let progress = followers.get_mut(peer).expect("a peer");
@@ -273,7 +273,7 @@ impl Raft {
     }
 
     fn follow(&mut self, leader: &NodeId, append: Append, cx: &mut Context) {
-        self.role = Role::Follower;
+        self.role = RaftRole::Follower;
         self.leader = Some(leader.clone());
         self.be_patient(cx);
         if self.log.term(append.after) != Some(append.after_term) {
@@ -289,7 +289,7 @@ impl Raft {
     }
 
     fn note(&mut self, follower: &NodeId, appended: &Appended, cx: &mut Context) {
-        let Role::Leader(followers) = &mut self.role else {
+        let RaftRole::Leader(followers) = &mut self.role else {
             return;
         };
         let progress = followers.get_mut(follower).expect("a peer");
@@ -310,7 +310,7 @@ impl Raft {
     /// Carries out what a majority has, if it is of this term: an entry of an earlier one can
     /// still be replaced by a leader that lacks it.
     fn commit(&mut self, cx: &mut Context) {
-        let Role::Leader(followers) = &self.role else {
+        let RaftRole::Leader(followers) = &self.role else {
             return;
         };
         let mut stored: Vec<usize> = self
@@ -345,7 +345,7 @@ impl Raft {
                 .registers
                 .serve(&request)
                 .with_field("in_reply_to", msg_id.get());
-            let leads = matches!(self.role, Role::Leader(_));
+            let leads = matches!(self.role, RaftRole::Leader(_));
             // What earlier leaders put there they have answered, or nobody waits any more.
             if leads && entry.term == self.ballot.term {
                 self.answer(&entry.node, &entry.client, answer, cx);
@@ -358,7 +358,7 @@ impl Raft {
 impl Raft {
     /// What a leader would answer if it asked nobody. It must not: see the module.
     pub(super) fn peek(&mut self, read: &Body) -> Option<Body> {
-        matches!(self.role, Role::Leader(_)).then(|| self.registers.serve(read))
+        matches!(self.role, RaftRole::Leader(_)).then(|| self.registers.serve(read))
     }
 
     fn ask(&mut self, message: &Message, cx: &mut Context) {
@@ -382,7 +382,7 @@ impl Raft {
 
     /// Another node took this one for the leader.
     fn ask_for(&mut self, node: &NodeId, passed: Passed, cx: &mut Context) {
-        if matches!(self.role, Role::Leader(_)) {
+        if matches!(self.role, RaftRole::Leader(_)) {
             return self.propose(passed.client, node.clone(), passed.body, cx);
         }
         // Nobody knows: a copy of the request may have come while it was.
@@ -419,7 +419,7 @@ impl Node for Raft {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         let (src, body) = (&message.src, &message.body);
-        let Ok(Kind { kind, term }) = body.parse::<Kind>() else {
+        let Ok(MessageKind { kind, term }) = body.parse::<MessageKind>() else {
             return;
         };
         if !self.peers.contains(src) {
@@ -470,7 +470,7 @@ impl Node for Raft {
     }
 
     fn timeout(&mut self, _timer: Timer, cx: &mut Context) {
-        if matches!(self.role, Role::Leader(_)) {
+        if matches!(self.role, RaftRole::Leader(_)) {
             for peer in self.peers.clone() {
                 self.append(&peer, true, cx);
             }

@@ -30,7 +30,9 @@ use std::f64::consts::LN_2;
 use rand::Rng as _;
 
 use super::hash::mix;
-use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary};
+use super::{
+    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
+};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
 
@@ -124,7 +126,7 @@ fn filters(
     own: &[(u64, Rumor)],
     flow: Flow,
     cx: &mut Context<Entropy<Bloom>>,
-    out: &mut Answer<Filter>,
+    out: &mut DigestReply<Filter>,
 ) {
     let config = cx.config();
     let bits = config.digest;
@@ -180,7 +182,7 @@ impl Digest for Bloom {
         flow: Flow,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Filter>,
+        out: &mut DigestReply<Filter>,
     ) {
         let own = Span::WHOLE.of(cx);
         filters(Span::WHOLE, &own, flow, cx, out);
@@ -192,7 +194,7 @@ impl Digest for Bloom {
         theirs: &Filter,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Filter>,
+        out: &mut DigestReply<Filter>,
     ) {
         let own = theirs.span.of(cx);
         let summary: Summary = own.iter().map(|&(key, _)| key).collect();

@@ -81,7 +81,7 @@ pub trait Digest: Sized + Send {
         flow: Flow,
         own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Self::Message>,
+        out: &mut DigestReply<Self::Message>,
     );
 
     /// Finds out in what the set differs from that of a peer. `flow` is as the peer sees
@@ -93,13 +93,13 @@ pub trait Digest: Sized + Send {
         theirs: &Self::Message,
         own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Self::Message>,
+        out: &mut DigestReply<Self::Message>,
     );
 }
 
 /// What there is to say to a peer.
 #[derive(Debug)]
-pub struct Answer<M> {
+pub struct DigestReply<M> {
     /// What came with the message itself.
     pub learnt: Vec<Rumor>,
     /// What the peer lacks.
@@ -110,9 +110,9 @@ pub struct Answer<M> {
     pub says: Vec<(Flow, M)>,
 }
 
-impl<M> Default for Answer<M> {
+impl<M> Default for DigestReply<M> {
     fn default() -> Self {
-        Answer {
+        DigestReply {
             learnt: Vec::new(),
             lacks: Vec::new(),
             wants: Vec::new(),
@@ -181,12 +181,12 @@ impl<D: Digest> Entropy<D> {
             let hash = D::HASH.then_some(self.own.hash);
             return cx.send(peer, Message::Ask { flow, hash });
         }
-        let mut answer = Answer::default();
+        let mut answer = DigestReply::default();
         self.digest.reveal(flow, self.own, cx, &mut answer);
         self.answer(peer, answer, cx);
     }
 
-    fn answer(&mut self, peer: Peer, answer: Answer<D::Message>, cx: &mut Context<Self>) {
+    fn answer(&mut self, peer: Peer, answer: DigestReply<D::Message>, cx: &mut Context<Self>) {
         for rumor in answer.learnt {
             self.learn(rumor, cx);
         }
@@ -274,7 +274,7 @@ impl<D: Digest> Strategy for Entropy<D> {
     }
 
     fn on_receive(&mut self, from: Peer, message: &Self::Message, cx: &mut Context<Self>) {
-        let mut answer = Answer::default();
+        let mut answer = DigestReply::default();
         match message {
             Message::Ask { hash, .. } if *hash == Some(self.own.hash) => {}
             Message::Ask { flow, .. } => {

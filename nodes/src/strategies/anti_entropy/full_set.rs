@@ -12,7 +12,9 @@
 
 use std::convert::Infallible;
 
-use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary};
+use super::{
+    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary,
+};
 use crate::parameters::{Promises, Settings};
 use crate::strategy::{About, Context};
 
@@ -47,7 +49,7 @@ impl Digest for FullSet {
         flow: Flow,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Listing>,
+        out: &mut DigestReply<Listing>,
     ) {
         let listings = Listing::all(cx).into_iter();
         out.says.extend(listings.map(|listing| (flow, listing)));
@@ -59,7 +61,7 @@ impl Digest for FullSet {
         theirs: &Listing,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Listing>,
+        out: &mut DigestReply<Listing>,
     ) {
         theirs.compare(flow, cx, out);
     }

@@ -1,6 +1,6 @@
 //! A list of keys: the exact digest, and what cleverer ones end with.
 
-use super::{Answer, Digest, Entropy, Flow};
+use super::{Digest, DigestReply, Entropy, Flow};
 use crate::strategy::{Context, Reader, Rumor, Wire, Writer};
 
 /// A span of the key space, both ends included.
@@ -73,7 +73,12 @@ impl Listing {
     }
 
     /// Finds out in what this node differs from the sender of the list.
-    pub fn compare<D: Digest, M>(&self, flow: Flow, cx: &Context<Entropy<D>>, out: &mut Answer<M>) {
+    pub fn compare<D: Digest, M>(
+        &self,
+        flow: Flow,
+        cx: &Context<Entropy<D>>,
+        out: &mut DigestReply<M>,
+    ) {
         differences(&self.keys, &self.span.of(cx), flow, out);
     }
 }
@@ -84,7 +89,7 @@ pub(super) fn differences<M>(
     theirs: &[u64],
     own: &[(u64, Rumor)],
     flow: Flow,
-    out: &mut Answer<M>,
+    out: &mut DigestReply<M>,
 ) {
     if flow.take {
         let lacking = own
@@ -156,7 +161,7 @@ mod tests {
             (Flow::PULL, vec![Rumor(2), Rumor(6)], vec![]),
             (Flow::PUSH, vec![], vec![1, 9]),
         ] {
-            let mut out = Answer::<Listing>::default();
+            let mut out = DigestReply::<Listing>::default();
             differences(&[1, 4, 9], &own, flow, &mut out);
             assert_eq!((out.lacks, out.wants), (lacks, wants), "{flow:?}");
         }

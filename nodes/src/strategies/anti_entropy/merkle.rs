@@ -29,7 +29,7 @@ use std::convert::Infallible;
 
 use super::hash::{mix, weight};
 use super::listing::differences;
-use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, PEER, Summary};
+use super::{AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Summary};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
 
@@ -148,7 +148,7 @@ impl Merkle {
         parts: &[u64],
         flow: Flow,
         batch: usize,
-        out: &mut Answer<Parts>,
+        out: &mut DigestReply<Parts>,
     ) {
         if level < self.depth() {
             for some in parts.chunks((batch / PARTS as usize).max(1)) {
@@ -244,7 +244,7 @@ impl Digest for Merkle {
         flow: Flow,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Parts>,
+        out: &mut DigestReply<Parts>,
     ) {
         self.describe(0, &[0], flow, cx.config().batch, out);
     }
@@ -255,7 +255,7 @@ impl Digest for Merkle {
         theirs: &Parts,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Parts>,
+        out: &mut DigestReply<Parts>,
     ) {
         match theirs {
             Parts::Hashes {

@@ -43,7 +43,7 @@ mod tests;
 use crate::parameters::{Kind, Parameter};
 
 pub use bloom::Bloom;
-pub use exchange::{Answer, Config, Digest, Entropy};
+pub use exchange::{Config, Digest, DigestReply, Entropy};
 pub use full_set::FullSet;
 pub use hash::Summary;
 pub use iblt::Iblt;

@@ -19,7 +19,9 @@
 
 use std::convert::Infallible;
 
-use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary};
+use super::{
+    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary,
+};
 use crate::parameters::{Promises, Settings};
 use crate::strategy::{About, Context};
 
@@ -54,7 +56,7 @@ impl Digest for SetHash {
         flow: Flow,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Listing>,
+        out: &mut DigestReply<Listing>,
     ) {
         let listings = Listing::all(cx).into_iter();
         out.says.extend(listings.map(|listing| (flow, listing)));
@@ -66,7 +68,7 @@ impl Digest for SetHash {
         theirs: &Listing,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Listing>,
+        out: &mut DigestReply<Listing>,
     ) {
         theirs.compare(flow, cx, out);
     }

@@ -73,18 +73,18 @@ const MAX_DOUBLINGS: u32 = 2;
 
 /// What replicas say to each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Gossip {
+pub enum ReplicaMessage {
     /// Here are rumors.
     Told(Vec<Rumor>),
     /// I have stored these.
     Stored(Vec<Rumor>),
 }
 
-impl Wire for Gossip {
+impl Wire for ReplicaMessage {
     fn write(&self, out: &mut Writer) {
         let (kind, rumors) = match self {
-            Gossip::Told(rumors) => ("gossip", rumors),
-            Gossip::Stored(rumors) => ("gossip_ok", rumors),
+            ReplicaMessage::Told(rumors) => ("gossip", rumors),
+            ReplicaMessage::Stored(rumors) => ("gossip_ok", rumors),
         };
         out.kind(kind);
         out.rumors("messages", rumors);
@@ -92,16 +92,16 @@ impl Wire for Gossip {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         match kind {
-            "gossip" => body.rumors("messages").map(Gossip::Told),
-            "gossip_ok" => body.rumors("messages").map(Gossip::Stored),
+            "gossip" => body.rumors("messages").map(ReplicaMessage::Told),
+            "gossip_ok" => body.rumors("messages").map(ReplicaMessage::Stored),
             _ => None,
         }
     }
 
     fn carried(&self) -> usize {
         match self {
-            Gossip::Told(rumors) => rumors.len(),
-            Gossip::Stored(_) => 0,
+            ReplicaMessage::Told(rumors) => rumors.len(),
+            ReplicaMessage::Stored(_) => 0,
         }
     }
 }
@@ -118,7 +118,7 @@ pub struct Replica<M> {
 struct Lagging {
     peer: Peer,
     /// What it has not acknowledged, by rumor.
-    missing: Vec<Missing>,
+    missing: Vec<MissingRumor>,
     /// How often the interval is doubled, because it is silent.
     doublings: u32,
     /// It acknowledged something since the timer was set.
@@ -128,7 +128,7 @@ struct Lagging {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Missing {
+struct MissingRumor {
     rumor: Rumor,
     /// When it was told last, or `NEVER`.
     told: Time,
@@ -171,7 +171,7 @@ impl<M: Policy> Replica<M> {
             new.iter().for_each(|&rumor| entry.lacks(rumor, told));
         }
         if M::AT_ONCE {
-            cx.tell(peers, from, Gossip::Told(new));
+            cx.tell(peers, from, ReplicaMessage::Told(new));
         }
     }
 
@@ -210,7 +210,7 @@ impl Lagging {
 
     /// It may lack this rumor, which it was told at this time.
     fn lacks(&mut self, rumor: Rumor, told: Time) {
-        let missing = Missing { rumor, told };
+        let missing = MissingRumor { rumor, told };
         if self.missing.last().is_none_or(|last| last.rumor < rumor) {
             return self.missing.push(missing);
         }
@@ -240,8 +240,9 @@ impl Lagging {
     /// Sends what was never told or not acknowledged in time; whether there was any.
     fn tell<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) -> bool {
         let (now, Pace { interval, batch }) = (cx.now(), *cx.config());
-        let overdue =
-            |missing: &&mut Missing| missing.told == NEVER || now.since(missing.told) >= interval;
+        let overdue = |missing: &&mut MissingRumor| {
+            missing.told == NEVER || now.since(missing.told) >= interval
+        };
         let mut rumors = Vec::new();
         for missing in self.missing.iter_mut().filter(overdue).take(batch) {
             rumors.push(missing.rumor);
@@ -250,7 +251,7 @@ impl Lagging {
         self.more = rumors.len() == batch;
         let any = !rumors.is_empty();
         if any {
-            cx.send(self.peer, Gossip::Told(rumors));
+            cx.send(self.peer, ReplicaMessage::Told(rumors));
         }
         any
     }
@@ -284,7 +285,7 @@ impl<M: Policy> Strategy for Replica<M> {
     const STORES: bool = true;
 
     type Config = Pace;
-    type Message = Gossip;
+    type Message = ReplicaMessage;
     type Record = std::convert::Infallible;
 
     fn configure(settings: &Settings) -> Result<Pace, String> {
@@ -317,9 +318,9 @@ impl<M: Policy> Strategy for Replica<M> {
         self.pass_on(vec![rumor], None, cx);
     }
 
-    fn on_receive(&mut self, from: Peer, message: &Gossip, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, from: Peer, message: &ReplicaMessage, cx: &mut Context<Self>) {
         match message {
-            Gossip::Told(rumors) => {
+            ReplicaMessage::Told(rumors) => {
                 let mut new = Vec::new();
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
@@ -334,9 +335,9 @@ impl<M: Policy> Strategy for Replica<M> {
                 if !new.is_empty() {
                     self.pass_on(new, Some(from), cx);
                 }
-                cx.send(from, Gossip::Stored(rumors.clone()));
+                cx.send(from, ReplicaMessage::Stored(rumors.clone()));
             }
-            Gossip::Stored(rumors) => {
+            ReplicaMessage::Stored(rumors) => {
                 if let Ok(at) = self.find(from) {
                     self.lagging[at].acknowledged(rumors, cx);
                 }

@@ -53,7 +53,7 @@ impl Policy for AtOnce {
 mod tests {
     use std::time::Duration;
 
-    use super::super::replica::{Gossip, Pace};
+    use super::super::replica::{Pace, ReplicaMessage};
     use super::*;
     use crate::node::Time;
     use crate::rng::Seed;
@@ -132,7 +132,10 @@ mod tests {
         assert_eq!(probe.now.nanos(), 600_000_000, "next at 1400 ms");
         probe.now = Time(900_000_000);
         let rest = vec![(vec![1], "Told([Rumor(2)])".to_owned())];
-        assert_eq!(probe.receive(1, Gossip::Stored(vec![Rumor(1)])), rest);
+        assert_eq!(
+            probe.receive(1, ReplicaMessage::Stored(vec![Rumor(1)])),
+            rest
+        );
         for millis in [1400, 1600, 2000] {
             assert_eq!(probe.wait(), rest);
             assert_eq!(probe.now.nanos(), millis * 1_000_000);
@@ -189,10 +192,10 @@ mod tests {
         }
         for peer in [1, 2] {
             let all = [3, 4, 5, 9].map(Rumor).to_vec();
-            assert_eq!(probe.receive(peer, Gossip::Stored(all)), []);
+            assert_eq!(probe.receive(peer, ReplicaMessage::Stored(all)), []);
         }
         // Who tells of a rumor has it, and is told that it arrived.
-        let told = probe.receive(3, Gossip::Told([9, 5, 3, 4].map(Rumor).to_vec()));
+        let told = probe.receive(3, ReplicaMessage::Told([9, 5, 3, 4].map(Rumor).to_vec()));
         assert_eq!(told.len(), 1);
         for _ in 0..3 {
             assert_eq!(probe.wait(), []);

@@ -59,11 +59,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
-use super::organisation::{Organisation, Shape, Unit};
+use super::organisation::{HierarchyShape, Organisation, Unit};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Priority, Rumor, Strategy, Tag};
 use care::arm;
-use link::Link;
+use link::PeerLink;
 
 pub use message::Message;
 
@@ -71,7 +71,7 @@ pub use message::Message;
 #[derive(Debug, Default)]
 pub struct Leader {
     /// Those it has had anything to do with.
-    links: BTreeMap<Peer, Link>,
+    links: BTreeMap<Peer, PeerLink>,
     /// Those who owe it a sign of life for too long.
     suspected: BTreeSet<Peer>,
     /// Whether a timer for the next batch is set.
@@ -82,7 +82,7 @@ pub struct Leader {
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     /// The organisation's.
-    pub shape: Shape,
+    pub shape: HierarchyShape,
     retry: Duration,
     patience: Duration,
     batch: Duration,
@@ -206,7 +206,7 @@ impl Leader {
     }
 
     fn set_batch_timer(&mut self, cx: &mut Context<Self>) {
-        if !self.batching && self.links.values().any(Link::has_batch) {
+        if !self.batching && self.links.values().any(PeerLink::has_batch) {
             self.batching = true;
             cx.set_timer(cx.config().batch, BATCH);
         }
@@ -264,14 +264,14 @@ const fn count(name: &'static str, default: &'static str, summary: &'static str)
 }
 
 /// The organisation's shape as these settings give it.
-fn shape(settings: &Settings) -> Result<Shape, String> {
+fn shape(settings: &Settings) -> Result<HierarchyShape, String> {
     let number = |name| u32::try_from(settings.number(name)).unwrap_or(u32::MAX);
-    Shape::new(number("team"), number("branching"))
+    HierarchyShape::new(number("team"), number("branching"))
 }
 
 /// The organisation's shape that a spec gives, if it is one of this strategy.
 #[must_use]
-pub fn shape_of(spec: &str) -> Option<Shape> {
+pub fn shape_of(spec: &str) -> Option<HierarchyShape> {
     let (name, settings) = crate::registry::settings(spec).ok()?;
     (name == Leader::ABOUT.name).then(|| shape(&settings).ok())?
 }

@@ -7,4 +7,4 @@ pub mod leader;
 pub mod organisation;
 
 pub use leader::Leader;
-pub use organisation::{Organisation, Shape, Unit};
+pub use organisation::{HierarchyShape, Organisation, Unit};

@@ -27,16 +27,16 @@ use crate::strategy::{Peer, Sensitivity};
 
 /// The two numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shape {
+pub struct HierarchyShape {
     /// How many members a team has; at least 1.
     pub team: u32,
     /// How many units make one of the next level; at least 2.
     pub branching: u32,
 }
 
-impl Default for Shape {
-    fn default() -> Shape {
-        Shape {
+impl Default for HierarchyShape {
+    fn default() -> HierarchyShape {
+        HierarchyShape {
             team: 3,
             branching: 3,
         }
@@ -46,7 +46,7 @@ impl Default for Shape {
 /// Who is in which team. See the module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Organisation {
-    shape: Shape,
+    shape: HierarchyShape,
     members: u32,
 }
 
@@ -61,12 +61,12 @@ pub struct Unit {
     pub end: u32,
 }
 
-impl Shape {
+impl HierarchyShape {
     /// A shape of any depth.
     ///
     /// # Errors
     /// If no unit would ever hold everybody: a sentence that says so.
-    pub fn new(team: u32, branching: u32) -> Result<Shape, String> {
+    pub fn new(team: u32, branching: u32) -> Result<HierarchyShape, String> {
         if team == 0 {
             return Err("a team needs at least one member".to_owned());
         }
@@ -76,7 +76,7 @@ impl Shape {
                  leader would ever lead everybody"
             ));
         }
-        Ok(Shape { team, branching })
+        Ok(HierarchyShape { team, branching })
     }
 
     /// How many members a full unit of a level has.
@@ -94,7 +94,7 @@ impl Shape {
 impl Organisation {
     /// So many members in this shape.
     #[must_use]
-    pub fn new(shape: Shape, members: u32) -> Organisation {
+    pub fn new(shape: HierarchyShape, members: u32) -> Organisation {
         Organisation { shape, members }
     }
 
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     fn of(team: u32, branching: u32, members: u32) -> Organisation {
-        Organisation::new(Shape::new(team, branching).unwrap(), members)
+        Organisation::new(HierarchyShape::new(team, branching).unwrap(), members)
     }
 
     #[test]
@@ -247,8 +247,8 @@ mod tests {
 
     #[test]
     fn a_shape_that_would_never_unite_everybody_is_refused() {
-        assert!(Shape::new(0, 3).is_err());
-        let refusal = Shape::new(3, 1).unwrap_err();
+        assert!(HierarchyShape::new(0, 3).is_err());
+        let refusal = HierarchyShape::new(3, 1).unwrap_err();
         assert!(refusal.starts_with("branching=1"), "{refusal}");
     }
 }

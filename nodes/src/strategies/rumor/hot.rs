@@ -31,7 +31,7 @@ struct Contacts {
 
 /// What became of passing a rumor on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ContactOutcome {
     Needed,
     InVain,
 }
@@ -92,12 +92,12 @@ impl HotList {
 
     /// Somebody said what passing a rumor on was good for.
     #[inline]
-    pub fn note(&mut self, rumor: Rumor, outcome: Outcome) {
+    pub fn note(&mut self, rumor: Rumor, outcome: ContactOutcome) {
         if let Ok(at) = self.position(rumor) {
             let tally = &mut self.0[at].tally;
             match outcome {
-                Outcome::Needed => tally.needed = true,
-                Outcome::InVain => tally.in_vain = true,
+                ContactOutcome::Needed => tally.needed = true,
+                ContactOutcome::InVain => tally.in_vain = true,
             }
         }
     }

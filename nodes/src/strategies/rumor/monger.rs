@@ -35,7 +35,7 @@
 use std::convert::Infallible;
 
 use super::config::{Config, PARAMETERS};
-use super::hot::{HotList, Outcome};
+use super::hot::{ContactOutcome, HotList};
 use super::message::{Contact, Feedback};
 use crate::parameters::{Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
@@ -211,8 +211,8 @@ impl Monger {
     /// Learns what passing on was good for.
     fn learn(&mut self, opinion: &Feedback, cx: &Context<Self>) {
         let outcomes = [
-            (&opinion.needed, Outcome::Needed),
-            (&opinion.in_vain, Outcome::InVain),
+            (&opinion.needed, ContactOutcome::Needed),
+            (&opinion.in_vain, ContactOutcome::InVain),
         ];
         for (keys, outcome) in outcomes {
             for rumor in keys.iter().filter_map(|&key| cx.find(key)) {

@@ -13,4 +13,4 @@ pub mod views;
 pub use fanout::Sample;
 pub use gossip::Gossip;
 pub use rounds::SampleRounds;
-pub use views::Views;
+pub use views::RandomViews;

@@ -37,7 +37,7 @@ use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, 
 
 /// The strategy of random views. See the module.
 #[derive(Debug, Default)]
-pub struct Views {
+pub struct RandomViews {
     /// Whom this node drew.
     drawn: Vec<Peer>,
     /// Who drew this node.
@@ -120,7 +120,7 @@ impl Wire for Message {
     }
 }
 
-impl Strategy for Views {
+impl Strategy for RandomViews {
     const ABOUT: About = About {
         name: "views",
         family: "sample",
@@ -167,8 +167,8 @@ impl Strategy for Views {
         })
     }
 
-    fn new(_config: &Config) -> Views {
-        Views::default()
+    fn new(_config: &Config) -> RandomViews {
+        RandomViews::default()
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
@@ -208,7 +208,7 @@ impl Strategy for Views {
     }
 }
 
-impl Views {
+impl RandomViews {
     /// A new view; what others drew stays until they redraw.
     fn draw(&mut self, cx: &mut Context<Self>) {
         let config = cx.config();

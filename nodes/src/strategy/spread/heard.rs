@@ -23,7 +23,7 @@ pub struct RumorTable {
     members: Arc<Roster>,
     values: Values,
     /// Most strategies never ask for them.
-    keys: RefCell<Keys>,
+    keys: RefCell<RumorKeys>,
     /// Only of those that have any.
     attributes: FxHashMap<Rumor, Attributes>,
     /// What clients see, and the same as JSON, separated by commas.
@@ -33,14 +33,14 @@ pub struct RumorTable {
 
 /// The keys of the first rumors, as far as they were needed.
 #[derive(Debug, Default)]
-struct Keys {
+struct RumorKeys {
     of: Vec<u64>,
     rumors: FxHashMap<u64, Rumor>,
 }
 
 impl RumorTable {
     /// The keys of all rumors.
-    fn keys(&self) -> RefMut<'_, Keys> {
+    fn keys(&self) -> RefMut<'_, RumorKeys> {
         let mut keys = self.keys.borrow_mut();
         for at in keys.of.len() as u32..self.values.len() {
             let key = Seed(0).child(&canonical(self.values.text(at))).0;

@@ -12,7 +12,7 @@ use crate::strategy::{
 
 /// What a strategy is told.
 #[derive(Clone, Copy)]
-pub enum Event<'a> {
+pub enum StrategyInput<'a> {
     /// The cluster is there.
     Start,
     /// Its neighbours are known.
@@ -31,7 +31,7 @@ pub enum Event<'a> {
 /// [`Shared::requests`].
 pub trait Handlers {
     /// Lets the strategy act.
-    fn handle(&mut self, shared: &mut Shared, now: Time, rng: &mut Rng, event: Event);
+    fn handle(&mut self, shared: &mut Shared, now: Time, rng: &mut Rng, event: StrategyInput);
 }
 
 /// One node of the strategy `S`.
@@ -81,11 +81,11 @@ fn read<T: Wire>(text: &str, shared: &mut Shared) -> Option<T> {
 }
 
 impl<S: Strategy> Handlers for Typed<S> {
-    fn handle(&mut self, shared: &mut Shared, now: Time, rng: &mut Rng, event: Event) {
+    fn handle(&mut self, shared: &mut Shared, now: Time, rng: &mut Rng, event: StrategyInput) {
         let (mut said, mut record) = (None, None);
         match event {
-            Event::Message(_, text) => said = read::<S::Message>(text, shared),
-            Event::Record(line) => record = read::<S::Record>(line, shared),
+            StrategyInput::Message(_, text) => said = read::<S::Message>(text, shared),
+            StrategyInput::Record(line) => record = read::<S::Record>(line, shared),
             _ => {}
         }
         let (me, size) = (shared.me, shared.heard.members());
@@ -110,16 +110,16 @@ impl<S: Strategy> Handlers for Typed<S> {
         });
         let strategy = &mut self.strategy;
         match event {
-            Event::Start => strategy.start(&mut cx),
-            Event::Neighbours => strategy.on_neighbours(&mut cx),
-            Event::Broadcast(rumor) => strategy.on_broadcast(rumor, &mut cx),
-            Event::Timer(tag) => strategy.on_timer(tag, &mut cx),
-            Event::Message(from, _) => {
+            StrategyInput::Start => strategy.start(&mut cx),
+            StrategyInput::Neighbours => strategy.on_neighbours(&mut cx),
+            StrategyInput::Broadcast(rumor) => strategy.on_broadcast(rumor, &mut cx),
+            StrategyInput::Timer(tag) => strategy.on_timer(tag, &mut cx),
+            StrategyInput::Message(from, _) => {
                 if let Some(said) = &said {
                     strategy.on_receive(from, said, &mut cx);
                 }
             }
-            Event::Record(_) => {
+            StrategyInput::Record(_) => {
                 if let Some(record) = record.take() {
                     strategy.on_record(record, &mut cx);
                 }

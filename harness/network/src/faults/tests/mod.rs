@@ -13,8 +13,8 @@ use swelkie_nodes::Seed;
 use super::*;
 
 /// `n0 … n(n-1)`, the services `lin-kv` and `seq-kv`, 60 s.
-fn cluster(n: usize) -> Cluster {
-    Cluster {
+fn cluster(n: usize) -> Participants {
+    Participants {
         nodes: (0..n).map(|node| format!("n{node}").into()).collect(),
         services: ["lin-kv", "seq-kv"].map(NodeId::from).to_vec(),
         time_limit: Duration::from_secs(60),
@@ -26,7 +26,7 @@ fn plan(text: &str) -> Plan {
     plan_of(text, &cluster(5), 7)
 }
 
-fn plan_of(text: &str, cluster: &Cluster, seed: u64) -> Plan {
+fn plan_of(text: &str, cluster: &Participants, seed: u64) -> Plan {
     let file = parse("faults.toml", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
     resolve(&file, cluster, Seed(seed)).unwrap_or_else(|mistakes| panic!("{mistakes}"))
 }

@@ -6,7 +6,7 @@ use super::*;
 fn nemesis(kinds: &str, interval: Duration, limit: Duration, seed: u64) -> Plan {
     let mut file = File::empty();
     file.add_nemesis(kinds, interval).unwrap();
-    let cluster = Cluster {
+    let cluster = Participants {
         time_limit: limit,
         ..cluster(5)
     };
@@ -171,7 +171,7 @@ fn random_kills_hit_from_one_node_to_all_of_them() {
 
 #[test]
 fn every_kind_can_be_a_nemesis_and_acts_on_somebody() {
-    for kind in Kind::ALL {
+    for kind in FaultKind::ALL {
         let plan = nemesis(kind.name(), DEFAULT_INTERVAL, HOURS / 10, 7);
         assert!(plan.schedule.faults.len() > 300, "{kind}");
         assert_eq!(plan.warnings, [""; 0], "{kind}");
@@ -181,7 +181,7 @@ fn every_kind_can_be_a_nemesis_and_acts_on_somebody() {
                 "{kind}: {}",
                 fault.summary
             );
-            assert!(kind != Kind::Restart || fault.lasts.is_none());
+            assert!(kind != FaultKind::Restart || fault.lasts.is_none());
         }
     }
 }

@@ -403,12 +403,12 @@ fn a_node_with_the_name_of_a_word_is_meant_in_a_list() {
 #[test]
 fn a_power_failure_ends_a_process_as_a_kill_does_and_a_wrong_clock_does_not() {
     for (kind, ends) in [
-        (Kind::Kill, true),
-        (Kind::Power, true),
-        (Kind::Restart, true),
-        (Kind::Pause, false),
-        (Kind::Clock, false),
-        (Kind::Loss, false),
+        (FaultKind::Kill, true),
+        (FaultKind::Power, true),
+        (FaultKind::Restart, true),
+        (FaultKind::Pause, false),
+        (FaultKind::Clock, false),
+        (FaultKind::Loss, false),
     ] {
         let scope = Scope {
             action: kind.name().into(),

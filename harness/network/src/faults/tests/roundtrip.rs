@@ -6,7 +6,7 @@ use crate::Endpoint;
 
 use super::*;
 
-fn written(plan: &Plan, cluster: &Cluster) -> String {
+fn written(plan: &Plan, cluster: &Participants) -> String {
     to_toml(
         &plan.schedule,
         &plan.network,
@@ -17,7 +17,7 @@ fn written(plan: &Plan, cluster: &Cluster) -> String {
 }
 
 /// Asserts that the plan, written and read with another seed, is the same.
-fn comes_back(plan: &Plan, cluster: &Cluster, seed: u64) {
+fn comes_back(plan: &Plan, cluster: &Participants, seed: u64) {
     let text = written(plan, cluster);
     let again = plan_of(&text, cluster, seed);
     assert_eq!(plan.schedule, again.schedule, "\n{text}");
@@ -164,7 +164,7 @@ fn a_thousand_nodes_come_back() {
 }
 
 /// A place in TOML, words and names, for kinds that take it.
-fn place(kind: Kind) -> BoxedStrategy<String> {
+fn place(kind: FaultKind) -> BoxedStrategy<String> {
     let names = prop_oneof![
         Just("\"one\""),
         Just("\"minority\""),
@@ -197,7 +197,7 @@ fn place(kind: Kind) -> BoxedStrategy<String> {
             Just(format!("to = {b}")),
         ]
     });
-    if kind == Kind::OneWay {
+    if kind == FaultKind::OneWay {
         return ways.boxed();
     }
     let sides = prop_oneof![
@@ -209,7 +209,7 @@ fn place(kind: Kind) -> BoxedStrategy<String> {
     let between = ends.prop_map(|(a, b)| format!("between = [{a}, {b}]"));
     let cuts = prop_oneof![targets, between, sides];
     match kind {
-        Kind::Partition => {
+        FaultKind::Partition => {
             prop_oneof![cuts, Just("targets = \"majorities-ring\"".to_owned())].boxed()
         }
         _ => prop_oneof![cuts, ways, Just(String::new())].boxed(),
@@ -230,7 +230,7 @@ fn latency() -> impl Strategy<Value = String> {
 
 /// One `[[fault]]` of any kind, with any settings.
 pub(super) fn any_fault() -> impl Strategy<Value = String> {
-    let kind = prop::sample::select(Kind::ALL.to_vec());
+    let kind = prop::sample::select(FaultKind::ALL.to_vec());
     let settings = (
         0.0f64..100.0,
         latency(),
@@ -242,19 +242,21 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
         let percent = swelkie_text::units::exact_fraction(percent / 100.0);
         let mut lines = format!("[[fault]]\nkind = \"{kind}\"\nat = \"{at}ns\"\n");
         lines += &match kind {
-            Kind::Loss | Kind::Duplicate => format!("probability = \"{percent}\"\n"),
-            Kind::Reorder => format!("probability = \"{percent}\"\ndelay = {latency}\n"),
-            Kind::Slow => format!("delay = {latency}\n"),
-            Kind::Latency => format!("latency = {latency}\n"),
-            Kind::Bandwidth => format!(
+            FaultKind::Loss | FaultKind::Duplicate => format!("probability = \"{percent}\"\n"),
+            FaultKind::Reorder => format!("probability = \"{percent}\"\ndelay = {latency}\n"),
+            FaultKind::Slow => format!("delay = {latency}\n"),
+            FaultKind::Latency => format!("latency = {latency}\n"),
+            FaultKind::Bandwidth => format!(
                 "bandwidth = \"{}\"\n",
                 swelkie_text::units::exact_rate(rate)
             ),
-            Kind::Kill | Kind::Stop | Kind::Power if last => "forever = true\n".to_owned(),
-            Kind::Clock => format!("ahead = \"{at}ns\"\ndrift = \"{percent}\"\n"),
+            FaultKind::Kill | FaultKind::Stop | FaultKind::Power if last => {
+                "forever = true\n".to_owned()
+            }
+            FaultKind::Clock => format!("ahead = \"{at}ns\"\ndrift = \"{percent}\"\n"),
             _ => String::new(),
         };
-        if kind == Kind::Restart {
+        if kind == FaultKind::Restart {
             lines += "every = \"7s\"\n";
         } else if timed && !lines.contains("forever") {
             lines += "for = \"3s\"\nevery = \"11s\"\n";
@@ -268,7 +270,7 @@ pub(super) fn any_network() -> impl Strategy<Value = String> {
         latency(),
         latency(),
         0.0f64..1.0,
-        place(Kind::Loss),
+        place(FaultKind::Loss),
         any::<[bool; 4]>(),
     )
         .prop_map(|(a, b, p, place, [latency, loss, link, both])| {
@@ -299,7 +301,7 @@ proptest! {
     fn any_plan_comes_back(
         faults in prop::collection::vec(any_fault(), 0..6),
         network in any_network(),
-        random in prop::sample::subsequence(Kind::ALL.to_vec(), 0..4),
+        random in prop::sample::subsequence(FaultKind::ALL.to_vec(), 0..4),
         nodes in 3usize..9,
         seed in any::<u64>(),
     ) {
@@ -321,7 +323,7 @@ proptest! {
 
 /// Asserts that each fault acts on who is left as it did before, and that none is missing
 /// that still acts on anybody.
-fn stays_among(plan: &Plan, cluster: &Cluster, carried: &Plan, fewer: &Cluster) {
+fn stays_among(plan: &Plan, cluster: &Participants, carried: &Plan, fewer: &Participants) {
     let ends = || {
         fewer
             .nodes
@@ -337,7 +339,7 @@ fn stays_among(plan: &Plan, cluster: &Cluster, carried: &Plan, fewer: &Cluster) 
             .find(|one| one.name == fault.name);
         let hits = |name: &str, other: &str| match (&fault.action, found.map(|one| &one.action)) {
             (Action::Link { links, .. }, new) => {
-                let contains = |links: &Links, cluster: &Cluster| {
+                let contains = |links: &Links, cluster: &Participants| {
                     let end = |name| Endpoint(cluster.find(name).unwrap() as u32);
                     links.contain(end(name), end(other))
                 };
@@ -348,7 +350,7 @@ fn stays_among(plan: &Plan, cluster: &Cluster, carried: &Plan, fewer: &Cluster) 
                 (contains(links, cluster), new)
             }
             (Action::Process { nodes, .. }, new) => {
-                let has = |nodes: &[usize], cluster: &Cluster| {
+                let has = |nodes: &[usize], cluster: &Participants| {
                     nodes.contains(&cluster.find(name).unwrap())
                 };
                 let new = match new {

@@ -144,7 +144,7 @@ fn the_schema_knows_every_key_of_the_reader_and_no_other() {
         let properties = properties.unwrap_or_else(|| panic!("no {at} in the schema"));
         properties.keys().cloned().collect::<Vec<String>>()
     };
-    let names = |keys: &[spec::Key]| {
+    let names = |keys: &[spec::TableKey]| {
         let mut names: Vec<String> = keys.iter().map(|key| key.name.to_owned()).collect();
         names.sort();
         names
@@ -160,14 +160,14 @@ fn the_schema_knows_every_key_of_the_reader_and_no_other() {
             names(&known)
         );
     }
-    for (number, kind) in Kind::ALL.into_iter().enumerate() {
+    for (number, kind) in FaultKind::ALL.into_iter().enumerate() {
         let known = keys(&format!("/$defs/fault/oneOf/{number}/properties"));
         assert_eq!(known, names(&spec::fault_keys(kind)), "{kind}");
     }
 }
 
 /// A value for each key, so that the reader can be asked about every one of them.
-fn value(key: &spec::Key) -> String {
+fn value(key: &spec::TableKey) -> String {
     match (key.name, key.value) {
         ("link" | "fault", _) => "[]".to_owned(),
         ("network" | "groups", _) => "{}".to_owned(),
@@ -198,14 +198,14 @@ fn the_reader_takes_every_key_of_the_schema() {
     }
     let keys = spec::random_keys();
     for key in keys.iter().filter(|key| key.name != "kinds") {
-        let kinds = Kind::ALL.map(Kind::name);
+        let kinds = FaultKind::ALL.map(FaultKind::name);
         plan(&format!(
             "[random]\nkinds = {kinds:?}\n{} = {}",
             key.name,
             value(key)
         ));
     }
-    for kind in Kind::ALL {
+    for kind in FaultKind::ALL {
         for key in spec::fault_keys(kind) {
             let text = fault_with(kind, &key);
             plan(&text);
@@ -215,14 +215,14 @@ fn the_reader_takes_every_key_of_the_schema() {
 }
 
 /// A fault of this kind that has this key, and what it needs besides.
-fn fault_with(kind: Kind, key: &spec::Key) -> String {
+fn fault_with(kind: FaultKind, key: &spec::TableKey) -> String {
     let mut text = format!("[[fault]]\nkind = \"{kind}\"\n");
     let is_place = spec::PLACES.iter().any(|place| place.name == key.name);
     for other in spec::fault_keys(kind) {
         let needed = other.required && other.name != "kind";
         let place = match kind {
-            Kind::Partition => "targets",
-            Kind::OneWay => "from",
+            FaultKind::Partition => "targets",
+            FaultKind::OneWay => "from",
             _ => "",
         };
         let place = other.name == place && !is_place;

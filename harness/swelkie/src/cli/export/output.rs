@@ -11,20 +11,20 @@ use tempfile::NamedTempFile;
 use super::super::{Failure, Signals, screen};
 
 /// What an export is written to. Counts, and ends when a signal comes.
-pub struct Output {
+pub struct ExportWriter {
     to: BufWriter<Box<dyn Write + Send>>,
     bytes: u64,
     /// For a file: the first signal ends the writing, so that no half of it stays.
     signals: Option<Signals>,
 }
 
-impl Output {
+impl ExportWriter {
     fn signal(&self) -> Option<i32> {
         self.signals.as_ref().and_then(Signals::came)
     }
 }
 
-impl Write for Output {
+impl Write for ExportWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.signal().is_some() {
             return Err(io::Error::other("interrupted"));
@@ -43,14 +43,14 @@ impl Write for Output {
 /// all of it is.
 pub fn write(
     path: Option<&Path>,
-    export: impl FnOnce(&mut Output) -> io::Result<()>,
+    export: impl FnOnce(&mut ExportWriter) -> io::Result<()>,
 ) -> Result<u8, Failure> {
     let place = Sink::find(path)?;
     let signals = match place {
         Sink::Fresh { .. } => Some(Signals::install()?),
         _ => None,
     };
-    let mut output = Output {
+    let mut output = ExportWriter {
         to: BufWriter::with_capacity(1 << 18, place.open()?),
         bytes: 0,
         signals,

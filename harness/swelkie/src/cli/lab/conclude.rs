@@ -15,12 +15,12 @@ use super::ExperimentFlags;
 use crate::cli::{Failure, print};
 
 /// What came of an experiment.
-pub struct Results {
+pub struct ExperimentResults {
     pub cells: Vec<CellResult>,
     pub thresholds: Vec<Threshold>,
 }
 
-impl Results {
+impl ExperimentResults {
     /// How many targets agree, are missed, and cannot be judged.
     pub fn counts(&self) -> [usize; 3] {
         let comparisons = self.cells.iter().flat_map(CellResult::comparisons);
@@ -40,11 +40,11 @@ impl Results {
 /// Writes what was found and says it. Returns the exit status.
 pub fn conclude(
     experiment: &Experiment,
-    results: &Results,
+    results: &ExperimentResults,
     what: &ExperimentFlags,
     directory: &Path,
 ) -> Result<u8, Failure> {
-    let Results { cells, thresholds } = results;
+    let ExperimentResults { cells, thresholds } = results;
     let file = |name: &str| File::create(directory.join(name)).map(BufWriter::new);
     if !cells.is_empty() {
         table::figures_csv(cells, file("figures.csv")?)?;
@@ -81,8 +81,8 @@ pub fn conclude(
     Ok(status)
 }
 
-fn tables(results: &Results, what: &ExperimentFlags) -> String {
-    let Results { cells, thresholds } = results;
+fn tables(results: &ExperimentResults, what: &ExperimentFlags) -> String {
+    let ExperimentResults { cells, thresholds } = results;
     let mut figures = what.figures.clone();
     if figures.is_empty() {
         figures = table::usual(cells);

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use crate::experiment::Experiment;
 use crate::experiment::shard::Shard;
-use crate::experiment::store::Store;
+use crate::experiment::store::ResultStore;
 use swelkie_lab::result::{self, CellResult};
 
-use super::conclude::{Results, conclude};
+use super::conclude::{ExperimentResults, conclude};
 use super::{ExperimentFlags, play};
 use crate::cli::Failure;
 
@@ -30,7 +30,7 @@ pub fn all(experiments: Vec<Experiment>, what: &ExperimentFlags) -> Result<u8, F
 fn one(experiment: &Experiment, what: &ExperimentFlags) -> Result<u8, Failure> {
     let directory = what.out.join(&experiment.name);
     let (mut parts, of) = parts(&directory)?;
-    let store = Store::<CellResult>::open(&directory);
+    let store = ResultStore::<CellResult>::open(&directory);
     let mut store = store.map_err(|error| Failure::Usage(error.to_string()))?;
     let (mut cells, mut new, mut missing) = (Vec::new(), Vec::new(), BTreeSet::new());
     for (cell, shard) in experiment
@@ -59,7 +59,12 @@ fn one(experiment: &Experiment, what: &ExperimentFlags) -> Result<u8, Failure> {
     }
     let (found, all) = (cells.len(), experiment.cells.len());
     let thresholds = Vec::new();
-    let status = conclude(experiment, &Results { cells, thresholds }, what, &directory)?;
+    let status = conclude(
+        experiment,
+        &ExperimentResults { cells, thresholds },
+        what,
+        &directory,
+    )?;
     if missing.is_empty() {
         return Ok(status);
     }
@@ -84,7 +89,7 @@ fn parts(directory: &Path) -> Result<(BTreeMap<String, CellResult>, usize), Fail
     for entry in std::fs::read_dir(directory).map_err(wrong)? {
         let entry = entry.map_err(wrong)?;
         if let Some(shard) = entry.file_name().to_str().and_then(Shard::of_directory) {
-            found.extend(Store::<CellResult>::read(&entry.path()).map_err(wrong)?);
+            found.extend(ResultStore::<CellResult>::read(&entry.path()).map_err(wrong)?);
             count = Some(shard.of);
         }
     }

@@ -6,15 +6,15 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use crate::experiment::Experiment;
-use crate::experiment::store::{Record, Store};
+use crate::experiment::store::{Record, ResultStore};
 use crate::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
 use swelkie_nodes::Seed;
 use swelkie_text::units::short_duration;
 
-use super::conclude::{Results, conclude};
-use super::progress::Progress;
+use super::conclude::{ExperimentResults, conclude};
+use super::progress::ExperimentProgress;
 use super::{ExperimentFlags, PlayFlags};
 use crate::cli::{Failure, Signals, print};
 
@@ -73,7 +73,7 @@ fn one(
     mut experiment: Experiment,
     how: &PlayFlags,
     stop: &AtomicBool,
-) -> Result<(u8, Results), Failure> {
+) -> Result<(u8, ExperimentResults), Failure> {
     prepare(&mut experiment, &how.what);
     let mut directory = how.what.out.join(&experiment.name);
     if let Some(shard) = how.shard {
@@ -91,7 +91,7 @@ fn one(
         experiment.title += &format!(": part {shard}");
     }
     let pieces = experiment.cells.len() + experiment.searches.len();
-    let progress = Progress::new(pieces, how.what.quiet);
+    let progress = ExperimentProgress::new(pieces, how.what.quiet);
     let cores = || std::thread::available_parallelism().map_or(1, usize::from);
     let control = Control {
         jobs: how.jobs.unwrap_or_else(cores),
@@ -122,7 +122,7 @@ fn one(
         },
     )?;
     progress.clear();
-    let results = Results {
+    let results = ExperimentResults {
         cells: cells.collect(),
         thresholds,
     };
@@ -157,7 +157,7 @@ fn pieces_of<P, R: Record + Clone>(
     if anew && file.exists() {
         std::fs::remove_file(file)?;
     }
-    let store = Store::<R>::open(directory);
+    let store = ResultStore::<R>::open(directory);
     let mut store = store.map_err(|error| Failure::Usage(error.to_string()))?;
     for (at, piece) in pieces.iter().enumerate() {
         if let Some(known) = store.find(&key(piece)) {

@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use crate::cli::screen;
 
 /// Shows how far an experiment is.
-pub struct Progress {
+pub struct ExperimentProgress {
     bar: ProgressBar,
     /// Not a terminal: lines now and then.
     log: bool,
@@ -16,9 +16,9 @@ pub struct Progress {
     minutes: AtomicU64,
 }
 
-impl Progress {
+impl ExperimentProgress {
     /// For an experiment of so many cells and thresholds.
-    pub fn new(pieces: usize, quiet: bool) -> Progress {
+    pub fn new(pieces: usize, quiet: bool) -> ExperimentProgress {
         let person = screen::person_at_stderr() && !quiet;
         let bar = ProgressBar::no_length();
         bar.set_draw_target(match person {
@@ -27,7 +27,7 @@ impl Progress {
         });
         let style = ProgressStyle::with_template("{msg}, {human_pos} trials, {elapsed} gone");
         bar.set_style(style.expect("the template is valid"));
-        Progress {
+        ExperimentProgress {
             bar,
             log: !person && !quiet,
             pieces,

@@ -9,7 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::cli::screen::person_at_stderr;
 
-pub struct Line {
+pub struct ProgressLine {
     bar: ProgressBar,
     /// Whether a person sits at the terminal.
     pub person: bool,
@@ -18,15 +18,15 @@ pub struct Line {
     minutes: AtomicU64,
 }
 
-impl Line {
-    pub fn new(quiet: bool) -> Line {
+impl ProgressLine {
+    pub fn new(quiet: bool) -> ProgressLine {
         let person = person_at_stderr() && !quiet;
         let bar = match person {
             true => ProgressBar::new_spinner(),
             false => ProgressBar::hidden(),
         };
         let style = ProgressStyle::with_template("{wide_msg}");
-        Line {
+        ProgressLine {
             bar: bar.with_style(style.expect("the template is valid")),
             person,
             quiet,

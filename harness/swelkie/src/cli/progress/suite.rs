@@ -7,11 +7,11 @@ use crate::suite::{Case, Rung, SuiteState, Watcher, case_line};
 use swelkie_record::report::PlanSummary;
 use swelkie_text::units::{exact_duration, short_duration};
 
-use super::{Line, opening, status};
+use super::{ProgressLine, opening, status};
 
 /// Shows a suite on stderr.
 pub struct SuiteProgress {
-    line: Line,
+    line: ProgressLine,
     /// Whether a log gets a line for every case, or for those that failed alone.
     every: bool,
     /// How many cases there are; none if time says so.
@@ -40,7 +40,7 @@ impl SuiteProgress {
     }
 
     fn new(opening: &str, all: Option<u64>, quiet: bool, every: bool) -> SuiteProgress {
-        let line = Line::new(quiet);
+        let line = ProgressLine::new(quiet);
         line.say(opening);
         SuiteProgress { line, every, all }
     }

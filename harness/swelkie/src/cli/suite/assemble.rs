@@ -5,13 +5,13 @@ use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::Path;
 
-use crate::suite::file::{self, Block, File, SeedsAsked};
+use crate::suite::file::{self, File, RungBlock, SeedsAsked};
 use crate::suite::{self, Rung, SHIPPED, Seeds};
 use swelkie_text::mistake::{Mistake, Source};
 use swelkie_text::{closest, hint};
 
 use super::SuiteArguments;
-use super::keys::{Keys, Setting, said};
+use super::keys::{OptionKeys, Setting, said};
 use super::play::Suite;
 use super::rung::merged;
 use crate::cli::Failure;
@@ -36,7 +36,7 @@ pub fn assemble(arguments: &SuiteArguments, command: &[OsString]) -> Result<Suit
         false => (0..file.rungs.len()).collect(),
     };
     let directory = path.parent().unwrap_or(Path::new(""));
-    let keys = Keys::new(directory);
+    let keys = OptionKeys::new(directory);
     let mut maker = Maker {
         given: keys.given(command),
         keys,
@@ -93,7 +93,7 @@ fn conclude(source: &Source, mistakes: Vec<Mistake>, foreign: Vec<String>) -> Re
 
 /// The indices of the rungs that are played: those whose names begin so, and are wanted.
 fn chosen(file: &File, prefix: &str, only: &[String]) -> Result<Vec<usize>, Failure> {
-    let names: Vec<&str> = file.rungs.iter().map(Block::called).collect();
+    let names: Vec<&str> = file.rungs.iter().map(RungBlock::called).collect();
     let begins = |index: &usize| names[*index].starts_with(prefix);
     let begin: Vec<usize> = (0..names.len()).filter(begins).collect();
     if begin.is_empty() && !names.is_empty() {
@@ -121,7 +121,7 @@ fn chosen(file: &File, prefix: &str, only: &[String]) -> Result<Vec<usize>, Fail
 }
 
 struct Maker<'a> {
-    keys: Keys,
+    keys: OptionKeys,
     /// What the command line says goes before what the file says.
     given: Vec<Setting>,
     program: &'a OsStr,
@@ -170,7 +170,7 @@ impl Maker<'_> {
         rungs
     }
 
-    fn rung(&mut self, block: &Block, settings: &[&Setting]) -> Option<Rung> {
+    fn rung(&mut self, block: &RungBlock, settings: &[&Setting]) -> Option<Rung> {
         let seeds = |test: &TestArguments| self.seeds(block, test);
         let made = self
             .keys
@@ -192,7 +192,7 @@ impl Maker<'_> {
         })
     }
 
-    fn seeds(&self, block: &Block, test: &TestArguments) -> Seeds {
+    fn seeds(&self, block: &RungBlock, test: &TestArguments) -> Seeds {
         let file = self.file;
         let base = test.faults.seed.or(file.seed).unwrap_or(self.drawn);
         let asked = block.seeds.as_ref().or(file.defaults.seeds.as_ref());
@@ -210,7 +210,7 @@ impl Maker<'_> {
     }
 
     /// Something is wrong with the rung as a whole, or with what a key means beside others.
-    fn wrong<T>(&mut self, block: &Block, settings: &[&Setting], text: &str) -> Option<T> {
+    fn wrong<T>(&mut self, block: &RungBlock, settings: &[&Setting], text: &str) -> Option<T> {
         let name = block.called();
         if let Some((place, _)) = text.split_once(": error: ")
             && !place.contains([' ', '\n'])

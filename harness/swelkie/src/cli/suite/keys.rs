@@ -51,7 +51,7 @@ const MIXED: &str = "that of several runs would be mixed; messages.jsonl has it"
 const PATHS: [&str; 5] = ["bin", "cwd", "faults", "topology", "store"];
 
 /// The options of a test as keys.
-pub struct Keys {
+pub struct OptionKeys {
     command: clap::Command,
     /// Where the suite file is: paths are relative to it.
     directory: PathBuf,
@@ -92,15 +92,15 @@ impl Setting {
     }
 }
 
-impl Keys {
+impl OptionKeys {
     /// For a suite in this directory.
-    pub fn new(directory: &Path) -> Keys {
+    pub fn new(directory: &Path) -> OptionKeys {
         let command = clap::Command::new("rung")
             .no_binary_name(true)
             .disable_help_flag(true);
         let mut command = TestArguments::augment_args(command);
         command.build();
-        Keys {
+        OptionKeys {
             command,
             directory: directory.to_owned(),
         }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::suite::{self, Case, Limits, Rung, SuiteState, Watcher};
+use crate::suite::{self, Case, Rung, SuiteLimits, SuiteState, Watcher};
 use swelkie_views::ci;
 
 use crate::cli::arguments::{CiOutput, Sweeping};
@@ -75,7 +75,7 @@ impl Suite {
         let start = Instant::now();
         let mut reporter = Reporter::new(options.telling, &self.name, options.json)?;
         let signals = Signals::install()?;
-        let limits = Limits {
+        let limits = SuiteLimits {
             jobs: options.sweeping.jobs.unwrap_or_else(cores),
             budget: self.budget,
             fail_fast: options.fail_fast,

@@ -8,7 +8,7 @@ use crate::options::Keep;
 use crate::plan::Plan;
 use crate::suite::{Again, Rung, Seeds};
 
-use super::keys::{ARGUMENTS, Keys, Setting, first_paragraph, is_flag};
+use super::keys::{ARGUMENTS, OptionKeys, Setting, first_paragraph, is_flag};
 use crate::cli::arguments::TestArguments;
 
 /// Keys that say how runs are played or shown, not what a run is.
@@ -28,7 +28,7 @@ const INSTEAD: [(&str, &str); 3] = [
     ("store", "no-store"),
 ];
 
-impl Keys {
+impl OptionKeys {
     /// A rung with these options, played with the seeds that they ask for, and its plan. Of
     /// many runs the valid ones are not looked at.
     ///

@@ -6,11 +6,11 @@ use crate::suite::file::{RUNG, SUITE};
 use clap::{Arg, ArgAction};
 use serde_json::{Map, Value, json};
 
-use super::keys::{ARGUMENTS, Keys, value_name};
+use super::keys::{ARGUMENTS, OptionKeys, value_name};
 
 /// The JSON Schema (2020-12) of a suite file.
 pub fn schema() -> Value {
-    let keys = Keys::new(Path::new(""));
+    let keys = OptionKeys::new(Path::new(""));
     let options: Map<String, Value> = keys
         .arguments()
         .map(|(name, argument)| (name.to_owned(), option(name, argument)))

@@ -8,11 +8,11 @@ use crate::system::proc;
 use crate::system::thread::Continuation;
 
 /// Also `fdatasync`.
-pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
     match sync_file(tracer, call, call.number(0)) {
-        true => Action::Return(0),
+        true => CallAction::Return(0),
         // The kernel says what is wrong with it.
-        false => Action::Native,
+        false => CallAction::Native,
     }
 }
 
@@ -27,13 +27,13 @@ pub(crate) fn sync_file(tracer: &mut Tracer, call: &Call, fd: i32) -> bool {
 }
 
 /// Also `syncfs`.
-pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
     keep(tracer, call, Disk::sync_all);
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
 /// A file that is mapped into memory. Runtimes also ask so whether any memory is there.
-pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> CallAction {
     if call.number(2) & MS_SYNC != 0 {
         keep(tracer, call, |disk| {
             let path = proc::mapped_file(call.tid, call.argument(0));
@@ -41,22 +41,22 @@ pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> Action {
             path.map_or(Ok(()), |path| disk.sync(File::open(path)?))
         });
     }
-    Action::Native
+    CallAction::Native
 }
 
 /// Any call that writes to the descriptor which is its argument `FD`: it may have been opened to sync each.
-pub(super) fn write<const FD: usize>(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn write<const FD: usize>(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.number(FD);
     match tracer.nodes[call.node].writes_through && proc::has_flag(call.tid, fd, O_DSYNC) {
-        true => Action::Then(Continuation::Sync(fd)),
-        false => Action::Native,
+        true => CallAction::Then(Continuation::Sync(fd)),
+        false => CallAction::Native,
     }
 }
 
-pub(super) fn pwritev2(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn pwritev2(tracer: &mut Tracer, call: &Call) -> CallAction {
     match call.number(5) & (RWF_SYNC | RWF_DSYNC) {
         0 => write::<0>(tracer, call),
-        _ => Action::Then(Continuation::Sync(call.number(0))),
+        _ => CallAction::Then(Continuation::Sync(call.number(0))),
     }
 }
 

@@ -5,15 +5,15 @@ use std::net::Ipv4Addr;
 use super::*;
 use crate::system::filter::SMALL;
 use crate::system::proc;
-use crate::system::sys::{Event, Until};
-use crate::system::thread::{Continuation, Files, Results, Wait};
+use crate::system::sys::{StopReason, Until};
+use crate::system::thread::{Continuation, PolledFiles, ReadinessBuffers, Wait};
 use crate::system::vdso;
 
-pub(super) fn poll(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn poll(tracer: &mut Tracer, call: &Call) -> CallAction {
     poll_for(tracer, call, milliseconds(call, 2))
 }
 
-pub(super) fn ppoll(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn ppoll(tracer: &mut Tracer, call: &Call) -> CallAction {
     poll_for(tracer, call, span(call, 2))
 }
 
@@ -29,57 +29,69 @@ fn span(call: &Call, argument: usize) -> Option<u64> {
     (address != 0).then(|| call.timespec(address))
 }
 
-fn poll_for(tracer: &mut Tracer, call: &Call, span: Option<u64>) -> Action {
+fn poll_for(tracer: &mut Tracer, call: &Call, span: Option<u64>) -> CallAction {
     const SIZE: usize = size_of::<pollfd>();
     let (address, count) = (call.argument(0), call.argument(1) as usize);
     let mut bytes = vec![0; count.min(1 << 16) * SIZE];
     if !sys::read(call.tid, address, &mut bytes) {
-        return Action::Native;
+        return CallAction::Native;
     }
     let wanted = bytes.chunks_exact(SIZE).map(|entry| {
         let fd = i32::from_le_bytes(entry[..4].try_into().expect("4 bytes"));
         (fd, i16::from_le_bytes([entry[4], entry[5]]))
     });
     let wanted = wanted.filter(|&(fd, _)| fd >= 0).collect();
-    wait_for(tracer, call, wanted, Results::Poll { address, count }, span)
+    wait_for(
+        tracer,
+        call,
+        wanted,
+        ReadinessBuffers::Poll { address, count },
+        span,
+    )
 }
 
-pub(super) fn select(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn select(tracer: &mut Tracer, call: &Call) -> CallAction {
     let address = call.argument(4);
     let span = (address != 0).then(|| call.timeval(address));
     select_for(tracer, call, span)
 }
 
-pub(super) fn pselect6(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn pselect6(tracer: &mut Tracer, call: &Call) -> CallAction {
     select_for(tracer, call, span(call, 4))
 }
 
-fn select_for(tracer: &mut Tracer, call: &Call, span: Option<u64>) -> Action {
+fn select_for(tracer: &mut Tracer, call: &Call, span: Option<u64>) -> CallAction {
     let count = call.argument(0).min(FD_SETSIZE as u64) as usize;
     let sets = [1, 2, 3].map(|set| call.argument(set));
     let mut wanted: Vec<(i32, i16)> = Vec::new();
     for (address, events) in sets.into_iter().zip([POLLIN, POLLOUT, POLLPRI]) {
         let mut set = vec![0; count.div_ceil(8)];
         if address != 0 && !sys::read(call.tid, address, &mut set) {
-            return Action::Native;
+            return CallAction::Native;
         }
         let chosen = (0..count).filter(|fd| set[fd / 8] >> (fd % 8) & 1 != 0);
         wanted.extend(chosen.map(|fd| (fd as i32, events)));
     }
-    wait_for(tracer, call, wanted, Results::Select { sets, count }, span)
+    wait_for(
+        tracer,
+        call,
+        wanted,
+        ReadinessBuffers::Select { sets, count },
+        span,
+    )
 }
 
-pub(super) fn epoll_wait(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn epoll_wait(tracer: &mut Tracer, call: &Call) -> CallAction {
     epoll_for(tracer, call, milliseconds(call, 3))
 }
 
-pub(super) fn epoll_pwait2(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn epoll_pwait2(tracer: &mut Tracer, call: &Call) -> CallAction {
     epoll_for(tracer, call, span(call, 3))
 }
 
-fn epoll_for(tracer: &mut Tracer, call: &Call, span: Option<u64>) -> Action {
+fn epoll_for(tracer: &mut Tracer, call: &Call, span: Option<u64>) -> CallAction {
     let wanted = vec![(call.number(0), POLLIN)];
-    wait_for(tracer, call, wanted, Results::None, span)
+    wait_for(tracer, call, wanted, ReadinessBuffers::None, span)
 }
 
 /// Lets the kernel answer if it can at once.
@@ -87,42 +99,42 @@ fn wait_for(
     tracer: &mut Tracer,
     call: &Call,
     wanted: Vec<(i32, i16)>,
-    results: Results,
+    results: ReadinessBuffers,
     span: Option<u64>,
-) -> Action {
+) -> CallAction {
     if span == Some(0) {
         tracer.idle(call.node);
-        return Action::Native;
+        return CallAction::Native;
     }
     let files = tracer.files(call, wanted, results);
     let until = span.map_or(NEVER, |span| tracer.nodes[call.node].clock.after(span));
     if tracer.is_ready(call.tid, &files) {
         return match has_rest(call) {
-            true => Action::Then(Continuation::Rest(until)),
-            false => Action::Native,
+            true => CallAction::Then(Continuation::Rest(until)),
+            false => CallAction::Native,
         };
     }
-    Action::Wait(Wait::Files(files), until)
+    CallAction::Wait(Wait::Files(files), until)
 }
 
 /// Reads if there is something to read, or if the caller does not want to wait.
-fn read_from(tracer: &mut Tracer, call: &Call) -> Action {
+fn read_from(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.number(0);
-    let files = tracer.files(call, vec![(fd, POLLIN)], Results::Read);
+    let files = tracer.files(call, vec![(fd, POLLIN)], ReadinessBuffers::Read);
     let duplicate = files.duplicates.as_ref().map(|all| &all[0].0);
     let never_waits = || match duplicate {
         Some(duplicate) => sys::is_nonblocking(duplicate),
         None => proc::has_flag(call.process, fd, O_NONBLOCK),
     };
     if tracer.is_ready(call.tid, &files) || never_waits() {
-        return Action::Native;
+        return CallAction::Native;
     }
     let span = duplicate.and_then(sys::receive_timeout);
     let until = span.map_or(NEVER, |span| tracer.nodes[call.node].clock.after(span));
-    Action::Wait(Wait::Files(files), until)
+    CallAction::Wait(Wait::Files(files), until)
 }
 
-pub(super) fn read(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn read(tracer: &mut Tracer, call: &Call) -> CallAction {
     let seeks = tracer.nodes[call.node].reads_randomness;
     if seeks && proc::is_randomness(call.process, call.number(0)) {
         return give_randomness(tracer, call, call.argument(1), call.argument(2));
@@ -130,33 +142,33 @@ pub(super) fn read(tracer: &mut Tracer, call: &Call) -> Action {
     read_from(tracer, call)
 }
 
-pub(super) fn readv(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn readv(tracer: &mut Tracer, call: &Call) -> CallAction {
     read_from(tracer, call)
 }
 
-pub(super) fn recvfrom(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn recvfrom(tracer: &mut Tracer, call: &Call) -> CallAction {
     receive(tracer, call, call.number(3))
 }
 
-pub(super) fn recvmsg(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn recvmsg(tracer: &mut Tracer, call: &Call) -> CallAction {
     receive(tracer, call, call.number(2))
 }
 
-fn receive(tracer: &mut Tracer, call: &Call, flags: i32) -> Action {
+fn receive(tracer: &mut Tracer, call: &Call, flags: i32) -> CallAction {
     if flags & MSG_DONTWAIT != 0 {
-        Action::Native
+        CallAction::Native
     } else {
         read_from(tracer, call)
     }
 }
 
-pub(super) fn accept(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn accept(tracer: &mut Tracer, call: &Call) -> CallAction {
     read_from(tracer, call)
 }
 
 /// What a server says, and when, is not in our hands: a resolver, say, that is asked whether there is a newer
 /// version of a runtime.
-pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> CallAction {
     let start: [u8; 8] = call.read(call.argument(1)).unwrap_or_default();
     let family = i32::from(u16::from_ne_bytes([start[0], start[1]]));
     let port = u16::from_be_bytes([start[2], start[3]]);
@@ -166,17 +178,17 @@ pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> Action {
             Ipv4Addr::from([4, 5, 6, 7].map(|at| start[at]))
         ),
         AF_INET6 => format!("port {port}"),
-        _ => return Action::Native,
+        _ => return CallAction::Native,
     };
     // Without a port it is only asked by which way one would get there.
     if port != 0 {
         tracer.disturb(&format!("a program connected to {to}"));
     }
-    Action::Native
+    CallAction::Native
 }
 
 /// Lets the kernel write what fits, for those who would wait for more room.
-pub(super) fn write(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     let (fd, length) = (call.number(0), call.argument(2));
     if fd <= STDERR_FILENO {
         return spend(tracer, call, &[(call.argument(1), length)]);
@@ -185,18 +197,18 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> Action {
     if !may_wait || proc::has_flag(call.process, fd, O_NONBLOCK) {
         return disk::write::<0>(tracer, call);
     }
-    let files = tracer.files(call, vec![(fd, POLLOUT)], Results::None);
+    let files = tracer.files(call, vec![(fd, POLLOUT)], ReadinessBuffers::None);
     if !tracer.is_ready(call.tid, &files) {
-        return Action::Wait(Wait::Files(files), NEVER);
+        return CallAction::Wait(Wait::Files(files), NEVER);
     }
     let written = tracer.threads[&call.thread].written;
     let mut registers = call.registers;
     registers.set_argument(1, call.argument(1) + written);
     registers.set_argument(2, (length - written).min(PIPE_BUF as u64));
-    Action::Instead(registers, Continuation::Write)
+    CallAction::Instead(registers, Continuation::Write)
 }
 
-pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
     const SIZE: u64 = size_of::<iovec>() as u64;
     if call.number(0) > STDERR_FILENO {
         return disk::write::<0>(tracer, call);
@@ -209,7 +221,7 @@ pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> Action {
 
 /// Writing takes time, so that nodes that write without end do not stop the clock: a message as long as
 /// it takes to handle one, more or less. `parts` are addresses and lengths.
-fn spend(tracer: &mut Tracer, call: &Call, parts: &[(u64, u64)]) -> Action {
+fn spend(tracer: &mut Tracer, call: &Call, parts: &[(u64, u64)]) -> CallAction {
     const ROOM: u64 = 1 << 15;
     const MESSAGE: u64 = 50_000;
     const LOG: u64 = 1_000;
@@ -254,15 +266,15 @@ fn lines(call: &Call, (address, length): (u64, u64)) -> u64 {
     text.iter().filter(|&&byte| byte == b'\n').count() as u64
 }
 
-pub(super) fn open(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
     opened(tracer, call, call.argument(0), call.number(1))
 }
 
-pub(super) fn openat(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn openat(tracer: &mut Tracer, call: &Call) -> CallAction {
     opened(tracer, call, call.argument(1), call.number(2))
 }
 
-fn opened(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> Action {
+fn opened(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> CallAction {
     const TRIES: u32 = 10;
     let name = call.text(address);
     let node = &mut tracer.nodes[call.node];
@@ -280,37 +292,42 @@ fn opened(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> Action 
         let mut registers = call.registers;
         registers.set_call(SYS_memfd_create);
         registers.set_arguments([address, closes.into(), 0, 0, 0, 0]);
-        return Action::Instead(registers, Continuation::Fill(text));
+        return CallAction::Instead(registers, Continuation::Fill(text));
     } else if machine::lacks(&name) {
-        return Action::Return(-i64::from(ENOENT));
+        return CallAction::Return(-i64::from(ENOENT));
     } else if flags & O_DSYNC != 0 {
         // O_SYNC has this bit, too.
         node.writes_through = node.disk.is_some();
     }
-    Action::Native
+    CallAction::Native
 }
 
-pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> CallAction {
     give_randomness(tracer, call, call.argument(0), call.argument(1))
 }
 
-fn give_randomness(tracer: &mut Tracer, call: &Call, address: u64, length: u64) -> Action {
+fn give_randomness(tracer: &mut Tracer, call: &Call, address: u64, length: u64) -> CallAction {
     let mut bytes = vec![0; length.min(1 << 20) as usize];
     (tracer.nodes[call.node].random)(&mut bytes);
     match sys::write(call.tid, address, &bytes) {
-        true => Action::Return(bytes.len() as i64),
-        false => Action::Return(-i64::from(EFAULT)),
+        true => CallAction::Return(bytes.len() as i64),
+        false => CallAction::Return(-i64::from(EFAULT)),
     }
 }
 
 impl Tracer {
     /// What a thread is about to wait for.
-    fn files(&self, call: &Call, wanted: Vec<(i32, i16)>, results: Results) -> Files {
+    fn files(
+        &self,
+        call: &Call,
+        wanted: Vec<(i32, i16)>,
+        results: ReadinessBuffers,
+    ) -> PolledFiles {
         let handle = &self.processes[&call.process].handle;
         let duplicate = |&(fd, events)| Some((sys::duplicate(handle, fd)?, events));
         let duplicates = wanted.iter().map(duplicate).collect::<Option<Vec<_>>>();
         let duplicates = duplicates.filter(|_| !self.blind);
-        Files {
+        PolledFiles {
             wanted,
             duplicates,
             results,
@@ -318,7 +335,7 @@ impl Tracer {
     }
 
     /// Whether one of these descriptors is ready, or is none at all. The thread is about to make a call.
-    pub(crate) fn is_ready(&self, tid: Tid, files: &Files) -> bool {
+    pub(crate) fn is_ready(&self, tid: Tid, files: &PolledFiles) -> bool {
         match &files.duplicates {
             Some(duplicates) => {
                 sys::ready(duplicates.iter().map(|(fd, events)| (fd, *events))).contains(&true)
@@ -346,13 +363,13 @@ fn ask(tid: Tid, wanted: &[(i32, i16)]) -> bool {
     registers.set_arguments([address, wanted.len() as u64, 0, 0, 0, 0]);
     sys::set_registers(tid, &registers);
     sys::go_on(tid, Until::Return, 0);
-    let returned = sys::wait_only(tid) == Event::Returned;
+    let returned = sys::wait_only(tid) == StopReason::Returned;
     let ready = sys::registers(tid).result() != 0;
     // Back to where the call begins.
     let mut registers = before;
     registers.repeat_call(before.call());
     sys::set_registers(tid, &registers);
     sys::go_on(tid, Until::Event, 0);
-    let again = sys::wait_only(tid) == Event::Call;
+    let again = sys::wait_only(tid) == StopReason::Call;
     ready || !returned || !again
 }

@@ -1,14 +1,14 @@
 //! Futexes: on what threads wait for each other.
 
 use super::*;
-use crate::system::futexes::{ANY, Key};
+use crate::system::futexes::{ANY, FutexKey};
 use crate::system::proc;
 use crate::system::thread::Wait;
 
 const WAITERS: u32 = 0x8000_0000;
 const OWNER: u32 = 0x3fff_ffff;
 
-pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
     let operation = call.number(1);
     let private = operation & FUTEX_PRIVATE_FLAG != 0;
     let wall = operation & FUTEX_CLOCK_REALTIME != 0 || operation & FUTEX_CMD_MASK == FUTEX_LOCK_PI;
@@ -38,7 +38,7 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> Action {
             let until = until(tracer, plain);
             let mask = if plain { ANY } else { call.argument(5) as u32 };
             tracer.futexes.wait(key, call.thread, mask);
-            return Action::Wait(Wait::Futex, until);
+            return CallAction::Wait(Wait::Futex, until);
         }
         FUTEX_WAKE => tracer.wake(key, count, ANY),
         FUTEX_WAKE_BITSET => tracer.wake(key, count, call.argument(5) as u32),
@@ -83,7 +83,7 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> Action {
                     call.write(address, &(word | WAITERS).to_le_bytes());
                     let until = until(tracer, false);
                     tracer.futexes.wait(key, call.thread, ANY);
-                    return Action::Wait(Wait::Futex, until);
+                    return CallAction::Wait(Wait::Futex, until);
                 }
             }
             0
@@ -103,11 +103,11 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> Action {
         // Old glibcs alone ask for the rest, and do without.
         _ => return fail(ENOSYS),
     };
-    Action::Return(result as i64)
+    CallAction::Return(result as i64)
 }
 
-fn fail(error: i32) -> Action {
-    Action::Return(-i64::from(error))
+fn fail(error: i32) -> CallAction {
+    CallAction::Return(-i64::from(error))
 }
 
 /// What FUTEX_WAKE_OP makes of a word, and whether its comparison holds for the old value.
@@ -141,7 +141,7 @@ fn wake_op(operation: u32, old: u32) -> (u32, bool) {
 
 impl Tracer {
     /// Which futex an address means.
-    pub(crate) fn futex_key(&self, thread: ThreadId, address: u64, private: bool) -> Key {
+    pub(crate) fn futex_key(&self, thread: ThreadId, address: u64, private: bool) -> FutexKey {
         let thread = &self.threads[&thread];
         let shared = if private {
             None
@@ -149,13 +149,13 @@ impl Tracer {
             proc::shared_file(thread.tid, address)
         };
         match shared {
-            Some((file, place)) => Key::Shared(file, place),
-            None => Key::Private(thread.space, address),
+            Some((file, place)) => FutexKey::Shared(file, place),
+            None => FutexKey::Private(thread.space, address),
         }
     }
 
     /// Wakes threads that wait for a futex. Tells how many.
-    pub(crate) fn wake(&mut self, key: Key, count: usize, mask: u32) -> usize {
+    pub(crate) fn wake(&mut self, key: FutexKey, count: usize, mask: u32) -> usize {
         let woken = self.futexes.wake(key, count, mask);
         for &thread in &woken {
             self.finish(thread, 0);

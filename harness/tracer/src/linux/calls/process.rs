@@ -1,10 +1,10 @@
 //! Processes and threads: signals between them, their ends, and on which processor they run.
 
 use super::*;
-use crate::system::thread::{Continuation, State};
+use crate::system::thread::{Continuation, ThreadState};
 
 /// Threads and processes are born natively, until a node has more than any machine would stand.
-pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> CallAction {
     const THREADS: usize = 10_000;
     const PROCESSES: usize = 500;
     const WORK: u64 = 50;
@@ -15,52 +15,52 @@ pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> Action {
     let alike = all
         .filter(|thread| thread.node == call.node && (is_thread || thread.tid == thread.process));
     match alike.count() < if is_thread { THREADS } else { PROCESSES } {
-        true => Action::Native,
-        false => Action::Return(-i64::from(EAGAIN)),
+        true => CallAction::Native,
+        false => CallAction::Return(-i64::from(EAGAIN)),
     }
 }
 
 /// The kernel sends it. Those who wait may have to hear it.
-pub(super) fn kill(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn kill(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.nodes[call.node].signalled = true;
-    Action::Native
+    CallAction::Native
 }
 
 /// Only of SIGSEGV: see [`keep_fault_handler`](crate::system::space::keep_fault_handler).
-pub(super) fn rt_sigaction(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn rt_sigaction(tracer: &mut Tracer, call: &Call) -> CallAction {
     if let Some(action) = call.read::<32>(call.argument(1)) {
         let process = tracer.processes.get_mut(&call.process).expect("it runs");
         process.fault_handler = (action[..8] != SIG_DFL.to_le_bytes()).then_some(action);
     }
-    Action::Native
+    CallAction::Native
 }
 
 /// Asks without waiting; if no child has ended the thread waits here.
-pub(super) fn wait4(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn wait4(_: &mut Tracer, call: &Call) -> CallAction {
     wait_for_child(call, 2)
 }
 
-pub(super) fn waitid(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn waitid(_: &mut Tracer, call: &Call) -> CallAction {
     // Only by what it writes there can be told whether it found one.
     if call.argument(2) == 0 {
-        Action::Native
+        CallAction::Native
     } else {
         wait_for_child(call, 3)
     }
 }
 
-fn wait_for_child(call: &Call, flags: usize) -> Action {
+fn wait_for_child(call: &Call, flags: usize) -> CallAction {
     let wanted = call.argument(flags);
     if wanted & WNOHANG as u64 != 0 {
-        return Action::Native;
+        return CallAction::Native;
     }
     instead(call, flags, wanted | WNOHANG as u64, Continuation::Child)
 }
 
 /// Asks for a lock without waiting.
-pub(super) fn flock(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn flock(_: &mut Tracer, call: &Call) -> CallAction {
     if call.number(1) & LOCK_NB != 0 {
-        return Action::Native;
+        return CallAction::Native;
     }
     instead(
         call,
@@ -70,20 +70,20 @@ pub(super) fn flock(_: &mut Tracer, call: &Call) -> Action {
     )
 }
 
-pub(super) fn fcntl(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn fcntl(_: &mut Tracer, call: &Call) -> CallAction {
     let at_once = match call.number(1) {
         F_SETLKW => F_SETLK,
         F_OFD_SETLKW => F_OFD_SETLK,
-        _ => return Action::Native,
+        _ => return CallAction::Native,
     };
     instead(call, 1, at_once as u64, Continuation::Lock)
 }
 
 /// Makes the call with another argument.
-pub(super) fn instead(call: &Call, argument: usize, value: u64, after: Continuation) -> Action {
+pub(super) fn instead(call: &Call, argument: usize, value: u64, after: Continuation) -> CallAction {
     let mut registers = call.registers;
     registers.set_argument(argument, value);
-    Action::Instead(registers, after)
+    CallAction::Instead(registers, after)
 }
 
 /// Whether `wait4` or `waitid` found a child.
@@ -115,37 +115,37 @@ pub(crate) fn clone_arguments(tid: Tid, registers: &Registers) -> (u64, u64) {
 
 /// One thread ends. The first of a process stays as a shadow of itself while there are others, and
 /// nothing tells of its end.
-pub(super) fn exit(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn exit(tracer: &mut Tracer, call: &Call) -> CallAction {
     let others = tracer
         .threads
         .values()
         .any(|thread| thread.process == call.process && thread.tid != call.tid);
     if call.tid == call.process && others {
-        Action::Vanish
+        CallAction::Vanish
     } else {
-        Action::Native
+        CallAction::Native
     }
 }
 
-pub(super) fn exit_group(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn exit_group(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.doom(call.process);
-    Action::Native
+    CallAction::Native
 }
 
-pub(super) fn set_tid_address(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn set_tid_address(tracer: &mut Tracer, call: &Call) -> CallAction {
     let thread = tracer.threads.get_mut(&call.thread).expect("it runs");
     thread.clears = call.argument(0);
-    Action::Native
+    CallAction::Native
 }
 
-pub(super) fn getcpu(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn getcpu(_: &mut Tracer, call: &Call) -> CallAction {
     call.write(call.argument(0), &[0; 4]);
     call.write(call.argument(1), &[0; 4]);
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn uname(_: &mut Tracer, _: &Call) -> Action {
-    Action::Then(Continuation::HostName)
+pub(super) fn uname(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Then(Continuation::HostName)
 }
 
 /// Puts the machine's name in place of the real one, into what `uname` has told.
@@ -156,15 +156,15 @@ pub(crate) fn tell_host_name(call: &Call) {
     call.write(call.argument(0) + offset as u64, &name);
 }
 
-pub(super) fn sched_getaffinity(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn sched_getaffinity(tracer: &mut Tracer, call: &Call) -> CallAction {
     let explores = tracer.nodes[call.node].explorer.is_some();
     let processors = (1_u64 << crate::processors(explores)) - 1;
     call.write(call.argument(2), &processors.to_le_bytes());
-    Action::Return(8)
+    CallAction::Return(8)
 }
 
-pub(super) fn sched_setaffinity(_: &mut Tracer, _: &Call) -> Action {
-    Action::Return(0)
+pub(super) fn sched_setaffinity(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Return(0)
 }
 
 impl Tracer {
@@ -175,7 +175,7 @@ impl Tracer {
             .values_mut()
             .filter(|thread| thread.process == process)
         {
-            thread.state = State::Dying;
+            thread.state = ThreadState::Dying;
         }
     }
 }

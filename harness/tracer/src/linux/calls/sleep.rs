@@ -3,13 +3,13 @@
 use super::*;
 use crate::system::thread::Wait;
 
-pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
     let span = call.timespec(call.argument(0));
     let until = tracer.nodes[call.node].clock.after(span);
     sleep(tracer, call, until)
 }
 
-pub(super) fn clock_nanosleep(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn clock_nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
     let time = call.timespec(call.argument(2));
     let until = match call.number(1) & TIMER_ABSTIME {
         0 => tracer.nodes[call.node].clock.after(time),
@@ -18,40 +18,40 @@ pub(super) fn clock_nanosleep(tracer: &mut Tracer, call: &Call) -> Action {
     sleep(tracer, call, until)
 }
 
-fn sleep(tracer: &mut Tracer, call: &Call, until: Moment) -> Action {
+fn sleep(tracer: &mut Tracer, call: &Call, until: Moment) -> CallAction {
     match tracer.nodes[call.node].clock.rest(until) {
         0 => sched_yield(tracer, call),
-        _ => Action::Wait(Wait::Time, until),
+        _ => CallAction::Wait(Wait::Time, until),
     }
 }
 
 /// Also where a program comes that looks at its clock past the limit.
-pub(super) fn sched_yield(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn sched_yield(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.idle(call.node);
-    Action::Yield
+    CallAction::Yield
 }
 
-pub(super) fn pause(_: &mut Tracer, _: &Call) -> Action {
-    Action::Wait(Wait::Signal(None), NEVER)
+pub(super) fn pause(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Wait(Wait::Signal(None), NEVER)
 }
 
-pub(super) fn rt_sigsuspend(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn rt_sigsuspend(_: &mut Tracer, call: &Call) -> CallAction {
     let blocked = call.read(call.argument(0)).map(u64::from_le_bytes);
-    Action::Wait(Wait::Signal(blocked), NEVER)
+    CallAction::Wait(Wait::Signal(blocked), NEVER)
 }
 
-pub(super) fn rt_sigtimedwait(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn rt_sigtimedwait(tracer: &mut Tracer, call: &Call) -> CallAction {
     let wanted = call.read(call.argument(0)).map_or(0, u64::from_le_bytes);
     let until = match call.argument(2) {
         0 => NEVER,
         span => tracer.nodes[call.node].clock.after(call.timespec(span)),
     };
-    Action::Wait(Wait::Signal(Some(!wanted)), until)
+    CallAction::Wait(Wait::Signal(Some(!wanted)), until)
 }
 
 /// The kernel would take up a wait in its own time.
-pub(super) fn restart_syscall(_: &mut Tracer, _: &Call) -> Action {
-    Action::Return(-i64::from(EINTR))
+pub(super) fn restart_syscall(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Return(-i64::from(EINTR))
 }
 
 #[allow(non_upper_case_globals, reason = "the names are those of libc")]

@@ -3,7 +3,7 @@
 use super::*;
 use crate::system::machine::TICK;
 
-pub(super) fn clock_gettime(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn clock_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let now = tracer.nodes[call.node].clock.look();
     let time = match call.number(0) {
         clock if is_wall(clock) => now + tracer.nodes[call.node].clock.wall,
@@ -16,48 +16,48 @@ pub(super) fn clock_gettime(tracer: &mut Tracer, call: &Call) -> Action {
         _ => now - Clock::START,
     };
     call.write(call.argument(1), &time_bytes(time, 1));
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn clock_getres(_: &mut Tracer, call: &Call) -> Action {
+pub(super) fn clock_getres(_: &mut Tracer, call: &Call) -> CallAction {
     call.write(call.argument(1), &time_bytes(1, 1));
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn gettimeofday(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn gettimeofday(tracer: &mut Tracer, call: &Call) -> CallAction {
     let clock = &mut tracer.nodes[call.node].clock;
     let time = clock.look() + clock.wall;
     call.write(call.argument(0), &time_bytes(time, 1_000));
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn time(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn time(tracer: &mut Tracer, call: &Call) -> CallAction {
     let clock = &mut tracer.nodes[call.node].clock;
     let seconds = (clock.look() + clock.wall) / SECOND;
     call.write(call.argument(0), &seconds.to_le_bytes());
-    Action::Return(seconds.cast_signed())
+    CallAction::Return(seconds.cast_signed())
 }
 
-pub(super) fn times(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn times(tracer: &mut Tracer, call: &Call) -> CallAction {
     let now = tracer.nodes[call.node].clock.look();
     let mut used = [0; 32];
     used[..8].copy_from_slice(&((now - Clock::START) / TICK).to_le_bytes());
     call.write(call.argument(0), &used);
-    Action::Return((now / TICK).cast_signed())
+    CallAction::Return((now / TICK).cast_signed())
 }
 
-pub(super) fn getrusage(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn getrusage(tracer: &mut Tracer, call: &Call) -> CallAction {
     const MEMORY: std::ops::Range<usize> = 32..40;
     let now = tracer.nodes[call.node].clock.look();
     let mut used = [0; 144];
     used[..16].copy_from_slice(&time_bytes(now - Clock::START, 1_000));
     used[MEMORY].copy_from_slice(&20_000_u64.to_le_bytes());
     call.write(call.argument(1), &used);
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
 /// The same machine for every program: runtimes choose the size of their heaps by it.
-pub(super) fn sysinfo(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn sysinfo(tracer: &mut Tracer, call: &Call) -> CallAction {
     let now = tracer.nodes[call.node].clock.look();
     let mut info = [0; 112];
     let mut set = |at: usize, value: u64| info[at..at + 8].copy_from_slice(&value.to_le_bytes());
@@ -67,5 +67,5 @@ pub(super) fn sysinfo(tracer: &mut Tracer, call: &Call) -> Action {
     set(80, 100); // processes
     set(104, 1); // all in units of one byte
     call.write(call.argument(0), &info);
-    Action::Return(0)
+    CallAction::Return(0)
 }

@@ -38,14 +38,14 @@ fn name(call: &Call, id: Id) -> Name {
     }
 }
 
-pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.number(0);
     let handle = &tracer.processes[&call.process].handle;
     let Some(timer) = sys::duplicate(handle, fd) else {
         if tracer.blind {
             tracer.disturb("a timer's descriptor followed the real clock");
         }
-        return Action::Native;
+        return CallAction::Native;
     };
     let name = name(call, Id::Descriptor(fd));
     let (interval, time) = read(call, call.argument(2), 1);
@@ -60,10 +60,10 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> Action {
         0 => node.timers.stop(name),
         _ => node.timers.set(name, until, interval, Alarm::Ready(timer)),
     }
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
     tell(
         tracer,
         call,
@@ -71,12 +71,12 @@ pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> Action {
         call.argument(1),
         1,
     );
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
 /// The kernel makes it, and never hears when it is to end.
-pub(super) fn timer_create(_: &mut Tracer, _: &Call) -> Action {
-    Action::Then(Continuation::TimerMade)
+pub(super) fn timer_create(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Then(Continuation::TimerMade)
 }
 
 /// A timer was made: what is it to do?
@@ -111,10 +111,10 @@ pub(crate) fn made(tracer: &mut Tracer, call: &Call) {
         .insert(id.cast_signed(), (thread, signal, call.number(0)));
 }
 
-pub(super) fn timer_settime(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn timer_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let id = call.number(0);
     let Some(&(thread, signal, clock)) = tracer.processes[&call.process].timers.get(&id) else {
-        return Action::Return(-i64::from(EINVAL));
+        return CallAction::Return(-i64::from(EINVAL));
     };
     let name = name(call, Id::Posix(id));
     let (interval, time) = read(call, call.argument(2), 1);
@@ -131,10 +131,10 @@ pub(super) fn timer_settime(tracer: &mut Tracer, call: &Call) -> Action {
             .timers
             .set(name, until, interval, Alarm::Signal(thread, signal)),
     }
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
     tell(
         tracer,
         call,
@@ -142,10 +142,10 @@ pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> Action {
         call.argument(1),
         1,
     );
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn timer_delete(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn timer_delete(tracer: &mut Tracer, call: &Call) -> CallAction {
     let id = call.number(0);
     tracer.nodes[call.node]
         .timers
@@ -156,10 +156,10 @@ pub(super) fn timer_delete(tracer: &mut Tracer, call: &Call) -> Action {
         .expect("it runs")
         .timers
         .remove(&id);
-    Action::Native
+    CallAction::Native
 }
 
-pub(super) fn setitimer(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn setitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
     let which = call.number(0);
     let signal = match which {
         0 => SIGALRM,
@@ -173,10 +173,10 @@ pub(super) fn setitimer(tracer: &mut Tracer, call: &Call) -> Action {
     };
     tell(tracer, call, name, call.argument(2), 1_000);
     set_interval(tracer, call, name, interval, span, signal);
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
     tell(
         tracer,
         call,
@@ -184,10 +184,10 @@ pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> Action {
         call.argument(1),
         1_000,
     );
-    Action::Return(0)
+    CallAction::Return(0)
 }
 
-pub(super) fn alarm(tracer: &mut Tracer, call: &Call) -> Action {
+pub(super) fn alarm(tracer: &mut Tracer, call: &Call) -> CallAction {
     let name = name(call, Id::Interval(0));
     let node = &tracer.nodes[call.node];
     let timer = node.timers.get(name);
@@ -200,7 +200,7 @@ pub(super) fn alarm(tracer: &mut Tracer, call: &Call) -> Action {
         u64::from(call.argument(0) as u32) * SECOND,
         SIGALRM,
     );
-    Action::Return(rest.div_ceil(SECOND).cast_signed())
+    CallAction::Return(rest.div_ceil(SECOND).cast_signed())
 }
 
 fn set_interval(

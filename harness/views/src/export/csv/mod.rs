@@ -17,7 +17,7 @@ mod tables;
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-use super::Source;
+use super::ExportSource;
 
 /// A table that can be had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,8 +91,12 @@ impl Series {
 ///
 /// # Errors
 /// What reading and writing give.
-pub fn write(source: &Source, series: Series, out: &mut dyn Write) -> io::Result<Vec<String>> {
-    let mut table = Table::new(out);
+pub fn write(
+    source: &ExportSource,
+    series: Series,
+    out: &mut dyn Write,
+) -> io::Result<Vec<String>> {
+    let mut table = CsvTable::new(out);
     let mut notes = Vec::new();
     match series {
         Series::Operations => tables::operations(source, &mut table)?,
@@ -108,13 +112,13 @@ pub fn write(source: &Source, series: Series, out: &mut dyn Write) -> io::Result
 }
 
 /// A table in the making.
-struct Table<W: Write> {
+struct CsvTable<W: Write> {
     csv: csv::Writer<W>,
 }
 
-impl<W: Write> Table<W> {
-    fn new(out: W) -> Table<W> {
-        Table {
+impl<W: Write> CsvTable<W> {
+    fn new(out: W) -> CsvTable<W> {
+        CsvTable {
             csv: csv::Writer::from_writer(out),
         }
     }
@@ -125,16 +129,16 @@ impl<W: Write> Table<W> {
         Ok(self.csv.write_record(names)?)
     }
 
-    fn row<'a>(&mut self, cells: impl IntoIterator<Item = Cell<'a>>) -> io::Result<()> {
+    fn row<'a>(&mut self, cells: impl IntoIterator<Item = CsvCell<'a>>) -> io::Result<()> {
         for cell in cells {
             match cell {
-                Cell::Text(text) => self.csv.write_field(defused(&text).as_bytes())?,
-                Cell::Whole(number) => {
+                CsvCell::Text(text) => self.csv.write_field(defused(&text).as_bytes())?,
+                CsvCell::Whole(number) => {
                     self.csv.write_field(itoa::Buffer::new().format(number))?;
                 }
-                Cell::Number(number) => self.csv.write_field(number.to_string())?,
-                Cell::Flag(flag) => self.csv.write_field(if flag { "true" } else { "false" })?,
-                Cell::Empty => self.csv.write_field("")?,
+                CsvCell::Number(number) => self.csv.write_field(number.to_string())?,
+                CsvCell::Flag(flag) => self.csv.write_field(if flag { "true" } else { "false" })?,
+                CsvCell::Empty => self.csv.write_field("")?,
             }
         }
         Ok(self.csv.write_record(None::<&[u8]>)?)
@@ -142,7 +146,7 @@ impl<W: Write> Table<W> {
 }
 
 /// What stands in a cell.
-enum Cell<'a> {
+enum CsvCell<'a> {
     Text(Cow<'a, str>),
     Whole(u64),
     Number(f64),
@@ -150,42 +154,42 @@ enum Cell<'a> {
     Empty,
 }
 
-impl<'a> From<&'a str> for Cell<'a> {
-    fn from(text: &'a str) -> Cell<'a> {
-        Cell::Text(text.into())
+impl<'a> From<&'a str> for CsvCell<'a> {
+    fn from(text: &'a str) -> CsvCell<'a> {
+        CsvCell::Text(text.into())
     }
 }
 
-impl From<String> for Cell<'_> {
+impl From<String> for CsvCell<'_> {
     fn from(text: String) -> Self {
-        Cell::Text(text.into())
+        CsvCell::Text(text.into())
     }
 }
 
-impl From<u64> for Cell<'_> {
+impl From<u64> for CsvCell<'_> {
     fn from(number: u64) -> Self {
-        Cell::Whole(number)
+        CsvCell::Whole(number)
     }
 }
 
-impl From<f64> for Cell<'_> {
+impl From<f64> for CsvCell<'_> {
     fn from(number: f64) -> Self {
         match number.is_finite() {
-            true => Cell::Number(number),
-            false => Cell::Empty,
+            true => CsvCell::Number(number),
+            false => CsvCell::Empty,
         }
     }
 }
 
-impl From<bool> for Cell<'_> {
+impl From<bool> for CsvCell<'_> {
     fn from(flag: bool) -> Self {
-        Cell::Flag(flag)
+        CsvCell::Flag(flag)
     }
 }
 
-impl<'a, T: Into<Cell<'a>>> From<Option<T>> for Cell<'a> {
-    fn from(value: Option<T>) -> Cell<'a> {
-        value.map_or(Cell::Empty, Into::into)
+impl<'a, T: Into<CsvCell<'a>>> From<Option<T>> for CsvCell<'a> {
+    fn from(value: Option<T>) -> CsvCell<'a> {
+        value.map_or(CsvCell::Empty, Into::into)
     }
 }
 

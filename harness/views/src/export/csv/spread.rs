@@ -7,12 +7,12 @@ use swelkie_checkers::{History, Nanos, Outcome, Value};
 use swelkie_record::propagation::{Follow, Propagation};
 
 use super::tables::millis;
-use super::{Cell, Table};
-use crate::export::Source;
+use super::{CsvCell, CsvTable};
+use crate::export::ExportSource;
 
 /// The paths of all elements; none if no messages were recorded. With what the reader
 /// should know.
-fn followed(source: &Source) -> io::Result<(Option<Propagation>, Vec<String>)> {
+fn followed(source: &ExportSource) -> io::Result<(Option<Propagation>, Vec<String>)> {
     if !source.has_messages() {
         return Ok((None, Vec::new()));
     }
@@ -31,8 +31,8 @@ fn followed(source: &Source) -> io::Result<(Option<Propagation>, Vec<String>)> {
 }
 
 pub(super) fn propagation<W: Write>(
-    source: &Source,
-    table: &mut Table<W>,
+    source: &ExportSource,
+    table: &mut CsvTable<W>,
 ) -> io::Result<Vec<String>> {
     table.names([
         "element", "node", "life", "time_ns", "hops", "src", "message",
@@ -65,7 +65,10 @@ struct Added {
     outcome: &'static str,
 }
 
-pub(super) fn elements<W: Write>(source: &Source, table: &mut Table<W>) -> io::Result<Vec<String>> {
+pub(super) fn elements<W: Write>(
+    source: &ExportSource,
+    table: &mut CsvTable<W>,
+) -> io::Result<Vec<String>> {
     table.names([
         "element",
         "node",
@@ -91,9 +94,9 @@ pub(super) fn elements<W: Write>(source: &Source, table: &mut Table<W>) -> io::R
         let last = first.clone().max_by_key(|(at, _)| *at);
         let reached = first.count() as u64;
         let all = last.filter(|_| reached == nodes);
-        let reached: Cell = match propagation {
+        let reached: CsvCell = match propagation {
             Some(_) => reached.into(),
-            None => Cell::Empty,
+            None => CsvCell::Empty,
         };
         table.row([
             text.into(),

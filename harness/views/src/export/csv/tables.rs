@@ -7,16 +7,16 @@ use swelkie_checkers::{Figure, Nanos};
 use swelkie_nodes::Time;
 use swelkie_record::archive::{MessageOutcome, NONE, Role};
 
-use super::{Cell, Table};
-use crate::export::Source;
+use super::{CsvCell, CsvTable};
+use crate::export::ExportSource;
 
-type Out<'a, W> = &'a mut Table<W>;
+type Out<'a, W> = &'a mut CsvTable<W>;
 
 pub(super) fn millis(nanos: Nanos) -> f64 {
     nanos as f64 / 1e6
 }
 
-pub(super) fn operations<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
+pub(super) fn operations<W: Write>(source: &ExportSource, table: Out<W>) -> io::Result<()> {
     table.names([
         "op",
         "process",
@@ -65,7 +65,7 @@ pub(super) fn operations<W: Write>(source: &Source, table: Out<W>) -> io::Result
 
 /// What became of a message: a word, the reason of a drop, the fault behind it.
 fn fate<'a>(
-    source: &'a Source,
+    source: &'a ExportSource,
     fate: MessageOutcome,
 ) -> (&'static str, Option<&'a str>, Option<&'a str>) {
     let messages = &source.messages;
@@ -79,7 +79,7 @@ fn fate<'a>(
     }
 }
 
-pub(super) fn messages<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
+pub(super) fn messages<W: Write>(source: &ExportSource, table: Out<W>) -> io::Result<()> {
     table.names([
         "id",
         "copy",
@@ -123,7 +123,7 @@ pub(super) fn messages<W: Write>(source: &Source, table: Out<W>) -> io::Result<(
     Ok(())
 }
 
-pub(super) fn faults<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
+pub(super) fn faults<W: Write>(source: &ExportSource, table: Out<W>) -> io::Result<()> {
     table.names([
         "name", "action", "summary", "began_ns", "ended_ns", "touched", "on_links", "nodes",
         "notes",
@@ -153,10 +153,10 @@ pub(super) fn faults<W: Write>(source: &Source, table: Out<W>) -> io::Result<()>
     Ok(())
 }
 
-pub(super) fn figures<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
+pub(super) fn figures<W: Write>(source: &ExportSource, table: Out<W>) -> io::Result<()> {
     table.names(["figure", "value", "unit"])?;
     for (name, figure) in &source.archive.report.figures.0 {
-        let (value, unit): (Cell, _) = match *figure {
+        let (value, unit): (CsvCell, _) = match *figure {
             Figure::Count(count) => (count.into(), ""),
             Figure::Number(number) => (number.into(), ""),
             Figure::Duration(nanos) => (millis(nanos).into(), "ms"),
@@ -176,7 +176,7 @@ struct Carried {
     dropped: u64,
 }
 
-pub(super) fn links<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
+pub(super) fn links<W: Write>(source: &ExportSource, table: Out<W>) -> io::Result<()> {
     table.names([
         "src",
         "dest",
@@ -222,7 +222,7 @@ pub(super) fn links<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> 
 }
 
 /// Of a run that kept no messages: what its report counted.
-fn reported_links<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
+fn reported_links<W: Write>(source: &ExportSource, table: Out<W>) -> io::Result<()> {
     for link in &source.archive.report.links {
         table.row([
             (&*link.src).into(),
@@ -230,9 +230,9 @@ fn reported_links<W: Write>(source: &Source, table: Out<W>) -> io::Result<()> {
             "servers".into(),
             link.messages.into(),
             link.bytes.into(),
-            Cell::Empty,
-            Cell::Empty,
-            Cell::Empty,
+            CsvCell::Empty,
+            CsvCell::Empty,
+            CsvCell::Empty,
         ])?;
     }
     Ok(())

@@ -11,12 +11,12 @@ use swelkie_text::{counted, excerpt};
 use super::{AddRequest, Following, LastRead, stops, tree};
 use crate::show::Screen;
 use crate::show::glyphs::Glyphs;
-use crate::summary::{BAD, FAINT, GOOD, Page, TITLE, safe};
+use crate::summary::{BAD, FAINT, GOOD, SummaryWriter, TITLE, safe};
 
 /// The path of an element as a page, `all` with every arrival.
 #[must_use]
 pub fn page(following: &Following, screen: &Screen, all: bool) -> String {
-    let mut page = Page::new(screen.color);
+    let mut page = SummaryWriter::new(screen.color);
     let element = excerpt(following.element.as_bytes(), 200);
     let about = match &following.node {
         None => String::new(),
@@ -48,7 +48,7 @@ pub(super) fn moment(at: Nanos) -> String {
     Time(at).to_string()
 }
 
-fn tell_asked(page: &mut Page, asked: &AddRequest) {
+fn tell_asked(page: &mut SummaryWriter, asked: &AddRequest) {
     let (client, node) = (safe(&asked.client), safe(&asked.node));
     page.fact(
         "asked",
@@ -106,7 +106,7 @@ pub(super) fn told(dropped: &Dropped) -> String {
 }
 
 /// How many nodes have it, how many copies were redundant.
-fn totals(page: &mut Page, following: &Following, path: &Path) {
+fn totals(page: &mut SummaryWriter, following: &Following, path: &Path) {
     let shown = |place: &&Presence| {
         following
             .node
@@ -153,7 +153,7 @@ fn totals(page: &mut Page, following: &Following, path: &Path) {
 }
 
 /// Who shows it in the end.
-fn reads(page: &mut Page, following: &Following) {
+fn reads(page: &mut SummaryWriter, following: &Following) {
     let mut rows: [Vec<&LastRead>; 3] = Default::default();
     for read in &following.last_reads {
         let row = match read.shows_it {

@@ -7,10 +7,10 @@ use swelkie_text::{counted, excerpt};
 
 use super::Following;
 use super::page::{moment, told};
-use crate::summary::{BAD, DOUBTFUL, FAINT, GOOD, Page, TITLE, safe};
+use crate::summary::{BAD, DOUBTFUL, FAINT, GOOD, SummaryWriter, TITLE, safe};
 
 /// The nodes and services where it is missing, and why.
-pub(super) fn draw(page: &mut Page, following: &Following, path: &Path) {
+pub(super) fn draw(page: &mut SummaryWriter, following: &Following, path: &Path) {
     let asked = &following.asked;
     if !asked.is_empty() && asked.iter().all(|one| one.ended == "fail") {
         page.gap();
@@ -54,7 +54,7 @@ fn is_of_interest(following: &Following, place: &Presence) -> bool {
 }
 
 /// A place that does not have it.
-fn one(page: &mut Page, following: &Following, path: &Path, place: &Presence) {
+fn one(page: &mut SummaryWriter, following: &Following, path: &Path, place: &Presence) {
     page.gap();
     let name = page.paint(&safe(place.name.as_str()), TITLE);
     let meant = is_meant(following, place);
@@ -97,7 +97,7 @@ fn untold<'a>(following: &Following, path: &'a Path) -> Vec<&'a Presence> {
 
 /// `never got it`, or when it had it and when it was started again.
 fn standing(
-    page: &Page,
+    page: &SummaryWriter,
     following: &Following,
     path: &Path,
     place: &Presence,

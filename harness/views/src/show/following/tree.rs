@@ -10,7 +10,7 @@ use swelkie_text::{InsertAll as _, counted};
 
 use super::Following;
 use super::page::{moment, told};
-use crate::summary::{FAINT, Page, safe};
+use crate::summary::{FAINT, SummaryWriter, safe};
 
 /// Lines of the tree, unless all are wanted.
 const LINES: usize = 100;
@@ -42,7 +42,7 @@ struct Branch {
 
 /// The arrivals as a tree, drawn by `limbs`: a branch, the last branch, a trunk.
 pub(super) fn draw(
-    page: &mut Page,
+    page: &mut SummaryWriter,
     following: &Following,
     path: &Path,
     limbs: [&'static str; 3],

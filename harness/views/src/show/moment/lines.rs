@@ -5,15 +5,15 @@ use std::io::{self, BufRead};
 use swelkie_checkers::Nanos;
 use swelkie_nodes::Header;
 use swelkie_record::archive::HistoryLine;
-use swelkie_record::journal::{self, InFlight, Lines, Message, Record};
+use swelkie_record::journal::{self, InFlight, Lines, Record, SentMessage};
 
-use super::{Event, Window};
+use super::{LoggedEvent, Window};
 
 /// So much of a body is kept.
 const BODY: usize = 4096;
 
 /// What is remembered of a message in flight.
-struct Sent {
+struct PendingMessage {
     at: Nanos,
     src: String,
     dest: String,
@@ -24,7 +24,7 @@ struct Sent {
 pub(super) fn messages(
     source: impl BufRead,
     window: &Window,
-    mut tell: impl FnMut(Event),
+    mut tell: impl FnMut(LoggedEvent),
 ) -> io::Result<Nanos> {
     let mut in_flight = InFlight::default();
     let (mut lines, mut last) = (Lines::new(source), 0);
@@ -53,10 +53,10 @@ pub(super) fn messages(
     Ok(last)
 }
 
-fn sent(at: Nanos, message: &Message) -> Sent {
+fn sent(at: Nanos, message: &SentMessage) -> PendingMessage {
     let header = (message.body)
         .and_then(|body| serde_json::from_str::<Header>(str::from_utf8(body).ok()?).ok());
-    Sent {
+    PendingMessage {
         at,
         src: message.src.to_string(),
         dest: message.dest.to_string(),
@@ -64,9 +64,9 @@ fn sent(at: Nanos, message: &Message) -> Sent {
     }
 }
 
-fn event(record: &Record, sent: Option<&mut Sent>) -> Option<Event> {
+fn event(record: &Record, sent: Option<&mut PendingMessage>) -> Option<LoggedEvent> {
     if let journal::Event::Omit(what) = &record.event {
-        return Some(Event {
+        return Some(LoggedEvent {
             time_ns: record.at,
             event: "omit".to_owned(),
             from: "journal".to_owned(),
@@ -96,7 +96,7 @@ fn event(record: &Record, sent: Option<&mut Sent>) -> Option<Event> {
         }
         journal::Event::Omit(_) => return None,
     };
-    Some(Event {
+    Some(LoggedEvent {
         time_ns: record.at,
         event: event.to_owned(),
         from: sent.src.clone(),
@@ -115,7 +115,7 @@ fn ago(now: Nanos, then: Nanos) -> String {
 pub(super) fn history(
     mut source: impl BufRead,
     window: &Window,
-    mut tell: impl FnMut(Event),
+    mut tell: impl FnMut(LoggedEvent),
 ) -> io::Result<Nanos> {
     let (mut text, mut last) = (Vec::new(), 0);
     loop {
@@ -137,11 +137,11 @@ pub(super) fn history(
     }
 }
 
-fn operation(line: HistoryLine) -> Event {
+fn operation(line: HistoryLine) -> LoggedEvent {
     let value = line.value.get();
     let Some(op) = line.op else {
         let what = line.summary();
-        return Event {
+        return LoggedEvent {
             time_ns: line.time,
             event: line.f.into_owned(),
             from: line.fault.unwrap_or_default().into_owned(),
@@ -158,7 +158,7 @@ fn operation(line: HistoryLine) -> Event {
         None if value == "null" => String::new(),
         None => value,
     };
-    Event {
+    LoggedEvent {
         time_ns: line.time,
         event: line.kind.into_owned(),
         from: line.client.into_owned(),

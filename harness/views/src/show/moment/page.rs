@@ -5,14 +5,14 @@ use std::borrow::Cow;
 use swelkie_checkers::Nanos;
 use swelkie_text::{excerpt, grouped};
 
-use super::{Event, Log, Window};
+use super::{LogWindow, LoggedEvent, Window};
 use crate::show::Screen;
-use crate::summary::{BAD, FAINT, HINT, Page, TITLE, safe};
+use crate::summary::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
 
 /// The log of a window.
 #[must_use]
-pub fn page(log: &Log, window: &Window, screen: &Screen) -> String {
-    let mut page = Page::new(screen.color);
+pub fn page(log: &LogWindow, window: &Window, screen: &Screen) -> String {
+    let mut page = SummaryWriter::new(screen.color);
     let about = match window.node {
         None => String::new(),
         Some(node) => format!(", what concerns {}", safe(node)),
@@ -21,7 +21,7 @@ pub fn page(log: &Log, window: &Window, screen: &Screen) -> String {
     let title = page.paint(&title, TITLE);
     page.line(&title);
     more(&mut page, log.left_out_before, "before");
-    let ends = |event: &Event| match &event.to {
+    let ends = |event: &LoggedEvent| match &event.to {
         Some(to) => format!("{} → {}", safe(&event.from), safe(to)),
         None => safe(&event.from),
     };
@@ -69,7 +69,7 @@ pub fn page(log: &Log, window: &Window, screen: &Screen) -> String {
     screen.finish(page)
 }
 
-fn more(page: &mut Page, count: u64, side: &str) {
+fn more(page: &mut SummaryWriter, count: u64, side: &str) {
     if count > 0 {
         let text = format!(
             "… {} more {side} these: --limit, --node, a shorter --for",
@@ -81,7 +81,7 @@ fn more(page: &mut Page, count: u64, side: &str) {
 }
 
 /// `message 12 gossip {…}`, in so many columns.
-fn about_event(event: &Event, room: usize) -> String {
+fn about_event(event: &LoggedEvent, room: usize) -> String {
     let number = match (event.number, &*event.event) {
         (None, _) => String::new(),
         (Some(number), "invoke" | "ok" | "fail" | "info") => format!("operation {number} "),
@@ -105,7 +105,7 @@ fn about_event(event: &Event, room: usize) -> String {
 }
 
 /// A body whose type stands before it already, as most write it.
-fn without_type(event: &Event) -> Cow<'_, str> {
+fn without_type(event: &LoggedEvent) -> Cow<'_, str> {
     let head = format!("{{\"type\":\"{}\"", event.kind);
     match event.text.strip_prefix(&head) {
         Some(rest) => Cow::Owned(format!("{{{}", rest.strip_prefix(',').unwrap_or(rest))),

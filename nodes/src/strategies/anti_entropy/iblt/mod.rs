@@ -31,18 +31,20 @@ mod table;
 
 use std::convert::Infallible;
 
-use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary};
+use super::{
+    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary,
+};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
 use table::{CELL, PARTS};
 
-pub use table::Table;
+pub use table::IbltTable;
 
 /// The digest that is an invertible table. See the module.
 #[derive(Clone, Debug)]
 pub struct Iblt {
     /// Of the whole set, as large as was ever asked for; none as long as none was.
-    own: Option<Table>,
+    own: Option<IbltTable>,
     /// Of the first table of an exchange.
     rows: usize,
 }
@@ -51,7 +53,7 @@ pub struct Iblt {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sketch {
     /// Of the whole set.
-    Table(Table),
+    Table(IbltTable),
     /// The keys of the whole set, or a part of it.
     Listing(Listing),
 }
@@ -67,13 +69,13 @@ fn most_rows(words: usize) -> usize {
 
 impl Iblt {
     /// The table of the whole set with so many rows.
-    fn table(&mut self, rows: usize, cx: &Context<Entropy<Self>>) -> Table {
+    fn table(&mut self, rows: usize, cx: &Context<Entropy<Self>>) -> IbltTable {
         if let Some(own) = &self.own
             && own.rows() >= rows
         {
             return own.fold(rows);
         }
-        let mut table = Table::new(rows);
+        let mut table = IbltTable::new(rows);
         cx.known().for_each(|rumor| table.insert(cx.key(rumor)));
         self.own.insert(table).clone()
     }
@@ -85,7 +87,7 @@ impl Iblt {
         flow: Flow,
         own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Sketch>,
+        out: &mut DigestReply<Sketch>,
     ) {
         let most = most_rows(cx.config().batch).max(self.rows);
         if rows > most || own.count as usize * size_of::<u64>() <= rows * PARTS * CELL {
@@ -151,7 +153,7 @@ impl Digest for Iblt {
         flow: Flow,
         own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Sketch>,
+        out: &mut DigestReply<Sketch>,
     ) {
         self.describe(self.rows, flow, own, cx, out);
     }
@@ -162,7 +164,7 @@ impl Digest for Iblt {
         theirs: &Sketch,
         own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Sketch>,
+        out: &mut DigestReply<Sketch>,
     ) {
         let theirs = match theirs {
             Sketch::Table(table) => table,
@@ -202,7 +204,7 @@ impl Wire for Sketch {
 
     fn read(kind: &str, body: &mut Reader) -> Option<Self> {
         if kind == "table" {
-            return Table::from_bytes(&body.bytes("cells")?).map(Sketch::Table);
+            return IbltTable::from_bytes(&body.bytes("cells")?).map(Sketch::Table);
         }
         Listing::read(kind, body).map(Sketch::Listing)
     }
@@ -280,15 +282,15 @@ mod tests {
         let mut net = Net::<Iblt>::new("iblt", 2, 2, 200);
         net.start();
         (0..200).for_each(|rumor| net.broadcast(0, rumor));
-        let mut table = Table::new(16);
+        let mut table = IbltTable::new(16);
         (0..50).for_each(|key| table.insert(key));
         let mut bytes = table.to_bytes();
         bytes.iter_mut().step_by(5).for_each(|byte| *byte ^= 0x55);
         // One key that seems to be there, and that nobody has.
-        let mut alone = Table::new(16);
+        let mut alone = IbltTable::new(16);
         alone.insert(12345);
         for table in [
-            Table::from_bytes(&bytes).expect("of the right length"),
+            IbltTable::from_bytes(&bytes).expect("of the right length"),
             alone,
         ] {
             let digest = Sketch::Table(table);

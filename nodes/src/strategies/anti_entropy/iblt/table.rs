@@ -26,13 +26,13 @@ pub const MOST_ROWS: usize = 1 << 20;
 
 /// A set of keys, or the difference of two. See the module.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Table {
+pub struct IbltTable {
     /// One part after the other.
-    cells: Vec<Cell>,
+    cells: Vec<IbltCell>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Cell {
+struct IbltCell {
     keys: u64,
     checks: u32,
     /// Modulo 2^16: only whether it is 1 or −1 is asked, and the checks confirm it.
@@ -54,7 +54,7 @@ fn check(key: u64) -> u32 {
     (weight(key) >> 32) as u32
 }
 
-impl Cell {
+impl IbltCell {
     fn add(&mut self, key: u64, count: i16) {
         self.keys ^= key;
         self.checks ^= check(key);
@@ -62,7 +62,7 @@ impl Cell {
     }
 
     fn is_empty(&self) -> bool {
-        *self == Cell::default()
+        *self == IbltCell::default()
     }
 
     fn has_one(&self) -> bool {
@@ -70,12 +70,12 @@ impl Cell {
     }
 }
 
-impl Table {
+impl IbltTable {
     /// Of the empty set; `rows` is a power of two.
-    pub fn new(rows: usize) -> Table {
+    pub fn new(rows: usize) -> IbltTable {
         debug_assert!(rows.is_power_of_two() && rows <= MOST_ROWS);
-        Table {
-            cells: vec![Cell::default(); rows * PARTS],
+        IbltTable {
+            cells: vec![IbltCell::default(); rows * PARTS],
         }
     }
 
@@ -96,8 +96,8 @@ impl Table {
     }
 
     /// The table of the same set with fewer rows, a power of two.
-    pub fn fold(&self, rows: usize) -> Table {
-        let mut folded = Table::new(rows);
+    pub fn fold(&self, rows: usize) -> IbltTable {
+        let mut folded = IbltTable::new(rows);
         let parts = self.cells.chunks(self.rows());
         for (from, into) in parts.zip(folded.cells.chunks_mut(rows)) {
             for (at, cell) in from.iter().enumerate() {
@@ -111,7 +111,7 @@ impl Table {
     }
 
     /// The table of what is in one of two sets only; both have the same rows.
-    pub fn minus(mut self, other: &Table) -> Table {
+    pub fn minus(mut self, other: &IbltTable) -> IbltTable {
         for (cell, theirs) in self.cells.iter_mut().zip(&other.cells) {
             cell.keys ^= theirs.keys;
             cell.checks ^= theirs.checks;
@@ -134,7 +134,7 @@ impl Table {
         let mut ripe: Vec<usize> = (0..self.cells.len()).collect();
         let mut left = self.cells.len();
         while let Some(at) = ripe.pop() {
-            let Cell {
+            let IbltCell {
                 keys: key, count, ..
             } = self.cells[at];
             if !self.cells[at].has_one() || !positions(key, rows).contains(&at) {
@@ -150,7 +150,10 @@ impl Table {
             self.add(key, count.wrapping_neg());
             ripe.extend(positions(key, rows));
         }
-        self.cells.iter().all(Cell::is_empty).then_some(differences)
+        self.cells
+            .iter()
+            .all(IbltCell::is_empty)
+            .then_some(differences)
     }
 
     /// As it travels: per cell count, keys and checks, little-endian.
@@ -165,7 +168,7 @@ impl Table {
     }
 
     /// Reads it back; none if it is not a whole table.
-    pub fn from_bytes(bytes: &[u8]) -> Option<Table> {
+    pub fn from_bytes(bytes: &[u8]) -> Option<IbltTable> {
         let (cells, rest) = bytes.as_chunks::<CELL>();
         let rows = cells.len() / PARTS;
         let sound = rest.is_empty()
@@ -174,12 +177,12 @@ impl Table {
             && rows <= MOST_ROWS;
         let cells = cells
             .iter()
-            .map(|&[a, b, c, d, e, f, g, h, i, j, k, l, m, n]| Cell {
+            .map(|&[a, b, c, d, e, f, g, h, i, j, k, l, m, n]| IbltCell {
                 count: i16::from_le_bytes([a, b]),
                 keys: u64::from_le_bytes([c, d, e, f, g, h, i, j]),
                 checks: u32::from_le_bytes([k, l, m, n]),
             });
-        sound.then(|| Table {
+        sound.then(|| IbltTable {
             cells: cells.collect(),
         })
     }
@@ -195,8 +198,8 @@ fn positions(key: u64, rows: usize) -> [usize; PARTS] {
 mod tests {
     use super::*;
 
-    fn table(rows: usize, keys: impl IntoIterator<Item = u64>) -> Table {
-        let mut table = Table::new(rows);
+    fn table(rows: usize, keys: impl IntoIterator<Item = u64>) -> IbltTable {
+        let mut table = IbltTable::new(rows);
         keys.into_iter().for_each(|key| table.insert(key));
         table
     }
@@ -271,9 +274,9 @@ mod tests {
         let table = table(16, 0..1_000);
         let bytes = table.to_bytes();
         assert_eq!(bytes.len(), 16 * PARTS * CELL);
-        assert_eq!(Table::from_bytes(&bytes), Some(table));
+        assert_eq!(IbltTable::from_bytes(&bytes), Some(table));
         for len in [0, 1, CELL, bytes.len() - 1, bytes.len() - 3 * CELL] {
-            assert_eq!(Table::from_bytes(&bytes[..len]), None, "{len}");
+            assert_eq!(IbltTable::from_bytes(&bytes[..len]), None, "{len}");
         }
     }
 }

@@ -42,7 +42,9 @@ use rand::RngExt as _;
 use rustc_hash::FxHashSet;
 use swelkie_text::InsertAll as _;
 
-use super::{AMONG, Answer, BATCH, Digest, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary};
+use super::{
+    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
+};
 use crate::parameters::{Promises, Settings};
 use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
 
@@ -224,7 +226,7 @@ impl Digest for Scuttlebutt {
         flow: Flow,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Versions>,
+        out: &mut DigestReply<Versions>,
     ) {
         // The rumor of an entry does not matter here.
         let logs: Vec<(u64, Rumor)> = self.logs.keys().map(|&life| (life, Rumor(0))).collect();
@@ -246,7 +248,7 @@ impl Digest for Scuttlebutt {
         theirs: &Versions,
         _own: Summary,
         cx: &mut Context<Entropy<Self>>,
-        out: &mut Answer<Versions>,
+        out: &mut DigestReply<Versions>,
     ) {
         let (from, behind) = match theirs {
             Versions::Vector {

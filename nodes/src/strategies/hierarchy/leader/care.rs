@@ -1,6 +1,6 @@
 //! Who is there: retries, deadlines, suspicions, and asking after those who are missed.
 
-use super::link::Link;
+use super::link::PeerLink;
 use super::{Config, Leader, Message, organisation};
 use crate::node::Time;
 use crate::strategy::{Context, Peer, Priority, Tag};
@@ -114,7 +114,7 @@ impl Leader {
 }
 
 /// Sets a timer to look after a peer at this time, if none is set for then or earlier.
-pub(super) fn arm(link: &mut Link, peer: Peer, at: Time, cx: &mut Context<Leader>) {
+pub(super) fn arm(link: &mut PeerLink, peer: Peer, at: Time, cx: &mut Context<Leader>) {
     if link.armed.is_none_or(|armed| at < armed) {
         link.armed = Some(at);
         cx.set_timer(at.since(cx.now()), Tag(peer.0));

@@ -16,7 +16,7 @@ use crate::strategy::Rumor;
 
 /// What a node owes one peer. See the module.
 #[derive(Debug, Default)]
-pub struct Link {
+pub struct PeerLink {
     /// What the peer is known to have.
     has: Bits,
     /// What it was told and did not acknowledge, and when it was told last.
@@ -35,7 +35,7 @@ pub struct Link {
     pub armed: Option<Time>,
 }
 
-impl Link {
+impl PeerLink {
     /// Whether the peer has the rumor or is to get it.
     pub fn is_served(&self, rumor: Rumor) -> bool {
         self.has.contains(rumor)

@@ -12,7 +12,7 @@ const TRIALS: u64 = if cfg!(debug_assertions) { 50 } else { 1000 };
 
 #[test]
 fn a_link_is_asked_for_until_confirmed_and_then_used_both_ways() {
-    let mut probe = Probe::<Views>::new("views:picks=3", 25);
+    let mut probe = Probe::<RandomViews>::new("views:picks=3", 25);
     let drawn: Vec<u32> = probe.node.drawn.iter().map(|peer| peer.0).collect();
     assert_eq!(drawn.len(), 3);
     probe.receive(drawn[1], Message::Linked(Vec::new()));
@@ -64,8 +64,8 @@ fn a_node_that_joins_again_is_told_what_there_is() {
 }
 
 /// Broadcasts rumors 0… from node 0, one after the other, once all links are made.
-fn flooded(spec: &str, size: u32, rumors: u32, loss: f64, seed: u64) -> TestCluster<Views> {
-    let mut crowd = TestCluster::<Views>::new(spec, size, Seed(seed).child(spec));
+fn flooded(spec: &str, size: u32, rumors: u32, loss: f64, seed: u64) -> TestCluster<RandomViews> {
+    let mut crowd = TestCluster::<RandomViews>::new(spec, size, Seed(seed).child(spec));
     crowd.loss = loss;
     for rumor in 0..rumors {
         crowd.run_for(Duration::from_secs(10));

@@ -43,7 +43,7 @@ use std::time::Duration;
 use crate::node::Time;
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
-use views::{Sizes, Views};
+use views::{PartialViews, Sizes};
 
 pub use message::Message;
 
@@ -61,7 +61,7 @@ const BATCH: usize = 1000;
 /// The Plumtree strategy. See the module.
 #[derive(Clone, Debug, Default)]
 pub struct Plumtree {
-    views: Views,
+    views: PartialViews,
     /// A spare that was asked to be a neighbour, and when.
     asked: Option<(Peer, Time)>,
     ticks: u32,
@@ -75,13 +75,13 @@ pub struct Plumtree {
     /// To be announced to lazy neighbours but those who have it: what, and who told.
     announcing: Vec<(u64, Option<Peer>)>,
     /// Announced and not arrived.
-    missing: Vec<Missing>,
+    missing: Vec<AnnouncedRumor>,
     grafting: bool,
 }
 
 /// A rumor that was announced and has not arrived.
 #[derive(Clone, Debug)]
-struct Missing {
+struct AnnouncedRumor {
     key: u64,
     /// Who has it and was not asked yet.
     sources: Vec<Peer>,
@@ -163,7 +163,7 @@ impl Plumtree {
             match self.missing.iter_mut().find(|missing| missing.key == key) {
                 Some(missing) if missing.sources.contains(&from) => {}
                 Some(missing) => missing.sources.push(from),
-                None => self.missing.push(Missing {
+                None => self.missing.push(AnnouncedRumor {
                     key,
                     sources: vec![from],
                     due,

@@ -9,7 +9,7 @@ use crate::strategy::Peer;
 
 /// A link to a peer of the active view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Link {
+pub struct ActiveLink {
     /// The peer.
     pub peer: Peer,
     /// It gets only announcements: the link is not part of the tree.
@@ -20,16 +20,16 @@ pub struct Link {
 
 /// Both views. See the module.
 #[derive(Clone, Debug, Default)]
-pub struct Views {
+pub struct PartialViews {
     /// Whom the node talks to.
-    pub active: Vec<Link>,
+    pub active: Vec<ActiveLink>,
     /// Whom it could talk to.
     pub passive: Vec<Peer>,
 }
 
-impl Views {
+impl PartialViews {
     /// The link to a peer.
-    pub fn link(&mut self, peer: Peer) -> Option<&mut Link> {
+    pub fn link(&mut self, peer: Peer) -> Option<&mut ActiveLink> {
         self.active.iter_mut().find(|link| link.peer == peer)
     }
 
@@ -47,7 +47,7 @@ impl Views {
             let at = rng.random_range(0..self.active.len());
             self.active.swap_remove(at).peer
         });
-        self.active.push(Link {
+        self.active.push(ActiveLink {
             peer,
             lazy: false,
             heard: now,
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_full_active_view_sends_one_to_the_passive_view_and_nobody_is_in_both() {
-        let (mut views, mut rng) = (Views::default(), Seed(1).rng());
+        let (mut views, mut rng) = (PartialViews::default(), Seed(1).rng());
         assert_eq!(views.connect(Peer(1), SIZES, Time::ZERO, &mut rng), None);
         assert_eq!(views.connect(Peer(2), SIZES, Time::ZERO, &mut rng), None);
         for peer in 3..20 {
