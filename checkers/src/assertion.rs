@@ -11,6 +11,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use swelkie_text::short;
+use swelkie_text::units::{exact_fraction, parse_duration, parse_percent};
 
 use crate::catalogue::{Catalogue, Quantity, nearest};
 use crate::verdict::{Anomaly, Figure, Figures};
@@ -64,16 +65,6 @@ enum Operand {
     /// In nanoseconds.
     Time(f64),
 }
-
-const UNITS: [(&str, f64); 7] = [
-    ("ns", 1.0),
-    ("us", 1e3),
-    ("µs", 1e3),
-    ("ms", 1e6),
-    ("min", 60e9),
-    ("s", 1e9),
-    ("m", 60e9),
-];
 
 /// A condition on one figure.
 #[derive(Clone, Debug, PartialEq)]
@@ -132,32 +123,16 @@ impl FromStr for Assertion {
 }
 
 fn operand(value: &str) -> Result<Operand, String> {
-    // A number ends before its unit; the e of 1e3 belongs to it, as no unit begins with one.
-    let end = value
-        .rfind(|character: char| character.is_ascii_digit() || character == '.')
-        .map_or(0, |last| last + 1);
-    let (number, unit) = (&value[..end], value[end..].trim());
-    let number = number
-        .parse::<f64>()
-        .ok()
-        .filter(|number| number.is_finite());
-    let Some(number) = number else {
-        return Err(format!(
+    match (value.parse::<f64>(), parse_percent(value)) {
+        (Ok(number), _) if number.is_finite() => Ok(Operand::Plain(number)),
+        (_, Some(share)) => Ok(Operand::Percent(share)),
+        (Err(_), _) if value.contains(char::is_numeric) && !value.ends_with('%') => {
+            let time = parse_duration(value, None).map_err(|error| error.to_string())?;
+            Ok(Operand::Time(time.as_nanos() as f64))
+        }
+        _ => Err(format!(
             "`{}` is not a number with an optional unit, such as `20`, `600ms` or `99%`",
             short(value)
-        ));
-    };
-    if unit.is_empty() {
-        return Ok(Operand::Plain(number));
-    }
-    if unit == "%" {
-        return Ok(Operand::Percent(number / 100.0));
-    }
-    match UNITS.iter().find(|&&(name, _)| name == unit) {
-        Some((_, nanos)) => Ok(Operand::Time(number * nanos)),
-        None => Err(format!(
-            "`{}` is no unit; the units are ns, us, ms, s, m and %",
-            short(unit)
         )),
     }
 }
@@ -251,7 +226,7 @@ impl Assertion {
             (Figure::Duration(_), _) => {
                 format!("it is {} ms", (figure.as_f64() * 1e3).round() / 1e3)
             }
-            (_, Operand::Percent(_)) => format!("it is {} %", left * 100.0),
+            (_, Operand::Percent(_)) => format!("it is {}", exact_fraction(left)),
             // Six digits tell any two figures apart that a person would.
             _ => format!("it is {}", (left * 1e6).round() / 1e6),
         })
@@ -342,6 +317,21 @@ mod tests {
     }
 
     #[test]
+    fn a_figure_that_is_just_what_was_asked_for_holds() {
+        for (figure, value) in [
+            (Figure::Number(999.0 / 1000.0), "99.9%"),
+            (Figure::Number(1.5), "150%"),
+            (Figure::Duration(4_100_000), "4.1ms"),
+            (Figure::Duration(90_000_000_000), "1m30s"),
+        ] {
+            let mut figures = Figures::default();
+            figures.set("a", figure);
+            let assertion: Assertion = format!("a == {value}").parse().unwrap();
+            assert!(assertion.evaluate(&figures).is_ok(), "{value}");
+        }
+    }
+
+    #[test]
     fn what_is_no_assertion_is_refused_with_what_was_expected() {
         for (text, expected) in [
             ("availability", "expected a figure, one of"),
@@ -350,7 +340,10 @@ mod tests {
             ("a b < 3", "expected a figure"),
             ("a < ", "is not a number"),
             ("a < fast", "is not a number"),
-            ("a < 3 parsecs", "`parsecs` is no unit"),
+            (
+                "a < 3 parsecs",
+                r#""parsecs" in "3 parsecs" is not a unit of time"#,
+            ),
             ("a < 1e999", "is not a number"),
         ] {
             let mistake = text.parse::<Assertion>().unwrap_err().to_string();
@@ -422,6 +415,6 @@ mod tests {
             text,
             "`broadcast.stable-latency.p99 < 500ms` does not hold: it is 600 ms"
         );
-        assert!(evaluate("availability >= 99.9%").ends_with("it is 99 %"));
+        assert!(evaluate("availability >= 99.9%").ends_with("it is 99%"));
     }
 }

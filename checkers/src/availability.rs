@@ -7,7 +7,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use swelkie_text::short;
-use swelkie_text::units::moment;
+use swelkie_text::units::{moment, parse_fraction};
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Outcome, Phase};
@@ -30,26 +30,12 @@ impl FromStr for Availability {
         if text == "total" {
             return Ok(Availability::Total);
         }
-        let (number, whole) = match text.strip_suffix('%') {
-            Some(number) => (number, 100.0),
-            None => (text, 1.0),
-        };
-        match number.trim().parse::<f64>() {
-            Ok(share) if (0.0..=whole).contains(&share) => {
-                // 99.9 / 100 is a little more than 0.999, and 999 of 1000 would not do.
-                let exact = format!("{}e-2", number.trim())
-                    .parse()
-                    .ok()
-                    .filter(|_| whole > 1.0);
-                Ok(Availability::AtLeast(exact.unwrap_or(share / whole)))
-            }
-            Ok(share) if whole == 1.0 && share > 1.0 && share <= 100.0 => Err(format!(
-                "`{text}` is more than every operation; did you mean `{text}%`?"
-            )),
-            _ => Err(format!(
-                "expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`, got `{text}`"
-            )),
-        }
+        let share = parse_fraction(text, true).map_err(|mut error| {
+            error.expected =
+                "`total`, a fraction such as `0.999` or a percentage such as `99.9%`".to_owned();
+            error.to_string()
+        });
+        share.map(Availability::AtLeast)
     }
 }
 

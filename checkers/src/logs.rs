@@ -262,8 +262,8 @@ impl<'a> Check<'a> {
                             .is_some_and(|steps| steps < 1)
                     {
                         let story = format!(
-                            "process {} sent {} by {} after {} by {}, but it stands before it in key {}",
-                            operation.process,
+                            "c{} sent {} by {} after {} by {}, but it stands before it in key {}",
+                            operation.client,
                             self.text(message),
                             self.operation(index),
                             self.text(before),

@@ -14,8 +14,14 @@ use crate::programs::NodeCommand;
 /// Set in a process that is to be a built-in node: its spec.
 const ENVIRONMENT: &str = "SWELKIE_BUILTIN";
 
-#[ctor::ctor(unsafe)]
-fn before_main() {
+ctor::declarative::ctor! {
+    #[ctor(unsafe)]
+    fn before_main() {
+        become_node_if_asked();
+    }
+}
+
+fn become_node_if_asked() {
     let Some(spec) = std::env::var_os(ENVIRONMENT) else {
         return;
     };

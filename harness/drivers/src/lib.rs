@@ -1,8 +1,8 @@
 //! What plays a run: an [`Engine`](swelkie_engine::Engine) and the nodes it speaks to.
 //!
 //! [`live`] starts them as child processes, kept by a [`supervisor`] that outlives nobody,
-//! by the wall clock; [`sim`] has built-in nodes in this process, in virtual time. Here the
-//! clock is read and signals are caught, and nowhere below.
+//! by the wall clock; [`traced`] in virtual time; [`sim`] has built-in nodes in this process, in
+//! virtual time. Here the clock is read and signals are caught, and nowhere below.
 //!
 //! Drivers know nothing of how a run is judged or looks.
 

@@ -8,7 +8,6 @@
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
-use std::num::NonZeroU64;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -22,7 +21,7 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, MountPropagationFlags};
 use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, setrlimit};
-use rustix::thread::{UnshareFlags, current_timer_slack, set_current_timer_slack, unshare_unsafe};
+
 use rustix::time::{ClockId, clock_gettime};
 use swelkie_text::Arrange as _;
 
@@ -185,20 +184,29 @@ pub(crate) fn set_file_limit(files: Option<u64>) {
 /// While it lives, this thread's time-outs are not rounded up to the kernel's
 /// default of 50 µs.
 pub(crate) struct PreciseTimers {
-    before: Option<NonZeroU64>,
+    before: libc::c_ulong,
 }
 
 impl PreciseTimers {
     pub(crate) fn begin() -> PreciseTimers {
-        let before = current_timer_slack().ok().and_then(NonZeroU64::new);
-        let _ = set_current_timer_slack(NonZeroU64::new(1));
+        let before = replace_timer_slack(1);
         PreciseTimers { before }
     }
 }
 
 impl Drop for PreciseTimers {
     fn drop(&mut self) {
-        let _ = set_current_timer_slack(self.before);
+        replace_timer_slack(self.before);
+    }
+}
+
+/// In nanoseconds; 0 is the default.
+fn replace_timer_slack(slack: libc::c_ulong) -> libc::c_ulong {
+    // SAFETY: both take and give numbers alone.
+    unsafe {
+        let before = libc::prctl(libc::PR_GET_TIMERSLACK);
+        libc::prctl(libc::PR_SET_TIMERSLACK, slack);
+        before.try_into().unwrap_or(0)
     }
 }
 
@@ -235,14 +243,16 @@ pub(crate) fn fork() -> io::Result<Option<Pid>> {
 /// with it. Without this process's rights that takes a user of its own as well, who has the same ones
 /// outside.
 pub(crate) fn leave_process_names() -> io::Result<()> {
-    let alone = UnshareFlags::NEWPID | UnshareFlags::NEWNS;
+    let alone = libc::CLONE_NEWPID | libc::CLONE_NEWNS;
     // SAFETY: this process has one thread, and shares no open files with others by number.
-    if unsafe { unshare_unsafe(alone) }.is_ok() {
+    if unsafe { libc::unshare(alone) } == 0 {
         return Ok(());
     }
     let (user, group) = (rustix::process::getuid(), rustix::process::getgid());
     // SAFETY: as above.
-    unsafe { unshare_unsafe(alone | UnshareFlags::NEWUSER) }?;
+    if unsafe { libc::unshare(alone | libc::CLONE_NEWUSER) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{0} {0} 1", user.as_raw()))?;
     fs::write("/proc/self/gid_map", format!("{0} {0} 1", group.as_raw()))

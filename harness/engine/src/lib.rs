@@ -45,6 +45,7 @@ use std::collections::VecDeque;
 use swelkie_checkers::{History, NodeRecord};
 use swelkie_network::{Network, NetworkSettings, Packet};
 use swelkie_nodes::{Body, NodeId, Rng, Time};
+use swelkie_text::units::short_size;
 
 use crate::storm::Watch;
 use clients::Clients;
@@ -333,9 +334,9 @@ impl Engine {
         let name = |end| self.directory.name(end);
         let links = self.traffic.busiest_links(3);
         let links = links.iter().map(|(src, dest, tally)| {
-            let megabytes = tally.bytes as f64 / 1e6;
+            let size = short_size(tally.bytes);
             format!(
-                "{} to {}: {} messages, {megabytes:.1} MB",
+                "{} to {}: {} messages, {size}",
                 name(*src),
                 name(*dest),
                 tally.messages

@@ -1,13 +1,13 @@
 //! What was measured beside what was expected: estimates, targets, verdicts.
 //!
 //! ```
-//! use swelkie_lab::estimate::{Agreement, Estimate, Target};
+//! use swelkie_lab::estimate::{Agreement, Estimate, ExpectedValue};
 //! use swelkie_lab::interval::{Confidence, Proportion};
 //!
 //! let everybody = Proportion { successes: 3_652, trials: 100_000 };
 //! let seen = Estimate::share(everybody, Confidence::P999);
 //! assert_eq!(seen.to_string(), "0.0365 [0.0345, 0.0386]");
-//! let printed: Target = ".037".parse()?;
+//! let printed: ExpectedValue = ".037".parse()?;
 //! let shown = "to ±0.0025".to_owned();
 //! assert_eq!(printed.judge(&seen), Agreement::Agrees(shown));
 //! # Ok::<(), swelkie_lab::estimate::TargetError>(())

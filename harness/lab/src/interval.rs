@@ -121,9 +121,10 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
         return 0.0;
     }
     let (mut low, mut high) = (0.0, successes as f64 / trials as f64);
+    let ln_at_least = ln_at_least(successes, trials);
     while high - low > 1e-12 * high {
         let middle = f64::midpoint(low, high);
-        if ln_at_least(successes, trials, middle) < tail.ln() {
+        if ln_at_least(middle) < tail.ln() {
             low = middle;
         } else {
             high = middle;
@@ -135,27 +136,29 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
 /// ln of the probability of so many successes or more, for `p` below their share: the
 /// continued fraction of the incomplete beta function (DLMF 8.17.22) by Lentz's method. That
 /// of a library ends after a fixed number of steps, which is too early for many trials.
-fn ln_at_least(successes: u64, trials: u64, p: f64) -> f64 {
+fn ln_at_least(successes: u64, trials: u64) -> impl Fn(f64) -> f64 {
     let (a, b) = (successes as f64, (trials - successes) as f64 + 1.0);
-    let away_from_zero = |x: f64| if x.abs() < 1e-300 { 1e-300 } else { x };
-    let mut c = 1.0;
-    let mut d = 1.0 / away_from_zero(1.0 - (a + b) * p / (a + 1.0));
-    let mut fraction = d;
-    for m in (1..1_000_000).map(f64::from) {
-        let even = m * (b - m) * p / ((a + 2.0 * m - 1.0) * (a + 2.0 * m));
-        let odd = -(a + m) * (a + b + m) * p / ((a + 2.0 * m) * (a + 2.0 * m + 1.0));
-        let before = fraction;
-        for coefficient in [even, odd] {
-            d = 1.0 / away_from_zero(1.0 + coefficient * d);
-            c = away_from_zero(1.0 + coefficient / c);
-            fraction *= c * d;
-        }
-        if (fraction / before - 1.0).abs() < 1e-14 {
-            break;
-        }
-    }
     let beta = ln_gamma(a) + ln_gamma(b) - ln_gamma(a + b);
-    a * p.ln() + b * (-p).ln_1p() - a.ln() - beta + fraction.ln()
+    move |p| {
+        let away_from_zero = |x: f64| if x.abs() < 1e-300 { 1e-300 } else { x };
+        let mut c = 1.0;
+        let mut d = 1.0 / away_from_zero(1.0 - (a + b) * p / (a + 1.0));
+        let mut fraction = d;
+        for m in (1..1_000_000).map(f64::from) {
+            let even = m * (b - m) * p / ((a + 2.0 * m - 1.0) * (a + 2.0 * m));
+            let odd = -(a + m) * (a + b + m) * p / ((a + 2.0 * m) * (a + 2.0 * m + 1.0));
+            let before = fraction;
+            for coefficient in [even, odd] {
+                d = 1.0 / away_from_zero(1.0 + coefficient * d);
+                c = away_from_zero(1.0 + coefficient / c);
+                fraction *= c * d;
+            }
+            if (fraction / before - 1.0).abs() < 1e-14 {
+                break;
+            }
+        }
+        a * p.ln() + b * (-p).ln_1p() - a.ln() - beta + fraction.ln()
+    }
 }
 
 /// Sums of a whole number and of its square over trials.

@@ -1,7 +1,8 @@
 //! The laboratory: how a dissemination strategy behaves over thousands of clusters.
 //!
 //! The same strategies that run as processes run here typed, without JSON, in virtual
-//! time; one trial is one cluster with a seed of its own.
+//! time; one trial is one cluster with a seed of its own, so no result depends on the cores that
+//! play it. It reads no file and draws nothing: `swelkie::experiment` does.
 //!
 //! ```
 //! use std::time::Duration;

@@ -7,6 +7,7 @@ mod copies;
 mod storm;
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use rustc_hash::FxHashSet;
 use swelkie_checkers::assertion::Assertion;
@@ -381,9 +382,9 @@ fn warnings(outcome: &FinishedRun, demands: &Demands) -> Vec<String> {
         .filter(|&latency| latency > 0 && late > latency / 10)
     {
         warnings.push(format!(
-            "the harness was late: 1% of the messages came {:.1} ms or more after their time, which blurs the simulated latency of {:.1} ms; use fewer nodes, a lower rate or an idle machine",
-            late as f64 / 1e6,
-            latency as f64 / 1e6
+            "the harness was late: 1% of the messages came {} or more after their time, which blurs the simulated latency of {}; use fewer nodes, a lower rate or an idle machine",
+            short_duration(Duration::from_nanos(late)),
+            short_duration(Duration::from_nanos(latency))
         ));
     }
     if outcome.omitted > 0 {

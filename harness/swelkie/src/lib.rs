@@ -64,7 +64,7 @@
 //! | [`record`](swelkie_record) | a run's files, its verdict and report |
 //! | [`drivers`](swelkie_drivers) | child processes by the clock, or virtual time |
 //! | [`views`](swelkie_views) | how a run looks |
-//! | [`lab`](swelkie_lab) | thousands of simulated clusters; knows only `network` |
+//! | [`lab`](swelkie_lab) | thousands of simulated clusters; knows nothing after `network` |
 
 // Here and not in the program, which is compiled only when all else is done.
 #[doc(hidden)]

@@ -1,4 +1,4 @@
-//! Durations, fractions and byte rates as people write them.
+//! Durations, fractions, sizes and rates as people write them.
 //!
 //! One grammar for flags and schedule files: a decimal number and its unit,
 //! `100ms`, `1.5s`, `1m30s`, `25%`, `64KiB/s`. A bare number means what the caller
@@ -132,7 +132,7 @@ const DURATION: &str =
 const FRACTION: &str = r#"a percentage such as "25%", from "0%" to "100%""#;
 const RATE: &str = r#"a rate such as "64KiB/s", "1MB/s" or "10Mbit/s""#;
 
-const SIZE: &str = r#"a size such as "500B", "1KB" or "64KiB""#;
+const SIZE: &str = r#"a size above 0, such as "500B", "1KB" or "64KiB""#;
 
 /// Reads a duration: `100ms`, `1.5s`, `250us`, `2m`, `1h`, `1m30s`. A number
 /// without a unit is in units of `bare`. Fractions are exact to the nanosecond;
@@ -189,6 +189,13 @@ pub fn parse_duration(text: &str, bare: Option<Unit>) -> Result<Duration, UnitEr
     }
 }
 
+/// Reads a percentage of any size. `99.9%` is 0.999, which 99.9 / 100 is not.
+#[must_use]
+pub fn parse_percent(text: &str) -> Option<f64> {
+    let (number, after) = split_number(text.trim())?;
+    (after.trim() == "%").then(|| decimal(number, -2))
+}
+
 /// Reads a fraction: `25%`, `0.1%`. With `bare`, a number from 0 to 1 without the
 /// percent sign is one, too.
 ///
@@ -200,15 +207,10 @@ pub fn parse_fraction(text: &str, bare: bool) -> Result<f64, UnitError> {
     let Some((number, after)) = split_number(text) else {
         return Err(fail(not_a("fraction", text), None));
     };
-    match after.trim() {
-        "%" => {
-            let value = decimal(number, -2);
-            if value > 1.0 {
-                return Err(fail(format!("{text:?} is more than 100%"), None));
-            }
-            Ok(value)
-        }
-        "" => {
+    match parse_percent(text) {
+        Some(value @ ..=1.0) => Ok(value),
+        Some(_) => Err(fail(format!("{text:?} is more than 100%"), None)),
+        None if after.is_empty() => {
             let value = decimal(number, 0);
             if bare && value <= 1.0 {
                 return Ok(value);
@@ -275,13 +277,18 @@ pub fn parse_rate(text: &str) -> Result<f64, UnitError> {
     Ok(rate)
 }
 
-/// Reads a size in bytes: `500B`, `1KB` (10³), `64KiB` (2¹⁰).
+/// Reads a size in bytes: `500`, `500B`, `1.5KB` (10³), `64KiB` (2¹⁰).
 ///
 /// # Errors
-/// If it is no size, its unit is missing or unknown, or it is zero.
-pub fn parse_size(text: &str) -> Result<f64, UnitError> {
-    let wrong = |_| UnitError::new(not_a("size", text), SIZE, None);
-    parse_rate(&format!("{}/s", text.trim())).map_err(wrong)
+/// If it is no size, its unit is unknown, or it is less than a byte.
+pub fn parse_size(text: &str) -> Result<u64, UnitError> {
+    let text = text.trim();
+    let bytes = parse_rate(&format!("{text}/s"))
+        .ok()
+        .or(text.parse().ok().map(|bare: u64| bare as f64));
+    let bytes = bytes.filter(|bytes| (1.0..u64::MAX as f64).contains(bytes));
+    let wrong = || UnitError::new(not_a("size", text), SIZE, None);
+    bytes.map(|bytes| bytes as u64).ok_or_else(wrong)
 }
 
 /// What may have been meant by a symbol that is none: `MBps`, `Mb/s`, `MB`.
@@ -365,6 +372,46 @@ pub fn short_duration(span: Duration) -> String {
         _ => 0,
     };
     format!("{value:.digits$} {unit}")
+}
+
+/// A fraction for people: two digits, of the percentage or of what it lacks of 100.
+#[must_use]
+pub fn percent(share: f64) -> String {
+    let percent = share * 100.0;
+    let small = percent.min(100.0 - percent);
+    let digits = match small {
+        _ if percent == 0.0 || percent == 100.0 => 0,
+        10.0.. => 0,
+        1.0.. => 1,
+        0.1.. => 2,
+        _ => 3,
+    };
+    format!("{percent:.digits$}%")
+}
+
+/// A size for people: `512 bytes`, `1.5 MiB`.
+#[must_use]
+pub fn short_size(bytes: u64) -> String {
+    const UNITS: [&str; 4] = ["bytes", "KiB", "MiB", "GiB"];
+    let mut unit = 0;
+    let mut amount = bytes as f64;
+    while amount >= 1024.0 && unit + 1 < UNITS.len() {
+        amount /= 1024.0;
+        unit += 1;
+    }
+    let digits = usize::from(unit > 0);
+    format!("{amount:.digits$} {}", UNITS[unit])
+}
+
+/// A size, exactly: `64MiB`. [`parse_size`] gives the same number back.
+#[must_use]
+pub fn exact_size(bytes: u64) -> String {
+    let power = (bytes.trailing_zeros() as usize / 10).min(3);
+    format!(
+        "{}{}",
+        bytes >> (10 * power),
+        ["B", "KiB", "MiB", "GiB"][power]
+    )
 }
 
 /// A fraction as a percentage, exactly: `25%`. [`parse_fraction`] gives the same number back.

@@ -31,7 +31,7 @@ pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
 }
 
 fn draw_report(archive: &Archive) -> Result<(), Box<dyn Error>> {
-    // The run's own search for the ways of elements has the same bound.
+    // The run's own search for the paths of elements has the same bound.
     let options = PageOptions {
         journal_bytes: 256 << 20,
         ..PageOptions::default()

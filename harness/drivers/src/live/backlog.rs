@@ -13,6 +13,7 @@ use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
 use swelkie_nodes::NodeId;
+use swelkie_text::units::short_size;
 use swelkie_text::{Arrange as _, InsertAll as _};
 
 /// The bytes that wait for nodes.
@@ -89,11 +90,15 @@ impl Backlog {
         slowest.arrange_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
         let mut text = format!(
             "{} wait to be delivered, more than the queue limit of {}",
-            size(self.total + in_network),
-            size(limit)
+            short_size(self.total + in_network),
+            short_size(limit)
         );
         if in_network > 0 {
-            let _ = write!(text, "; {} are under way in the network", size(in_network));
+            let _ = write!(
+                text,
+                "; {} are in flight in the network",
+                short_size(in_network)
+            );
         }
         let readers = slowest
             .iter()
@@ -104,7 +109,7 @@ impl Backlog {
                 text,
                 "; {} does not read fast enough, {} wait for it",
                 self.names[node].as_str().escape_debug(),
-                size(waiting.bytes)
+                short_size(waiting.bytes)
             );
             if !waiting.writers.is_empty() {
                 let _ = write!(text, ", written by {}", waiting.top_writers());
@@ -119,28 +124,15 @@ impl Waiting {
     fn top_writers(&self) -> String {
         let mut writers: Vec<_> = self.writers.iter().collect();
         writers.arrange_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
-        let named = writers
-            .iter()
-            .take(3)
-            .map(|(name, bytes)| format!("{} ({})", name.as_str().escape_debug(), size(**bytes)));
+        let named = writers.iter().take(3).map(|(name, bytes)| {
+            format!("{} ({})", name.as_str().escape_debug(), short_size(**bytes))
+        });
         let mut named: Vec<String> = named.collect();
         if writers.len() > named.len() {
             named.push(format!("{} more", writers.len() - named.len()));
         }
         named.join(", ")
     }
-}
-
-fn size(bytes: u64) -> String {
-    const UNITS: [&str; 4] = ["bytes", "KiB", "MiB", "GiB"];
-    let mut unit = 0;
-    let mut amount = bytes as f64;
-    while amount >= 1024.0 && unit + 1 < UNITS.len() {
-        amount /= 1024.0;
-        unit += 1;
-    }
-    let digits = usize::from(unit > 0);
-    format!("{amount:.digits$} {}", UNITS[unit])
 }
 
 #[cfg(test)]
@@ -181,7 +173,7 @@ mod tests {
         assert_eq!(
             backlog.story(1 << 20, 2 << 20),
             "5.0 MiB wait to be delivered, more than the queue limit of 2.0 MiB; \
-             1.0 MiB are under way in the network; n1 does not read fast enough, \
+             1.0 MiB are in flight in the network; n1 does not read fast enough, \
              4.0 MiB wait for it, written by n0 (3.0 MiB), n2 (1.0 MiB)"
         );
     }

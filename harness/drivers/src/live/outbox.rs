@@ -28,7 +28,7 @@ impl Outbox {
     }
 
     /// Adds `{"id":…,"src":…,"dest":…,"body":…}` and a newline; returns how many
-    /// bytes. `dest` is [`dest_field`] of the destination.
+    /// bytes. `dest` is `dest_field` of the destination.
     pub(super) fn push(&mut self, id: u64, src: &NodeId, dest: &[u8], body: &Body) -> u64 {
         if self
             .segments

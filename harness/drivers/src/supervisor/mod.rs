@@ -62,10 +62,12 @@ pub(crate) const FAILURE: i32 = 255;
 /// Whether the function before `main` is part of this binary.
 static HOOKED: AtomicBool = AtomicBool::new(false);
 
-#[ctor::ctor(unsafe)]
-fn before_main() {
-    HOOKED.store(true, Ordering::SeqCst);
-    become_supervisor_if_asked();
+ctor::declarative::ctor! {
+    #[ctor(unsafe)]
+    fn before_main() {
+        HOOKED.store(true, Ordering::SeqCst);
+        become_supervisor_if_asked();
+    }
 }
 
 /// Runs the supervisor and exits, if this process was started to be it. Happens

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use swelkie_nodes::stdio::trace::IDLE;
 use swelkie_text::Arrange as _;
-use swelkie_text::units::short_duration;
+use swelkie_text::units::{percent, short_duration};
 
 use super::Recording;
 
@@ -20,9 +20,9 @@ pub(super) fn graph(recordings: &[Recording], nodes: usize) -> io::Result<(Vec<u
         return Err(io::Error::new(io::ErrorKind::UnexpectedEof, text));
     }
     let work: u64 = stacks.values().sum();
-    let share = 100.0 * work as f64 / (work + idle) as f64;
+    let share = percent(work as f64 / (work + idle) as f64);
     let spent = short_duration(Duration::from_nanos(work));
-    let summary = format!("{spent} of work by {nodes} nodes, {share:.1}% of their time");
+    let summary = format!("{spent} of work by {nodes} nodes, {share} of their time");
     let svg = draw(&stacks, &format!("Where the time went: {summary}")).expect("writing to memory");
     Ok((
         svg.into_bytes(),
@@ -120,7 +120,7 @@ fn top(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
     let mut spans: Vec<(&str, u64)> = spans.into_iter().collect();
     spans.arrange_by_key(|&(span, nanos)| (std::cmp::Reverse(nanos), span));
     let share = |&(span, nanos): &(&str, u64)| {
-        format!("{span} {:.0}%", 100.0 * nanos as f64 / work.max(1) as f64)
+        format!("{span} {}", percent(nanos as f64 / work.max(1) as f64))
     };
     let shares: Vec<String> = spans.iter().take(5).map(share).collect();
     shares.join(", ")
@@ -144,7 +144,7 @@ mod tests {
         let (svg, story) = graph(&recordings, 2).expect("drawn");
         assert_eq!(
             story,
-            "1.00 µs of work by 2 nodes, 10.0% of their time: append 80%, handle 10%, lock 10%"
+            "1.00 µs of work by 2 nodes, 10% of their time: append 80%, handle 10%, lock 10%"
         );
         let svg = String::from_utf8(svg).expect("text");
         assert!(svg.contains("append (800 ns, 80.00%)"), "{svg}");

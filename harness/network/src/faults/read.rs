@@ -16,7 +16,7 @@ use swelkie_text::mistake::{Mistake, Mistakes, Source};
 ///
 /// ```
 /// use std::time::Duration;
-/// use swelkie_network::faults::{Cluster, parse, resolve};
+/// use swelkie_network::faults::{Participants, parse, resolve};
 /// use swelkie_nodes::Seed;
 ///
 /// let file = parse(
@@ -42,7 +42,7 @@ use swelkie_text::mistake::{Mistake, Mistakes, Source};
 ///     targets = "one"                    # another one each time
 ///     "#,
 /// )?;
-/// let cluster = Cluster {
+/// let cluster = Participants {
 ///     nodes: ["n0", "n1", "n2"].map(Into::into).to_vec(),
 ///     services: Vec::new(),
 ///     time_limit: Duration::from_secs(20),

@@ -24,7 +24,7 @@ pub(super) fn story(
         outcome.directory.name(sighting.dest),
     );
     let mut text = format!(
-        "{} copies of `{}` were on their way from {src} to {dest} at {}",
+        "{} copies of `{}` were in flight from {src} to {dest} at {}",
         grouped(sighting.copies),
         excerpt(sighting.body.as_bytes(), 120),
         sighting.at,

@@ -59,7 +59,7 @@ impl Propagation {
         let (element, node, took) = (0..self.known.bound() as Element).find_map(last)?;
         let under_way = self.arrivals.under_way(element, node);
         Some(format!(
-            "{} came to the last node, {}, after {}: {}, {} under way, {} waiting",
+            "{} came to the last node, {}, after {}: {}, {} in flight, {} waiting",
             short(history.elements.text(element)),
             history.nodes[node].name,
             short_duration(took),

@@ -379,7 +379,7 @@ impl<'a> PropagationReader<'a> {
         }
         let mut warnings = Vec::new();
         if self.omitted.is_some() {
-            warnings.push("the ways of elements and the number of their copies are left out: past its size bound the journal tells first arrivals alone".to_owned());
+            warnings.push("the paths of elements and the number of their copies are left out: past its size bound the journal tells first arrivals alone".to_owned());
             self.traces.clear();
             self.arrivals.forget_copies();
             self.usage = Usage::default();

@@ -14,7 +14,7 @@ use swelkie_checkers::transactions::Model;
 use swelkie_engine::{EngineOptions, Rate};
 use swelkie_network::Latency;
 use swelkie_nodes::strategy::{Priority, Sensitivity};
-use swelkie_text::units::exact_duration;
+use swelkie_text::units::{exact_duration, exact_size, parse_size};
 
 use super::carried::Carried;
 use super::lists;
@@ -392,16 +392,16 @@ pub struct OutputArguments {
 #[command(next_help_heading = "Limits")]
 pub struct LimitArguments {
     /// Bytes queued for slow readers that end the run as an overload
-    #[arg(long, value_name = "SIZE", default_value = default(|options| values::size_text(options.queue_limit)), value_parser = values::bytes)]
+    #[arg(long, value_name = "SIZE", default_value = default(|options| exact_size(options.queue_limit)), value_parser = parse_size)]
     pub queue_limit: u64,
     /// Copies of one message on their way from one node to another that end the run as a storm
     #[arg(long, value_name = "COPIES", default_value = default(|options| options.engine.storm_limit), allow_negative_numbers = true, value_parser = values::count)]
     pub storm_limit: usize,
     /// Bytes that a line of a node may have; what is longer is thrown away and reported
-    #[arg(long, value_name = "SIZE", default_value = default(|options| values::size_text(options.line_limit as u64)), value_parser = values::bytes)]
+    #[arg(long, value_name = "SIZE", default_value = default(|options| exact_size(options.line_limit as u64)), value_parser = parse_size)]
     pub line_limit: u64,
     /// Bytes of recorded messages past which bodies are left out; past twice as many, messages that bring nobody anything new
-    #[arg(long, value_name = "SIZE", default_value = default(|options| values::size_text(options.journal_limit)), value_parser = values::bytes)]
+    #[arg(long, value_name = "SIZE", default_value = default(|options| exact_size(options.journal_limit)), value_parser = parse_size)]
     pub journal_limit: u64,
     /// How many nodes may be starting at once
     #[arg(long, value_name = "N", default_value = default(|options| options.engine.spawn_limit), allow_negative_numbers = true, value_parser = values::count)]

@@ -13,7 +13,7 @@ use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker};
 use crate::suite::{self, Seeds, file};
 use clap::Args;
 use swelkie_nodes::Seed;
-use swelkie_text::units::short_duration;
+use swelkie_text::units::{percent, short_duration};
 use swelkie_text::{counted, grouped};
 use swelkie_views::hunt::{HuntFinding, Overview};
 use swelkie_views::summary::{SummaryWriter, safe};
@@ -200,13 +200,13 @@ fn headline(hunt: &Hunt) -> String {
 
 /// How much there is left to see.
 fn seen(hunt: &Hunt) -> String {
-    let novel = suite::percent(hunt.novel as f64 / hunt.runs.max(1) as f64);
+    let novel = percent(hunt.novel as f64 / hunt.runs.max(1) as f64);
     let (chance, about) = hunt.chance_of_more();
     if chance >= 1.0 {
         return "too few runs to say how much; give it a larger --budget".to_owned();
     }
     let than = if about { "about" } else { "less than" };
-    let chance = suite::percent(chance);
+    let chance = percent(chance);
     format!(
         "{novel} of the runs had a new order of events; one more shows something new with a chance of {than} {chance}"
     )

@@ -11,13 +11,13 @@ mod threshold;
 
 use std::path::{Path, PathBuf};
 
-use crate::experiment::Experiment;
-use crate::experiment::shard::Shard;
-use crate::experiment::shipped;
 use clap::{Args, Subcommand};
 use swelkie_lab::measure::Figure;
 
 use super::{Failure, print};
+use crate::experiment::Experiment;
+use crate::experiment::shard::Shard;
+use crate::experiment::shipped;
 
 /// Shown under `swelkie lab --help`.
 pub const EXAMPLES: &str = "\

@@ -156,7 +156,7 @@ enum Command {
     /// Plays experiments: how a strategy behaves over thousands of simulated clusters
     #[command(after_help = lab::EXAMPLES)]
     Lab(Box<LabArguments>),
-    /// Shows the runs of a store in a browser, also while they go on
+    /// Shows the runs of a store in a browser, also those in progress
     #[command(after_help = serve::EXAMPLES)]
     Serve(ServeArguments),
     /// Lists the built-in nodes

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use swelkie_record::archive::Window;
-use swelkie_text::units::short_duration;
+use swelkie_text::units::{short_duration, short_size};
 use swelkie_views::page::{self, PageOptions};
 
 use super::runs::{self, RunChoice};
@@ -19,7 +19,7 @@ Examples:
   swelkie report store/broadcast/latest --limit 100000
 
 Every run that is kept gets a report.html when it is over; this makes it again, of a run that
-was told --no-report, was cut short, or is too long for one page.";
+was told --no-report, was killed, or is too long for one page.";
 
 /// Everything after `swelkie report`.
 #[derive(Args, Clone, Debug)]
@@ -64,9 +64,9 @@ pub fn run(arguments: &ReportArguments) -> Result<u8, Failure> {
         anstream::eprintln!("note: {}", swelkie_text::printable(sentence));
     }
     print(&format!(
-        "{}  ({:.1} MB, {} messages, {})\n",
+        "{}  ({}, {} messages, {})\n",
         path.display(),
-        page.html.len() as f64 / 1e6,
+        short_size(page.html.len() as u64),
         page.messages,
         short_duration(begin.elapsed())
     ))?;

@@ -427,7 +427,7 @@ fn values_out_of_range_are_refused_with_what_was_expected() {
         ),
         (
             "--queue-limit 1TiB",
-            "invalid value '1TiB' for '--queue-limit <SIZE>': expected a size above 0, such as 64MiB, 1GB or a number of bytes",
+            "invalid value '1TiB' for '--queue-limit <SIZE>': \"1TiB\" is not a size; expected a size above 0, such as \"500B\", \"1KB\" or \"64KiB\"",
         ),
         (
             "--seed x",
@@ -435,7 +435,7 @@ fn values_out_of_range_are_refused_with_what_was_expected() {
         ),
         (
             "--availability 2%0",
-            "invalid value '2%0' for '--availability <SHARE>': expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`, got `2%0`",
+            "invalid value '2%0' for '--availability <SHARE>': \"2%0\" is not a fraction; expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`",
         ),
         (
             "--env A",

@@ -131,39 +131,6 @@ pub fn seed(text: &str) -> Result<u64, String> {
     })
 }
 
-/// Units of sizes in bytes.
-const SIZES: [(&str, u64); 9] = [
-    ("GiB", 1 << 30),
-    ("MiB", 1 << 20),
-    ("KiB", 1 << 10),
-    ("GB", 1_000_000_000),
-    ("MB", 1_000_000),
-    ("kB", 1_000),
-    ("KB", 1_000),
-    ("B", 1),
-    ("", 1),
-];
-
-/// A size as [`bytes`] reads it.
-pub fn size_text(bytes: u64) -> String {
-    let unit = SIZES.iter().find(|unit| bytes.is_multiple_of(unit.1));
-    let (name, size) = unit.expect("one byte divides everything");
-    format!("{}{name}", bytes / size)
-}
-
-/// A size in bytes: `64MiB`, `1GB`, `5000`.
-pub fn bytes(text: &str) -> Result<u64, String> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = SIZES.iter().find(|row| row.0 == &text[digits.len()..]);
-    let number: Option<u64> = digits.trim().parse().ok().filter(|&number| number > 0);
-    number
-        .zip(unit)
-        .and_then(|(number, unit)| number.checked_mul(unit.1))
-        .ok_or_else(|| {
-            "expected a size above 0, such as 64MiB, 1GB or a number of bytes".to_owned()
-        })
-}
-
 /// The parameter of a Pareto distribution.
 pub fn alpha(text: &str) -> Result<f64, String> {
     let alpha = text

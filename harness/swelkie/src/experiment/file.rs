@@ -7,6 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 
+use swelkie_lab::cell::{Cell, Expectation, Unfit};
+use swelkie_lab::estimate::ExpectedValue;
+use swelkie_lab::threshold::Search;
 use swelkie_nodes::Seed;
 use swelkie_text::mistake::{Mistake, Source};
 use swelkie_text::toml::{Item, Spanned, TomlReader};
@@ -15,9 +18,6 @@ use super::Experiment;
 use super::matrix::{Combination, Values, combinations};
 use super::search::SearchBlock;
 use super::values::cell;
-use swelkie_lab::cell::{Cell, Expectation, Unfit};
-use swelkie_lab::estimate::ExpectedValue;
-use swelkie_lab::threshold::Search;
 
 const KEYS: [&str; 8] = [
     "title",
@@ -280,16 +280,16 @@ fn block_cells(
 /// Gives each cell the values by which it differs from others.
 fn label(cells: &mut [(Cell, Combination)]) {
     let mut differs: Vec<String> = Vec::new();
-    let names: Vec<String> = cells
-        .iter()
-        .flat_map(|(_, values)| values.keys().cloned())
-        .collect();
-    for name in names {
-        let first = cells[0].1.get(&name);
-        if !differs.contains(&name) && cells.iter().any(|(_, values)| values.get(&name) != first) {
-            differs.push(name);
+    for name in cells.iter().flat_map(|(_, values)| values.keys()) {
+        if !differs.contains(name) {
+            differs.push(name.clone());
         }
     }
+    differs.retain(|name| {
+        cells
+            .iter()
+            .any(|cell| cell.1.get(name) != cells[0].1.get(name))
+    });
     for (cell, values) in cells {
         let shown = |name: &String| {
             let value = match name.as_str() {

@@ -22,10 +22,9 @@ mod values;
 
 use std::path::Path;
 
-use swelkie_nodes::Seed;
-
 use swelkie_lab::cell::Cell;
 use swelkie_lab::threshold::Search;
+use swelkie_nodes::Seed;
 
 pub use file::Block;
 pub use matrix::Values;

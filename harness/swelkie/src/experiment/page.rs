@@ -15,18 +15,18 @@ mod tests;
 use std::collections::BTreeMap;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-
-use super::Experiment;
-use super::table::{self, Table, shown};
-use chart::{Chart, Point, Series};
-use dimensions::{Varied, varied};
-use histogram::{histogram, labels};
 use swelkie_lab::SHARES;
 use swelkie_lab::estimate::ExpectedValue;
 use swelkie_lab::interval::Confidence;
 use swelkie_lab::measure::Figure;
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
+
+use super::Experiment;
+use super::table::{self, Table, shown};
+use chart::{Chart, Point, Series};
+use dimensions::{Varied, varied};
+use histogram::{histogram, labels};
 
 const STYLE: &str = include_str!("page/style.css");
 

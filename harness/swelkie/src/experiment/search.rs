@@ -11,6 +11,8 @@
 
 use std::path::Path;
 
+use swelkie_lab::cell::{Cell, Unfit};
+use swelkie_lab::threshold::{Ladder, Search, least_trials, usual_trials};
 use swelkie_text::mistake::Mistake;
 use swelkie_text::toml::{Item, Spanned, TomlReader};
 use swelkie_text::units::parse_fraction;
@@ -18,8 +20,6 @@ use swelkie_text::units::parse_fraction;
 use super::file::{Block, Refusal, expected};
 use super::matrix::{Combination, Values, combinations};
 use super::values::cell;
-use swelkie_lab::cell::{Cell, Unfit};
-use swelkie_lab::threshold::{Ladder, Search, least_trials, usual_trials};
 
 /// Thresholds to be found, as an experiment file asks for them.
 #[derive(Clone, Debug, Default)]

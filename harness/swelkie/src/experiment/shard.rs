@@ -12,9 +12,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use swelkie_text::Arrange as _;
-
 use swelkie_lab::cell::Cell;
+use swelkie_text::Arrange as _;
 
 /// A part of an experiment: number `part` of `of`, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use swelkie_lab::cell::{Cell, CellTopology, Unfit, names};
+use swelkie_lab::{Neighbourhoods, Origin};
 use swelkie_network::{Latency, faults};
 use swelkie_nodes::Seed;
 use swelkie_nodes::strategy::Peer;
@@ -14,8 +16,6 @@ use swelkie_text::units::{
 use swelkie_workloads::topology::{self, Topology, TopologyError};
 
 use super::matrix::{Combination, filled};
-use swelkie_lab::cell::{Cell, CellTopology, Unfit, names};
-use swelkie_lab::{Neighbourhoods, Origin};
 
 /// A trial has no more nodes, and no more broadcasts.
 const MOST: u32 = 10_000_000;
@@ -98,7 +98,7 @@ pub(crate) fn cell(values: &Combination, directory: &Path) -> Result<Cell, Unfit
         immune: share("immune")?,
         immune_hubs: share("immune-hubs")?,
         uplink: quantity("uplink", parse_rate)?,
-        payload: quantity("payload", parse_size)?.unwrap_or(0.0) as u32,
+        payload: quantity("payload", |text| Ok(parse_size(text)? as f64))?.unwrap_or(0.0) as u32,
         faults,
         origin,
         broadcasts: number("broadcasts", 1)?,

@@ -8,7 +8,7 @@ use swelkie_views::ci;
 use super::{Case, End, Rung};
 
 /// All cases of a suite of this name. Those without a report (see
-/// [`Limits::reports`](super::Limits)) are left out.
+/// [`SuiteLimits::reports`](super::SuiteLimits)) are left out.
 #[must_use]
 pub fn results(name: &str, rungs: &[Rung], cases: &[Case]) -> ci::Results {
     let cases = cases

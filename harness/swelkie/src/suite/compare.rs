@@ -51,7 +51,7 @@ struct Compared<'a> {
 }
 
 impl<'a> Ranking<'a> {
-    /// Of rungs that were played with [`reports`](super::Limits), sorted by one of the [`keys`];
+    /// Of rungs that were played with [`reports`](super::SuiteLimits), sorted by one of the [`keys`];
     /// `to_choose`: by what they survive before that.
     #[must_use]
     pub fn new(rungs: &'a [Rung], cases: &'a [Case], sort: &str, to_choose: bool) -> Ranking<'a> {

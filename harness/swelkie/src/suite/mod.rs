@@ -51,7 +51,7 @@ pub use play::{SuiteLimits, SuiteState, Watcher, play};
 pub use seeds::{Seeds, seed_list};
 pub use shipped::{SHIPPED, shipped};
 pub use status::{Counts, exit_status};
-pub use sweep::{Sweep, percent, sweep};
+pub use sweep::{Sweep, sweep};
 pub use table::{case_line, table};
 pub(crate) use worker::lock;
 pub use worst::{Worst, worst};

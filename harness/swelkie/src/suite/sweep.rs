@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use swelkie_lab::interval::{Confidence, Interval, Proportion};
-use swelkie_text::units::short_duration;
+use swelkie_text::units::{percent, short_duration};
 use swelkie_text::{counted, grouped};
 use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
 use swelkie_views::summary::{shown, summary};
@@ -123,21 +123,6 @@ fn share(sweep: Sweep) -> String {
         percent(sweep.share.low),
         percent(sweep.share.high)
     )
-}
-
-/// Two digits, of the percentage or of what it lacks of 100.
-#[must_use]
-pub fn percent(share: f64) -> String {
-    let percent = share * 100.0;
-    let small = percent.min(100.0 - percent);
-    let digits = match small {
-        _ if percent == 0.0 || percent == 100.0 => 0,
-        10.0.. => 0,
-        1.0.. => 1,
-        0.1.. => 2,
-        _ => 3,
-    };
-    format!("{percent:.digits$}%")
 }
 
 /// `net.servers.msgs-per-op 9.3 (seed 17), …`

@@ -120,7 +120,7 @@ fn without_a_journal_the_verdict_still_names_message_link_and_limit() {
     let text = &judgement.verdict.anomalies[0].text;
     for part in [
         r#"copies of `{"message":0,"type":"broadcast"}`"#,
-        "on their way from n",
+        "in flight from n",
     ] {
         assert!(text.contains(part), "{text}");
     }

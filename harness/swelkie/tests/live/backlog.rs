@@ -125,7 +125,7 @@ fn bytes_in_the_network_slow_everybody_and_count_towards_the_limit() {
             engine.wake(now + Duration::from_millis(50));
         }
         Input::Overload { story } => {
-            assert!(story.contains("under way in the network"), "{story}");
+            assert!(story.contains("in flight in the network"), "{story}");
             engine.finish();
         }
         _ => {}

@@ -110,9 +110,9 @@ pub(crate) enum ReadinessBuffers {
 pub(crate) enum CallAction {
     /// The kernel answers it, at once.
     Native,
-    /// As [`Action::Native`], and then something is to be done.
+    /// As [`CallAction::Native`], and then something is to be done.
     Then(Continuation),
-    /// As [`Action::Then`], with other arguments. The program does not see them.
+    /// As [`CallAction::Then`], with other arguments. The program does not see them.
     Instead(Registers, Continuation),
     Return(i64),
     /// The thread waits, until then at most.

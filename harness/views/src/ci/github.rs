@@ -1,7 +1,7 @@
 //! GitHub's log: [workflow commands][1] that annotate the job and fold text away.
 //!
 //! A command is a line that begins with `::`, or has `##[` anywhere. What a node wrote
-//! cannot be one: [`text`](swelkie_network::text) escapes both, and here data and properties are
+//! cannot be one: [`text`](swelkie_text) escapes both, and here data and properties are
 //! escaped the way the runner reads them.
 //!
 //! [1]: https://docs.github.com/actions/reference/workflow-commands-for-github-actions

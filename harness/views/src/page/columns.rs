@@ -14,12 +14,14 @@
 //! half of what eight bytes each come to when compressed. The container stands in the page
 //! as base64, whose alphabet has no `<`: nothing that a node wrote can end its element.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use zlib_rs::{Deflate, DeflateFlush, Status, compress_bound};
 
 /// Fast: a run ends when its page is written.
-const LEVEL: u8 = 3;
+const LEVEL: i32 = 3;
 
 /// Fewer bytes are not worth waking other threads.
 const FEW: usize = 256 << 10;
@@ -143,6 +145,11 @@ impl Columns {
     }
 }
 
+thread_local! {
+    /// Its tables are larger than most columns: one is enough for all of them.
+    static COMPRESSOR: RefCell<Deflate> = RefCell::new(Deflate::new(LEVEL, false, 15));
+}
+
 /// Compresses each part by itself, large ones side by side.
 pub fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
     let mut packed = vec![Vec::new(); parts.len()];
@@ -159,7 +166,13 @@ pub fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
 
 /// Compresses, without any frame: `DecompressionStream("deflate-raw")` reads it.
 fn deflate(bytes: &[u8]) -> Vec<u8> {
-    miniz_oxide::deflate::compress_to_vec(bytes, LEVEL)
+    COMPRESSOR.with_borrow_mut(|compressor| {
+        compressor.reset();
+        let mut out = vec![0; compress_bound(bytes.len())];
+        let status = compressor.compress(bytes, &mut out, DeflateFlush::Finish);
+        assert_eq!(status, Ok(Status::StreamEnd), "there is room for anything");
+        out[..compressor.total_out() as usize].to_vec()
+    })
 }
 
 /// The sign in the lowest bit: 0, -1, 1, -2 are 0, 1, 2, 3.

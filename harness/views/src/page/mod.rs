@@ -44,7 +44,7 @@ pub struct PageOptions {
     pub body_bytes: usize,
     /// How many bytes of what operations were asked with and returned; 16 MiB.
     pub value_bytes: usize,
-    /// Journals of more bytes than this are not searched for the ways of elements; 1 GiB.
+    /// Journals of more bytes than this are not searched for the paths of elements; 1 GiB.
     pub journal_bytes: u64,
 }
 

@@ -8,6 +8,7 @@ use swelkie_checkers::Nanos;
 use swelkie_record::archive::{Archive, MessageOutcome, Messages, Operations, Role, Row, Window};
 use swelkie_record::report::Report;
 use swelkie_text::grouped;
+use swelkie_text::units::moment;
 use swelkie_workloads::registry::spreads;
 
 use super::bodies::{BlockRange, Blocks};
@@ -185,25 +186,24 @@ fn missing(
     options: &PageOptions,
     blocks: &bodies::Blocks,
 ) {
-    let seconds = |nanos: Nanos| format!("{:.3} s", nanos as f64 / 1e9);
     let Window { from, to, .. } = options.window;
     if from > 0 || to < Nanos::MAX {
         let until = if to == Nanos::MAX {
             "the end".to_owned()
         } else {
-            seconds(to)
+            moment(to)
         };
         left_out.push(format!(
             "Only messages sent from {} to {until} are here, as was asked for; `swelkie report` without \
              --from and --to has all of them.",
-            seconds(from)
+            moment(from)
         ));
     }
     if let Some(since) = messages.left_out.since {
         left_out.push(format!(
             "Messages sent from {} on are not here: {} is as many as a page holds. `swelkie report --from \
              {:.3}s --to …` makes a page of them.",
-            seconds(since),
+            moment(since),
             grouped(options.window.limit as u64),
             since as f64 / 1e9
         ));
@@ -221,7 +221,7 @@ fn missing(
         ));
     }
     if let Some((since, what)) = messages.left_out.messages {
-        left_out.push(format!("From {} on {what}.", seconds(since)));
+        left_out.push(format!("From {} on {what}.", moment(since)));
     }
     if messages.left_out.lines > 0 {
         left_out.push(format!(
@@ -243,7 +243,7 @@ fn missing(
         left_out.push(format!(
             "The bodies of messages sent from {} on are not here: they are too large. `swelkie report \
              --from {:.3}s --to …` makes a page with them.",
-            seconds(sent),
+            moment(sent),
             sent as f64 / 1e9
         ));
     }

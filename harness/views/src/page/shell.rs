@@ -35,7 +35,7 @@ const PARTS: [Part; 8] = [
     (
         "diagram",
         "Messages",
-        "Who told whom what, and what was lost on its way",
+        "Who told whom what, and what was lost in flight",
     ),
     (
         "propagation",

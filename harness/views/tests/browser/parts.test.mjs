@@ -16,7 +16,7 @@ import { load, reportOf, runWith } from "./runs.mjs";
 
 const rowsOf = ({ messages }, wanted) => Array.from(messages.sent.keys()).filter(wanted);
 
-test("a window has exactly the messages that were on their way in it, and counts them by track", async () => {
+test("a window has exactly the messages that were in flight in it, and counts them by track", async () => {
   const run = await load(reportOf("large"));
   const { sent, ended, src } = run.messages;
   const mask = maskOf(run, { kind: -1, end: 3, dropped: false, rows: null, clients: "each" });

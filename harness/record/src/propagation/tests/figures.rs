@@ -277,7 +277,7 @@ fn the_cost_of_a_latency_is_told_in_hops_and_in_what_was_waited() {
     let slowest = "broadcast.stable-latency.max";
     assert_eq!(
         cost(&flood(), slowest).unwrap(),
-        "17 came to the last node, n2, after 200 ms: 2 hops, 199 ms under way, 1.00 ms waiting"
+        "17 came to the last node, n2, after 200 ms: 2 hops, 199 ms in flight, 1.00 ms waiting"
     );
     let batch = Run::new(
         2,
@@ -291,6 +291,6 @@ fn the_cost_of_a_latency_is_told_in_hops_and_in_what_was_waited() {
     .adds(0, "17", 10);
     assert_eq!(
         cost(&batch, slowest).unwrap(),
-        "17 came to the last node, n1, after 400 ms: 1 hop, 100 ms under way, 300 ms waiting"
+        "17 came to the last node, n1, after 400 ms: 1 hop, 100 ms in flight, 300 ms waiting"
     );
 }

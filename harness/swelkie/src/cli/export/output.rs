@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use indicatif::HumanBytes;
+use swelkie_text::units::short_size;
 use tempfile::NamedTempFile;
 
 use super::super::{Failure, Signals, screen};
@@ -156,7 +156,7 @@ impl Sink {
             fresh
                 .persist(&target)
                 .map_err(|error| Failure::Ours(format!("cannot write {shown}: {}", error.error)))?;
-            anstream::eprintln!("{shown}: {}", HumanBytes(bytes));
+            anstream::eprintln!("{shown}: {}", short_size(bytes));
         }
         Ok(())
     }

@@ -4,15 +4,15 @@ use std::fs::File;
 use std::io::BufWriter;
 use std::path::Path;
 
-use crate::experiment::Experiment;
-use crate::experiment::page::page;
-use crate::experiment::table;
 use swelkie_lab::estimate::Agreement;
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
 
 use super::ExperimentFlags;
 use crate::cli::{Failure, print};
+use crate::experiment::Experiment;
+use crate::experiment::page::page;
+use crate::experiment::table;
 
 /// What came of an experiment.
 pub struct ExperimentResults {

@@ -5,9 +5,6 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
-use crate::experiment::Experiment;
-use crate::experiment::store::{Record, ResultStore};
-use crate::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
 use swelkie_nodes::Seed;
@@ -17,6 +14,9 @@ use super::conclude::{ExperimentResults, conclude};
 use super::progress::ExperimentProgress;
 use super::{ExperimentFlags, PlayFlags};
 use crate::cli::{Failure, Signals, print};
+use crate::experiment::Experiment;
+use crate::experiment::store::{Record, ResultStore};
+use crate::experiment::table::Table;
 
 const INTERRUPTED: u8 = 130;
 

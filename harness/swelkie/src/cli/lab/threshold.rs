@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::experiment::{Block, Experiment, SearchBlock, Values};
 use clap::Args;
 use swelkie_nodes::registry;
 use swelkie_text::toml::Spanned;
 
 use super::{ExperimentFlags, PlayFlags, play};
 use crate::cli::Failure;
+use crate::experiment::{Block, Experiment, SearchBlock, Values};
 
 /// Shown under `swelkie lab threshold --help`.
 pub const EXAMPLES: &str = "\

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use swelkie_text::Arrange as _;
-
 use swelkie_lab::result::CellResult;
+use swelkie_text::Arrange as _;
 
 /// The number that was varied most, and the cells by the rest.
 pub struct Varied<'a> {

@@ -2,7 +2,6 @@
 //! were reached. Gossip reaches almost everybody or almost nobody, which no mean shows.
 
 use maud::{Markup, html};
-
 use swelkie_lab::result::CellResult;
 
 /// The height of the field for bars, in units of the drawing, which is 100 wide.

@@ -1,10 +1,10 @@
 use std::sync::atomic::AtomicBool;
 
-use proptest::prelude::*;
 use roxmltree::{Document, ParsingOptions};
+use swelkie_lab::runner::{self, Control};
 
 use super::*;
-use swelkie_lab::runner::{self, Control};
+use proptest::prelude::*;
 
 /// Samples of two sizes, told by fan-outs 1 to 3 at two losses, and flooding beside them.
 const MIXED: &str = r#"

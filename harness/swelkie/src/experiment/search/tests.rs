@@ -1,12 +1,13 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use super::*;
-use crate::experiment::Experiment;
 use swelkie_lab::estimate::Agreement;
 use swelkie_lab::runner::Control;
 use swelkie_lab::threshold::Threshold;
 use swelkie_nodes::Seed;
+
+use super::*;
+use crate::experiment::Experiment;
 
 const SEED: Seed = Seed(7);
 

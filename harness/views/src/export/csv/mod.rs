@@ -74,7 +74,7 @@ impl Series {
             Series::Figures => "everything that was measured: a figure a row",
             Series::Links => "what each link carried",
             Series::Propagation => {
-                "when each element came to each life of each node, and which way"
+                "when each element came to each life of each node, and by which path"
             }
             Series::Elements => "each element: when it was added, how many nodes it reached",
         }

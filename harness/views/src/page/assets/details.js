@@ -90,7 +90,7 @@ function before(run, row) {
 function after(run, row) {
   const receiver = endName(run, run.messages.dest[row]);
   const { fate } = run.messages;
-  if (fate[row] === 1) return group("What it led to", [], "Nothing: it was still on its way.");
+  if (fate[row] === 1) return group("What it led to", [], "Nothing: it was still in flight.");
   if (fate[row] === 2) return group("What it led to", [], `Nothing: ${receiver} never got it (${visible(reasonOf(run, row))}).`);
   const { replies, sent } = effectsOf(run, row);
   const lines = [...replies.map((one) => lineOf(run, one, "the reply")), ...sent.slice(0, MOST_LISTED).map((one) => lineOf(run, one, ""))];

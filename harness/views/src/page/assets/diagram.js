@@ -221,7 +221,7 @@ function signsOf(run) {
   const cross = (context) => strokeCross(context, 21, 7, 3.5);
   const signs = [["message", arrow("--ink", [], head)]];
   if (copy.includes(1)) signs.push(["copy made by a fault", arrow("--ink", [5, 3], head)]);
-  if (fate.includes(1)) signs.push(["on its way at the end", arrow("--ink", [1, 3], () => {})]);
+  if (fate.includes(1)) signs.push(["in flight at the end", arrow("--ink", [1, 3], () => {})]);
   if (fate.includes(2)) signs.push(["dropped", arrow("--bad", [], cross)]);
   return [...signs, ...operationSamples(run)];
 }

@@ -21,11 +21,11 @@ export function mountNetwork(run, container) {
   }
   let ended = null;
   chart(run, container, {
-    title: "Messages on their way",
+    title: "Messages in flight",
     unit: "sent, and neither delivered nor dropped",
     format: formatCount,
     height: 80,
-    series: [{ label: "on their way", color: "--n0" }],
+    series: [{ label: "in flight", color: "--n0" }],
     read(frame) {
       const bins = binsOver(frame, (frame.right - frame.left) / BIN_PIXELS);
       ended ??= messages.ended.filter((time) => !Number.isNaN(time)).sort();

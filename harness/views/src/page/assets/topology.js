@@ -45,7 +45,7 @@ export function mountTopology(run, container) {
     dots.replaceChildren(...(flying.length <= MOST_DOTS ? flying : []).map((row) => drawDot(run, places, row, time)));
     const value = has ? `${elementText(run, view.selection.element)} is at ${has.size} of ${countOf(places.length, "node")}` : null;
     const faults = faultsAt(run, time).map((fault) => visible(fault.summary ?? fault.name));
-    said.textContent = [formatTime(time), `${countOf(flying.length, "message")} on their way`, value, ...faults].filter(Boolean).join(" · ");
+    said.textContent = [formatTime(time), `${countOf(flying.length, "message")} in flight`, value, ...faults].filter(Boolean).join(" · ");
   };
   const redraw = lazily(svg, () => {
     lines.replaceChildren(...drawEdges(run, places, edges));

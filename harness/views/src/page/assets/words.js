@@ -34,7 +34,7 @@ export function whyDropped(run, row) {
 /** The outcome of a message: `delivered at 1.709 s, 100 ms later`. */
 export function fateOf(run, row) {
   const { fate, ended, sent } = run.messages;
-  if (fate[row] === 1) return "still on its way when the run ended";
+  if (fate[row] === 1) return "still in flight when the run ended";
   const after = `at ${formatTime(ended[row])}, ${formatDuration(ended[row] - sent[row])} later`;
   return fate[row] === 0 ? `delivered ${after}` : `dropped ${after}: ${whyDropped(run, row)}`;
 }

@@ -70,7 +70,7 @@ fn one(page: &mut SummaryWriter, following: &Following, path: &Path, place: &Pre
     if place.in_flight > 0 {
         let flying = counted(place.in_flight, "message", "messages");
         page.line(&format!(
-            "    {flying} with it still on the way when the recording ended"
+            "    {flying} with it still in flight when the recording ended"
         ));
     }
     if !place.is_under_way() && meant {
