@@ -46,7 +46,7 @@ use std::fmt;
 use crate::parameters::{Parameter, Promises, Settings};
 
 pub use context::{Context, SharedContext, Surroundings};
-pub use effects::{Effects, Multicast};
+pub use effects::{Effects, Multicast, Payloads};
 pub use known::Known;
 pub use names::Names;
 pub use neighbours::Neighbours;

@@ -11,6 +11,7 @@ use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::process::Child;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -20,8 +21,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, epoll, poll};
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, MountPropagationFlags};
 use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
-use rustix::process::{Pid, Resource, Rlimit, getrlimit, setrlimit};
-
+use rustix::process::{Pid, PidfdFlags, Resource, Rlimit, getrlimit, pidfd_open, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use swelkie_text::Arrange as _;
 
@@ -207,6 +207,17 @@ fn replace_timer_slack(slack: libc::c_ulong) -> libc::c_ulong {
         let before = libc::prctl(libc::PR_GET_TIMERSLACK);
         libc::prctl(libc::PR_SET_TIMERSLACK, slack);
         before.try_into().unwrap_or(0)
+    }
+}
+
+/// Waits until a child that has not been reaped ends, so long at most.
+pub(crate) fn wait_for_exit(child: &Child, most: Duration) {
+    match (
+        pidfd_open(Pid::from_child(child), PidfdFlags::empty()),
+        Timespec::try_from(most),
+    ) {
+        (Ok(fd), Ok(most)) => drop(poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(&most))),
+        _ => std::thread::sleep(most),
     }
 }
 

@@ -43,7 +43,7 @@ pub struct Counters {
 pub struct Multicast {
     /// Its number.
     pub message: u32,
-    /// How many of [`MemberEffects::dests`](super::members::MemberEffects::dests) it is for.
+    /// How many of the destinations it is for.
     pub count: u32,
     /// How many rumors it carries.
     pub carried: u32,

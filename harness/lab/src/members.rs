@@ -12,7 +12,7 @@
 use std::ops::Range;
 
 use swelkie_network::Queue;
-use swelkie_nodes::strategy::{Known, Peer, Rumor, Scratch, Tag};
+use swelkie_nodes::strategy::{Effects, Known, Peer, Rumor, Scratch, Tag};
 use swelkie_nodes::{Clocks, Rng, Seed, Time};
 
 use super::conditions::Conditions;
@@ -34,7 +34,7 @@ pub enum MemberInput {
 
 /// Nodes that all run one strategy, and the messages between them.
 ///
-/// Contract: what handlers ask for lies in [`Shared::requests`] after the call, and is taken
+/// Contract: what handlers ask for lies in [`Shared::effects`] after the call, and is taken
 /// from there before the next one.
 pub trait Nodes {
     /// Makes new nodes that know nothing; nothing is on its way.
@@ -83,36 +83,6 @@ pub struct Received {
     pub from: Peer,
 }
 
-/// What a handler asked for.
-#[derive(Debug, Default)]
-pub struct MemberEffects {
-    pub messages: Vec<Multicast>,
-    /// The destinations of all messages, one after the other.
-    pub dests: Vec<Peer>,
-    /// Nanoseconds from now, and what for.
-    pub timers: Vec<(u64, Tag)>,
-    /// What the node knows now and did not before.
-    pub delivered: Vec<Rumor>,
-    /// What it stored, as JSON.
-    pub records: Vec<String>,
-}
-
-impl MemberEffects {
-    #[inline]
-    fn is_empty(&self) -> bool {
-        let lists = self.messages.len() | self.timers.len();
-        lists | self.delivered.len() | self.records.len() == 0
-    }
-
-    fn clear(&mut self) {
-        self.messages.clear();
-        self.dests.clear();
-        self.timers.clear();
-        self.delivered.clear();
-        self.records.clear();
-    }
-}
-
 /// What handlers see and change beside their own node.
 pub struct Shared {
     pub now: Time,
@@ -122,11 +92,25 @@ pub struct Shared {
     pub clocks: Clocks,
     pub rng: Rng,
     pub scratch: Scratch,
-    pub requests: MemberEffects,
+    /// What a handler asked for.
+    pub effects: Effects,
+    /// The messages that it sent.
+    pub messages: Vec<Multicast>,
+    /// What it stored.
+    pub records: Vec<String>,
     /// Whether the sizes of messages are measured.
     pub sizes: bool,
     /// Bytes that each rumor adds to a message.
     pub payload: u32,
+}
+
+impl Shared {
+    #[inline(always)]
+    fn clear_effects(&mut self) {
+        self.effects.clear();
+        self.messages.clear();
+        self.records.clear();
+    }
 }
 
 /// A timer that was set.
@@ -160,7 +144,9 @@ impl Members {
                 clocks: Clocks::InStep,
                 rng: Seed(0).rng(),
                 scratch: Scratch::default(),
-                requests: MemberEffects::default(),
+                effects: Effects::default(),
+                messages: Vec::new(),
+                records: Vec::new(),
                 sizes: conditions.sizes(),
                 payload: conditions.payload,
             },
@@ -175,7 +161,7 @@ impl Members {
         let Members { shared, nodes, .. } = self;
         shared.now = Time::ZERO;
         shared.known.clear();
-        shared.requests.clear();
+        shared.clear_effects();
         shared.rng = seed.fork("nodes");
         if !self.in_step {
             shared.clocks = Clocks::Apart(seed);
@@ -188,7 +174,7 @@ impl Members {
     /// Whether a handler asked for something that nobody carried out yet.
     #[inline]
     pub fn asked(&self) -> bool {
-        !self.shared.requests.is_empty()
+        !(self.shared.effects.is_empty() && self.shared.records.is_empty())
     }
 
     /// Lets these nodes act, up to the first that asks for something: that one. What it
@@ -245,7 +231,7 @@ impl Members {
 
     #[inline(always)]
     fn count_delivered(&mut self, node: Peer, from: Peer) {
-        for &rumor in &self.shared.requests.delivered {
+        for &rumor in &self.shared.effects.delivered {
             self.counters.delivered(self.shared.now, node, from, rumor);
         }
     }
@@ -255,7 +241,7 @@ impl Members {
     #[inline(always)]
     pub fn finish(&mut self, node: Peer, incarnation: u32) {
         let Members { shared, timers, .. } = self;
-        for &(after, tag) in &shared.requests.timers {
+        for &(after, tag) in &shared.effects.timers {
             let due = Time(shared.now.0.saturating_add(after));
             let timer = MemberTimer {
                 node,
@@ -264,6 +250,6 @@ impl Members {
             };
             timers.push(due, timer);
         }
-        shared.requests.clear();
+        shared.clear_effects();
     }
 }

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use swelkie_nodes::registry::{self, SpecError, Visitor};
 use swelkie_nodes::strategy::{
-    Context, Effects, Neighbours, Peer, Reader, SharedContext, Strategy, Surroundings, Wire, Writer,
+    Context, Neighbours, Payloads, Peer, Reader, SharedContext, Strategy, Surroundings, Wire,
+    Writer,
 };
 
 use super::Neighbourhoods;
@@ -36,7 +37,7 @@ pub struct Typed<S: Strategy> {
     config: S::Config,
     neighbours: Option<Arc<Neighbourhoods>>,
     nodes: Vec<S>,
-    effects: Effects<S>,
+    payloads: Payloads<S>,
     messages: Vec<SharedMessage<S::Message>>,
     /// Numbers of messages that have arrived everywhere, to be used again.
     free: Vec<u32>,
@@ -58,7 +59,7 @@ impl<S: Strategy> Typed<S> {
             config,
             neighbours: conditions.neighbours.clone(),
             nodes: Vec::with_capacity(conditions.nodes as usize),
-            effects: Effects::default(),
+            payloads: Payloads::default(),
             messages: Vec::new(),
             free: Vec::new(),
             text: Vec::new(),
@@ -73,16 +74,16 @@ impl<S: Strategy> Typed<S> {
         handler: impl FnOnce(&mut S, &mut Context<S>),
     ) {
         let at = neighbours(self.neighbours.as_deref(), node, shared.size);
-        let at = surroundings(shared, &self.config, &mut self.effects, node, at);
+        let at = surroundings(shared, &self.config, &mut self.payloads, node, at);
         handler(&mut self.nodes[node.index()], &mut Context::new(at));
     }
 
     /// Hands over what `from` asked for; its messages stay here under their numbers.
     fn hand_over(&mut self, shared: &mut Shared, from: Peer) {
-        let (effects, requests) = (&mut self.effects, &mut shared.requests);
+        let payloads = &mut self.payloads;
         // There is mostly one, for which `drain` costs more than all the rest.
-        effects.multicasts.reverse();
-        while let Some(multicast) = effects.multicasts.pop() {
+        payloads.multicasts.reverse();
+        while let Some(multicast) = payloads.multicasts.pop() {
             let (message, copies) = (multicast.message, multicast.count);
             let carried = message.carried() as u32;
             let mut bytes = 0;
@@ -108,43 +109,25 @@ impl<S: Strategy> Typed<S> {
                     self.messages.len() as u32 - 1
                 }
             };
-            requests.messages.push(Multicast {
+            shared.messages.push(Multicast {
                 message: number,
                 count: copies,
                 carried,
                 bytes,
             });
         }
-        for record in &effects.records {
+        for record in &payloads.records {
             let mut text = Vec::new();
             Writer::write(record, &shared.names, &mut text);
             let text = String::from_utf8(text).expect("JSON is UTF-8");
-            requests.records.push(text);
+            shared.records.push(text);
         }
-        pass(&mut effects.dests, &mut requests.dests);
-        pass(&mut effects.delivered, &mut requests.delivered);
-        pass(&mut effects.timers, &mut requests.timers);
-        effects.records.clear();
-        effects.withdrawn.clear();
-    }
-}
-
-/// Moves all of a list into one that is empty.
-#[inline(always)]
-fn pass<T: Copy>(from: &mut Vec<T>, to: &mut Vec<T>) {
-    match from[..] {
-        [] => {}
-        [only] => {
-            to.push(only);
-            from.clear();
-        }
-        _ => std::mem::swap(from, to),
+        payloads.records.clear();
     }
 }
 
 impl<S: Strategy> Nodes for Typed<S> {
     fn reset(&mut self, count: u32) {
-        self.effects.clear();
         self.messages.clear();
         self.free.clear();
         self.nodes.clear();
@@ -158,14 +141,20 @@ impl<S: Strategy> Nodes for Typed<S> {
         nodes: Range<u32>,
         event: MemberInput,
     ) -> Option<Peer> {
+        let (size, neighbourhoods) = (shared.size, self.neighbours.as_deref());
+        let nobody = Neighbours::Listed(&[]);
+        let at = surroundings(shared, &self.config, &mut self.payloads, Peer(0), nobody);
+        let mut context = SharedContext::new(at);
         for node in nodes.map(Peer) {
-            self.call(shared, node, |strategy, cx| match event {
+            let cx = context.of(node, neighbours(neighbourhoods, node, size));
+            let strategy = &mut self.nodes[node.index()];
+            match event {
                 MemberInput::Start => strategy.start(cx),
                 MemberInput::Neighbours => strategy.on_neighbours(cx),
                 MemberInput::Broadcast(rumor) => strategy.on_broadcast(rumor, cx),
                 MemberInput::Timer(tag) => strategy.on_timer(tag, cx),
-            });
-            if !self.effects.is_empty() {
+            }
+            if context.asked() {
                 self.hand_over(shared, node);
                 return Some(node);
             }
@@ -204,13 +193,13 @@ impl<S: Strategy> Nodes for Typed<S> {
         let (from, mut count, mut acts) = (underway.from, 0, false);
         let (size, neighbourhoods) = (shared.size, self.neighbours.as_deref());
         let nobody = Neighbours::Listed(&[]);
-        let at = surroundings(shared, &self.config, &mut self.effects, from, nobody);
+        let at = surroundings(shared, &self.config, &mut self.payloads, from, nobody);
         let mut context = SharedContext::new(at);
         for &node in dests {
             let cx = context.of(node, neighbours(neighbourhoods, node, size));
             self.nodes[node.index()].on_receive(from, &underway.message, cx);
             count += 1;
-            if !context.effects().is_empty() {
+            if context.asked() {
                 acts = true;
                 break;
             }
@@ -255,7 +244,7 @@ fn neighbours(all: Option<&Neighbourhoods>, node: Peer, size: u32) -> Neighbours
 fn surroundings<'a, S: Strategy>(
     shared: &'a mut Shared,
     config: &'a S::Config,
-    effects: &'a mut Effects<S>,
+    payloads: &'a mut Payloads<S>,
     node: Peer,
     neighbours: Neighbours<'a>,
 ) -> Surroundings<'a, S> {
@@ -270,7 +259,8 @@ fn surroundings<'a, S: Strategy>(
         known: &mut shared.known,
         row: node,
         names: &shared.names,
-        effects,
+        effects: &mut shared.effects,
+        payloads,
         scratch: &mut shared.scratch,
     }
 }

@@ -152,6 +152,7 @@ fn harness(options: &Options, figure: &str) -> Turn {
 
 fn options(spec: &str, nodes: usize, store: &std::path::Path) -> Options {
     let mut options = Options::new("echo", Target::Builtin(spec.to_owned()));
+    options.report = false;
     options.nodes = node_names(nodes);
     options.time_limit = SPAN;
     options.store = store.to_owned();

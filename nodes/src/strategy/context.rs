@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::{
-    Attributes, Effects, Known, Names, Neighbours, Peer, Rumor, Scratch, Strategy, Tag, sample,
+    Attributes, Effects, Known, Multicast, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
+    Strategy, Tag, sample,
 };
 use crate::node::{Clocks, Time};
 use crate::rng::Rng;
@@ -31,7 +32,9 @@ pub struct Surroundings<'a, S: Strategy> {
     /// What rumors and peers are called.
     pub names: &'a dyn Names,
     /// Where effects go.
-    pub effects: &'a mut Effects<S>,
+    pub effects: &'a mut Effects,
+    /// Where messages and records go.
+    pub payloads: &'a mut Payloads<S>,
     /// Room to draw samples in.
     pub scratch: &'a mut Scratch,
 }
@@ -59,11 +62,11 @@ impl<'a, S: Strategy> SharedContext<'a, S> {
         &mut self.cx
     }
 
-    /// What the handlers asked for.
+    /// Whether the handlers asked for anything.
     #[inline]
     #[must_use]
-    pub fn effects(&self) -> &Effects<S> {
-        self.cx.at.effects
+    pub fn asked(&self) -> bool {
+        !(self.cx.at.effects.is_empty() && self.cx.at.payloads.records.is_empty())
     }
 }
 
@@ -192,9 +195,20 @@ impl<'a, S: Strategy> Context<'a, S> {
     /// Sends a message to one peer.
     #[inline]
     pub fn send(&mut self, dest: Peer, message: S::Message) {
-        let effects = &mut self.at.effects;
-        effects.dests.push(dest);
-        effects.close(effects.dests.len() - 1, message);
+        self.at.effects.dests.push(dest);
+        self.close(self.at.effects.dests.len() - 1, message);
+    }
+
+    /// Sends `message` to the destinations that were listed from position `first` on.
+    #[inline(always)]
+    fn close(&mut self, first: usize, message: S::Message) {
+        let count = (self.at.effects.dests.len() - first) as u32;
+        if count > 0 {
+            self.at
+                .payloads
+                .multicasts
+                .push(Multicast { message, count });
+        }
     }
 
     /// Sends a message to these peers.
@@ -204,7 +218,7 @@ impl<'a, S: Strategy> Context<'a, S> {
         for dest in dests {
             self.at.effects.dests.push(dest);
         }
-        self.at.effects.close(first, message);
+        self.close(first, message);
     }
 
     /// Sends a message to all of `among`, but not to `except`.
@@ -232,7 +246,7 @@ impl<'a, S: Strategy> Context<'a, S> {
         } = &mut self.at;
         let first = effects.dests.len();
         sample::distinct(among, count, except, rng, scratch, &mut effects.dests);
-        effects.close(first, message);
+        self.close(first, message);
     }
 
     /// Sends a message to each of `among` with this probability, never to `except`.
@@ -247,7 +261,7 @@ impl<'a, S: Strategy> Context<'a, S> {
         let Surroundings { effects, rng, .. } = &mut self.at;
         let first = effects.dests.len();
         sample::bernoulli(among, probability, except, rng, &mut effects.dests);
-        effects.close(first, message);
+        self.close(first, message);
     }
 
     /// One of `among`, drawn at random.
@@ -301,7 +315,7 @@ impl<'a, S: Strategy> Context<'a, S> {
     /// Stores a record that survives a kill: what is sent from this handler or a later one
     /// is sent after it is stored.
     pub fn store(&mut self, record: S::Record) {
-        self.at.effects.records.push(record);
+        self.at.payloads.records.push(record);
     }
 }
 

@@ -10,7 +10,8 @@ use rand::RngExt as _;
 
 use super::probe::Plain;
 use super::{
-    Context, Effects, Known, Neighbours, Peer, Rumor, Scratch, Strategy, Surroundings, Tag, Wire,
+    Context, Effects, Known, Neighbours, Payloads, Peer, Rumor, Scratch, Strategy, Surroundings,
+    Tag, Wire,
 };
 use crate::node::{Clocks, Time};
 use crate::registry;
@@ -122,7 +123,7 @@ impl<S: Strategy> TestCluster<S> {
     }
 
     fn call(&mut self, id: Peer, handler: impl FnOnce(&mut S, &mut Context<S>)) {
-        let mut effects = Effects::default();
+        let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
         let mut scratch = Scratch::default();
         let (names, size) = (Plain::default(), self.nodes.len() as u32);
         let neighbours = match self.neighbours.get(id.index()) {
@@ -141,13 +142,14 @@ impl<S: Strategy> TestCluster<S> {
             row: id,
             names: &names,
             effects: &mut effects,
+            payloads: &mut payloads,
             scratch: &mut scratch,
         });
         handler(&mut self.nodes[id.index()], &mut context);
-        self.carry_out(id, effects);
+        self.carry_out(id, effects, payloads);
     }
 
-    fn carry_out(&mut self, id: Peer, effects: Effects<S>) {
+    fn carry_out(&mut self, id: Peer, effects: Effects, payloads: Payloads<S>) {
         for rumor in effects.delivered {
             self.deliveries.push((self.now, id, rumor));
         }
@@ -156,7 +158,7 @@ impl<S: Strategy> TestCluster<S> {
             self.timers.entry(at).or_default().push((id, tag));
         }
         let mut dests = effects.dests.into_iter();
-        for multicast in effects.multicasts {
+        for multicast in payloads.multicasts {
             let message = Rc::new(multicast.message);
             for dest in dests.by_ref().take(multicast.count as usize) {
                 self.sent += 1;

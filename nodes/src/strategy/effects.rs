@@ -2,22 +2,27 @@
 
 use super::{Peer, Rumor, Strategy, Tag};
 
-/// What a strategy's handlers asked for since the driver carried it out last. A message
-/// is here once however many it is for; its destinations are numbers in one list.
-#[derive(Debug)]
-pub struct Effects<S: Strategy> {
+/// What a strategy's handlers asked for since the driver carried it out last, apart from
+/// [`Payloads`]: a driver needs no type of the strategy for it.
+#[derive(Debug, Default)]
+pub struct Effects {
     /// What the node knows now and did not before, in order.
     pub delivered: Vec<Rumor>,
     /// What clients are no longer shown, although the node goes on knowing it.
     pub withdrawn: Vec<Rumor>,
-    /// What is to be stored, after what was delivered if the strategy stores that.
-    pub records: Vec<S::Record>,
-    /// What is to be sent.
-    pub multicasts: Vec<Multicast<S::Message>>,
     /// To whom: the destinations of all multicasts, one after the other.
     pub dests: Vec<Peer>,
     /// The timers to be set: nanoseconds from now, and what for.
     pub timers: Vec<(u64, Tag)>,
+}
+
+/// What they said in the strategy's own types. A message is here once however many it is for.
+#[derive(Debug)]
+pub struct Payloads<S: Strategy> {
+    /// What is to be stored, after what was delivered if the strategy stores that.
+    pub records: Vec<S::Record>,
+    /// What is to be sent.
+    pub multicasts: Vec<Multicast<S::Message>>,
 }
 
 /// One message to some peers.
@@ -29,44 +34,30 @@ pub struct Multicast<M> {
     pub count: u32,
 }
 
-impl<S: Strategy> Default for Effects<S> {
+impl<S: Strategy> Default for Payloads<S> {
     fn default() -> Self {
-        Effects {
-            delivered: Vec::new(),
-            withdrawn: Vec::new(),
+        Payloads {
             records: Vec::new(),
             multicasts: Vec::new(),
-            dests: Vec::new(),
-            timers: Vec::new(),
         }
     }
 }
 
-impl<S: Strategy> Effects<S> {
-    /// Sends `message` to the destinations that were listed from position `first` on.
-    #[inline(always)]
-    pub(super) fn close(&mut self, first: usize, message: S::Message) {
-        let count = (self.dests.len() - first) as u32;
-        if count > 0 {
-            self.multicasts.push(Multicast { message, count });
-        }
-    }
-
+impl Effects {
     /// Whether there is nothing to carry out.
     #[inline]
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        // One branch instead of five: this is asked after every delivery.
+        // One branch instead of four: this is asked after every delivery.
         let rumors = self.delivered.len() | self.withdrawn.len();
-        rumors | self.multicasts.len() | self.timers.len() | self.records.len() == 0
+        rumors | self.dests.len() | self.timers.len() == 0
     }
 
     /// Forgets all of it, keeping the memory.
+    #[inline]
     pub fn clear(&mut self) {
         self.delivered.clear();
         self.withdrawn.clear();
-        self.records.clear();
-        self.multicasts.clear();
         self.dests.clear();
         self.timers.clear();
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{
-    Attributes, Context, Effects, Known, Names, Neighbours, Peer, Rumor, Scratch, Strategy,
-    Surroundings, Tag,
+    Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
+    Strategy, Surroundings, Tag,
 };
 use crate::node::{Clocks, Time};
 use crate::registry;
@@ -120,7 +120,7 @@ impl<S: Strategy> Probe<S> {
         &mut self,
         handler: impl FnOnce(&mut S, &mut Context<S>),
     ) -> Vec<(Vec<u32>, String)> {
-        let mut effects = Effects::default();
+        let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
         let mut scratch = Scratch::default();
         let neighbours = match self.neighbours.as_slice() {
             [] => Neighbours::Others {
@@ -141,6 +141,7 @@ impl<S: Strategy> Probe<S> {
             row: self.id,
             names: &self.names,
             effects: &mut effects,
+            payloads: &mut payloads,
             scratch: &mut scratch,
         });
         handler(&mut self.node, &mut context);
@@ -148,11 +149,11 @@ impl<S: Strategy> Probe<S> {
             self.timers
                 .push((self.now + Duration::from_nanos(after), tag));
         }
-        let records = effects.records.iter();
+        let records = payloads.records.iter();
         self.records
             .extend(records.map(|record| format!("{record:?}")));
         let mut dests = effects.dests.into_iter().map(|peer| peer.0);
-        let sent = effects.multicasts.iter().map(|multicast| {
+        let sent = payloads.multicasts.iter().map(|multicast| {
             let dests = dests.by_ref().take(multicast.count as usize).collect();
             (dests, format!("{:?}", multicast.message))
         });

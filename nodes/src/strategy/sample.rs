@@ -87,7 +87,7 @@ pub fn outside(
 
 /// Of at most 64: a bit tells who was drawn. Four numbers come from one draw of the
 /// stream; there must be `count` that are not `except`.
-#[inline]
+#[inline(always)]
 fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, out: &mut Vec<Peer>) {
     // Local, so that it stays in registers.
     let mut stream = rng.clone();
@@ -95,7 +95,11 @@ fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, ou
         .and_then(|peer| among.position(peer))
         .map_or(0, |at| 1u64 << at);
     let (bound, count, first) = (among.len(), count as usize, out.len());
-    out.resize(first + count, Peer(0));
+    // A fixed number costs a few stores, `resize` a call.
+    while out.len() < first + count {
+        out.extend_from_slice(&[Peer(0); 8]);
+    }
+    out.truncate(first + count);
     let picked = &mut out[first..];
     let (mut len, mut word, mut lanes) = (0, 0, 0);
     while len < picked.len() {
@@ -119,7 +123,7 @@ fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, ou
 }
 
 /// A few of many: who was drawn is in the list.
-#[inline]
+#[inline(never)]
 fn repeated(
     among: Neighbours,
     count: u32,
@@ -130,12 +134,13 @@ fn repeated(
     let mut stream = rng.clone();
     let (len, first) = (among.len(), out.len());
     out.reserve(count as usize);
+    // By the last ten bits of who was drawn: the list is seldom looked at.
+    let mut seen = [0u64; 16];
     while out.len() - first < count as usize {
         let peer = among.get(below(&mut stream, len));
-        // Looks at all of them: without a way out in the middle that is a few instructions.
-        let drawn = out[first..]
-            .iter()
-            .fold(false, |drawn, &other| drawn | (other == peer));
+        let (word, bit) = (&mut seen[peer.index() / 64 % 16], 1 << (peer.0 % 64));
+        let drawn = *word & bit != 0 && out[first..].contains(&peer);
+        *word |= bit;
         if !drawn && Some(peer) != except {
             out.push(peer);
         }

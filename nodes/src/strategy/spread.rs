@@ -29,7 +29,7 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::{Known, Names, Peer, Rumor, Scratch, Strategy, Tag};
+use super::{Effects, Known, Names, Peer, Scratch, Strategy, Tag};
 use crate::node::{Context, Node, Timer};
 use crate::protocol::{Body, Message, NodeId};
 use crate::{requests, values::Values};
@@ -49,24 +49,14 @@ struct Shared {
     me: Peer,
     topology: Topology,
     timers: FxHashMap<Timer, Tag>,
-    requests: PendingEffects,
-    scratch: Scratch,
-    /// Whether what is delivered is stored.
-    stores: bool,
-}
-
-/// What the strategy's handlers asked for.
-#[derive(Default)]
-struct PendingEffects {
-    delivered: Vec<Rumor>,
-    withdrawn: Vec<Rumor>,
+    effects: Effects,
     /// Lines to be stored.
     records: Vec<Vec<u8>>,
     /// Messages, and how many of the destinations each is for.
     messages: Vec<(Vec<u8>, u32)>,
-    dests: Vec<Peer>,
-    /// Nanoseconds from now, and what for.
-    timers: Vec<(u64, Tag)>,
+    scratch: Scratch,
+    /// Whether what is delivered is stored.
+    stores: bool,
 }
 
 /// A node alone with its knowledge has the first row of it.
@@ -114,7 +104,9 @@ impl<S: Strategy> StrategyNode<S> {
             me: Peer(0),
             topology: Topology::Unknown,
             timers: FxHashMap::default(),
-            requests: PendingEffects::default(),
+            effects: Effects::default(),
+            records: Vec::new(),
+            messages: Vec::new(),
             scratch: Scratch::default(),
             stores: S::STORES,
         };
@@ -161,39 +153,39 @@ impl Shared {
     fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: StrategyInput) {
         let now = cx.now();
         strategy.handle(self, now, cx.rng(), event);
-        let asked = &self.requests;
-        if asked.delivered.is_empty() && asked.withdrawn.is_empty() && asked.records.is_empty() {
+        let asked = &self.effects;
+        if asked.delivered.is_empty() && asked.withdrawn.is_empty() && self.records.is_empty() {
             return;
         }
-        for rumor in self.requests.delivered.drain(..) {
+        for rumor in self.effects.delivered.drain(..) {
             self.heard.show(rumor);
             if self.stores {
                 cx.store_line(heard::record(self.heard.text(rumor)));
             }
         }
-        if !self.requests.withdrawn.is_empty() {
-            self.heard.hide(&self.requests.withdrawn);
-            self.requests.withdrawn.clear();
+        if !self.effects.withdrawn.is_empty() {
+            self.heard.hide(&self.effects.withdrawn);
+            self.effects.withdrawn.clear();
         }
-        for line in self.requests.records.drain(..) {
+        for line in self.records.drain(..) {
             cx.store_line(line);
         }
     }
 
     /// Sends what is to be sent and sets the timers.
     fn send(&mut self, cx: &mut Context) {
-        if self.requests.messages.is_empty() && self.requests.timers.is_empty() {
+        if self.messages.is_empty() && self.effects.timers.is_empty() {
             return;
         }
-        let mut dests = self.requests.dests.drain(..);
-        for (text, count) in self.requests.messages.drain(..) {
+        let mut dests = self.effects.dests.drain(..);
+        for (text, count) in self.messages.drain(..) {
             let body = Body::from_json(text.into());
             for dest in dests.by_ref().take(count as usize) {
                 cx.send_body(self.heard.name(dest), body.clone());
             }
         }
         drop(dests);
-        for (after, tag) in self.requests.timers.drain(..) {
+        for (after, tag) in self.effects.timers.drain(..) {
             let timer = cx.set_timer(Duration::from_nanos(after));
             self.timers.insert(timer, tag);
         }
@@ -211,7 +203,7 @@ impl Shared {
         if !self.known.insert(ROW, rumor) {
             return;
         }
-        self.requests.delivered.push(rumor);
+        self.effects.delivered.push(rumor);
         self.call(strategy, cx, StrategyInput::Broadcast(rumor));
     }
 

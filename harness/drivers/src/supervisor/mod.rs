@@ -256,7 +256,7 @@ impl Supervisor {
                 let _ = tree::kill_below(self.child.id().cast_signed());
             }
             self.keep_awake();
-            std::thread::sleep(tree::SWEEP);
+            platform::wait_for_exit(&self.child, tree::SWEEP);
         };
         match (status.code(), status.signal()) {
             (Some(FAILURE), _) => Err(io::Error::other(

@@ -150,12 +150,12 @@ impl Transport for Faulty {
             counters,
             ..
         } = members;
-        let (requests, now) = (&mut shared.requests, shared.now);
+        let now = shared.now;
         let state = self.state(from);
-        state.store.append(&mut requests.records);
+        state.store.append(&mut shared.records);
         let incarnation = state.incarnation;
-        let mut dests = requests.dests.iter();
-        for multicast in &requests.messages {
+        let mut dests = shared.effects.dests.iter();
+        for multicast in &shared.messages {
             counters.sent(now, multicast);
             for dest in dests.by_ref().take(multicast.count as usize) {
                 let packet = Packet {

@@ -60,9 +60,8 @@ impl Transport for Random {
     #[inline]
     fn send(&mut self, members: &mut Members, from: Peer) {
         let now = members.shared.now;
-        let requests = &members.shared.requests;
-        let mut dests = requests.dests.as_slice();
-        for multicast in &requests.messages {
+        let mut dests = members.shared.effects.dests.as_slice();
+        for multicast in &members.shared.messages {
             members.counters.sent(now, multicast);
             let (own, rest) = dests.split_at(multicast.count as usize);
             dests = rest;

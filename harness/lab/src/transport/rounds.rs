@@ -82,12 +82,11 @@ impl Transport for Rounds {
         next.map_or(Time::MAX, |message| message.due)
     }
 
-    #[inline]
+    #[inline(always)]
     fn send(&mut self, members: &mut Members, from: Peer) {
         let due = Time(members.shared.now.0.saturating_add(self.latency));
-        let requests = &members.shared.requests;
-        let mut dests = requests.dests.as_slice();
-        for multicast in &requests.messages {
+        let mut dests = members.shared.effects.dests.as_slice();
+        for multicast in &members.shared.messages {
             let (message, mut count) = (multicast.message, multicast.count);
             members.counters.sent(members.shared.now, multicast);
             let (own, rest) = dests.split_at(count as usize);
@@ -124,6 +123,8 @@ impl Transport for Rounds {
             std::mem::swap(&mut self.reading, &mut self.writing);
             (self.messages_read, self.dests_read) = (0, 0);
         }
+        // What is sent meanwhile goes to the other list.
+        let dests = std::mem::take(&mut self.reading.dests);
         while let Some(&RoundInFlight {
             due,
             message,
@@ -131,13 +132,11 @@ impl Transport for Rounds {
         }) = self.reading.messages.get(self.messages_read)
         {
             if due > members.shared.now || members.counters.over {
-                return;
+                break;
             }
             let from = self.dests_read;
             self.messages_read += 1;
             self.dests_read += count as usize;
-            // What is sent meanwhile goes to the other list.
-            let dests = std::mem::take(&mut self.reading.dests);
             let mut left = &dests[from..self.dests_read];
             while !left.is_empty() && !members.counters.over {
                 let acts;
@@ -146,7 +145,7 @@ impl Transport for Rounds {
                     self.send(members, node);
                 }
             }
-            self.reading.dests = dests;
         }
+        self.reading.dests = dests;
     }
 }

@@ -8,8 +8,8 @@ use crate::node::{Clocks, Time};
 use crate::registry;
 use crate::rng::{Rng, Seed};
 use crate::strategy::{
-    Attributes, Context, Effects, Known, Names, Neighbours, Peer, Rumor, Scratch, Strategy,
-    Surroundings, Tag, Wire, Writer,
+    Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
+    Strategy, Surroundings, Tag, Wire, Writer,
 };
 
 /// Rumors are called by their numbers, and keyed by a hash of them.
@@ -201,7 +201,7 @@ impl<D: Digest> Net<D> {
     }
 
     fn call(&mut self, at: Peer, handler: impl FnOnce(&mut Entropy<D>, &mut Context<Entropy<D>>)) {
-        let mut effects = Effects::default();
+        let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
         let size = self.nodes.len() as u32;
         let mut context = Context::new(Surroundings {
             config: &self.config,
@@ -215,12 +215,13 @@ impl<D: Digest> Net<D> {
             row: at,
             names: &self.names,
             effects: &mut effects,
+            payloads: &mut payloads,
             scratch: &mut self.scratch,
         });
         handler(&mut self.nodes[at.index()], &mut context);
-        self.records[at.index()].append(&mut effects.records);
+        self.records[at.index()].append(&mut payloads.records);
         let mut dests = effects.dests.into_iter();
-        for multicast in effects.multicasts {
+        for multicast in payloads.multicasts {
             assert_eq!(multicast.count, 1, "an exchange is between two");
             let dest = dests.next().expect("a destination");
             self.queue.push_back((at, dest, multicast.message));

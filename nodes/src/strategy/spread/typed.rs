@@ -7,7 +7,7 @@ use super::{ROW, Shared, Topology};
 use crate::node::{Clocks, Time};
 use crate::rng::Rng;
 use crate::strategy::{
-    Context, Effects, Neighbours, Peer, Reader, Rumor, Strategy, Surroundings, Tag, Wire, Writer,
+    Context, Neighbours, Payloads, Peer, Reader, Rumor, Strategy, Surroundings, Tag, Wire, Writer,
 };
 
 /// What a strategy is told.
@@ -28,7 +28,7 @@ pub enum StrategyInput<'a> {
 }
 
 /// A strategy whose type need not be known. Contract: what its handlers ask for is added to
-/// [`Shared::requests`].
+/// [`Shared`].
 pub trait Handlers {
     /// Lets the strategy act.
     fn handle(&mut self, shared: &mut Shared, now: Time, rng: &mut Rng, event: StrategyInput);
@@ -38,7 +38,7 @@ pub trait Handlers {
 pub struct Typed<S: Strategy> {
     pub config: S::Config,
     strategy: S,
-    effects: Effects<S>,
+    payloads: Payloads<S>,
 }
 
 impl<S: Strategy> Typed<S> {
@@ -47,26 +47,21 @@ impl<S: Strategy> Typed<S> {
         Typed {
             strategy: S::new(&config),
             config,
-            effects: Effects::default(),
+            payloads: Payloads::default(),
         }
     }
 
     /// Hands over what the strategy asked for.
     fn hand_over(&mut self, shared: &mut Shared) {
-        let (effects, requests) = (&mut self.effects, &mut shared.requests);
-        requests.delivered.append(&mut effects.delivered);
-        requests.withdrawn.append(&mut effects.withdrawn);
-        requests.dests.append(&mut effects.dests);
-        requests.timers.append(&mut effects.timers);
-        for record in effects.records.drain(..) {
+        for record in self.payloads.records.drain(..) {
             let mut line = Vec::new();
             Writer::write(&record, &shared.heard, &mut line);
-            requests.records.push(line);
+            shared.records.push(line);
         }
-        for multicast in effects.multicasts.drain(..) {
+        for multicast in self.payloads.multicasts.drain(..) {
             let mut text = Vec::with_capacity(64);
             Writer::write(&multicast.message, &shared.heard, &mut text);
-            requests.messages.push((text, multicast.count));
+            shared.messages.push((text, multicast.count));
         }
     }
 }
@@ -105,7 +100,8 @@ impl<S: Strategy> Handlers for Typed<S> {
             known: &mut shared.known,
             row: ROW,
             names: &shared.heard,
-            effects: &mut self.effects,
+            effects: &mut shared.effects,
+            payloads: &mut self.payloads,
             scratch: &mut shared.scratch,
         });
         let strategy = &mut self.strategy;
@@ -126,7 +122,7 @@ impl<S: Strategy> Handlers for Typed<S> {
             }
         }
         // Most messages are copies, which ask for nothing.
-        if !self.effects.is_empty() {
+        if !(self.payloads.multicasts.is_empty() && self.payloads.records.is_empty()) {
             self.hand_over(shared);
         }
     }

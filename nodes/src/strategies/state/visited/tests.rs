@@ -6,7 +6,7 @@ use crate::node::{Clocks, Time};
 use crate::registry;
 use crate::rng::{Rng, Seed};
 use crate::strategy::probe::{Plain, Probe};
-use crate::strategy::{Effects, Known, Neighbours, Scratch, Surroundings};
+use crate::strategy::{Effects, Known, Neighbours, Payloads, Scratch, Surroundings};
 use crate::testing::Cluster;
 
 fn listed(rumor: u32, visited: &[u32], hops: Option<u32>) -> Listed {
@@ -117,7 +117,7 @@ fn reaches_everybody(config: &Config, n: u32, rng: &mut Rng) -> bool {
     let (names, mut scratch) = (Plain::default(), Scratch::default());
     let mut queue = VecDeque::from([(Peer(0), Peer(0), None::<Rc<Listed>>)]);
     while let Some((from, id, message)) = queue.pop_front() {
-        let mut effects = Effects::<Visited>::default();
+        let (mut effects, mut payloads) = (Effects::default(), Payloads::<Visited>::default());
         let others = Neighbours::Others { but: id, size: n };
         if message.is_none() {
             known.insert(id, Rumor(0));
@@ -134,13 +134,14 @@ fn reaches_everybody(config: &Config, n: u32, rng: &mut Rng) -> bool {
             row: id,
             names: &names,
             effects: &mut effects,
+            payloads: &mut payloads,
             scratch: &mut scratch,
         });
         match message {
             None => Visited.on_broadcast(Rumor(0), &mut cx),
             Some(message) => Visited.on_receive(from, &message, &mut cx),
         }
-        for multicast in effects.multicasts {
+        for multicast in payloads.multicasts {
             let message = Rc::new(multicast.message);
             let dests = effects.dests.iter();
             queue.extend(dests.map(|&dest| (id, dest, Some(message.clone()))));
