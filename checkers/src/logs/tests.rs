@@ -53,6 +53,11 @@ impl Log {
     }
 
     fn kinds(&self) -> BTreeSet<String> {
+        self.found().into_iter().collect()
+    }
+
+    /// The kind of each finding.
+    fn found(&self) -> Vec<String> {
         let mut story = Story::new(1);
         for done in &self.0 {
             let [input, output] =
@@ -84,6 +89,15 @@ fn a_log_that_shows_everything_once_and_in_order_is_valid_gaps_included() {
     log.poll(1, &json!({}));
     log.poll(1, &json!({"9": [[5, 3]]}));
     assert_eq!(log.kinds(), kinds([]));
+}
+
+#[test]
+fn a_message_at_three_offsets_is_one_duplicate() {
+    let mut log = Log::default();
+    log.send(0, "9", 1, 0);
+    log.poll(1, &json!({"9": [[0, 1], [1, 1], [2, 1]]}));
+    let duplicates = log.found().into_iter().filter(|kind| kind == "duplicate");
+    assert_eq!(duplicates.count(), 1);
 }
 
 #[test]

@@ -5,10 +5,10 @@
 //     await report.page.click("#evidence .moment");
 //     await report.close();                         // throws if there was trouble
 //
-// The browser is started once for a test file; it is $CHROMIUM, or /usr/bin/chromium.
+// The browser is started once for a test file; it is $CHROMIUM, or Debian's.
 
 import { after } from "node:test";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
@@ -21,11 +21,15 @@ const FLAGS = [
   "--disable-sync",
 ];
 
+// The same engine without a window around it opens pages sooner.
+const SHELL = "/usr/bin/chromium-headless-shell";
+const CHROMIUM = process.env.CHROMIUM ?? (existsSync(SHELL) ? SHELL : "/usr/bin/chromium");
+
 let browser = null;
 
 /** The one browser of this process; it ends when the tests of the file do. */
 export async function launch() {
-  browser ??= chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: FLAGS });
+  browser ??= chromium.launch({ executablePath: CHROMIUM, args: FLAGS });
   return browser;
 }
 
