@@ -123,13 +123,13 @@ impl HistoryReader<'_> {
             ));
         };
         let time = event.time.unwrap_or(line as Nanos * LINE);
-        let outcome = match event.kind.as_bytes() {
-            b"invoke" => return self.invoke(process, time, &event),
-            b"ok" => Outcome::Ok,
-            b"fail" => Outcome::Fail,
+        let outcome = match &*event.kind {
+            "invoke" => return self.invoke(process, time, &event),
+            "ok" => Outcome::Ok,
+            "fail" => Outcome::Fail,
             // A client that ends as it was told has done what it should.
-            b"info" if self.workload.ends_client(&event.f) => Outcome::Ok,
-            b"info" => Outcome::Info,
+            "info" if self.workload.ends_client(&event.f) => Outcome::Ok,
+            "info" => Outcome::Info,
             other => {
                 return Err(format!(
                     "type is {}; expected invoke, ok, fail or info",

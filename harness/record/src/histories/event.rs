@@ -83,10 +83,7 @@ impl<'a> HistoryEvent<'a> {
             kind: text(kind?)?,
             f: text(f?)?,
             value,
-            time: match time {
-                Some(time) => Some(time.parse().ok()?),
-                None => None,
-            },
+            time: time.map(str::parse).transpose().ok()?,
             node: name(node)?,
             client: name(client)?,
             error,
@@ -94,46 +91,30 @@ impl<'a> HistoryEvent<'a> {
     }
 }
 
-/// By byte: a quotation mark, a backslash or a control character.
-static ENDS_PLAIN_TEXT: [bool; 256] = {
-    let (mut ends, mut byte) = ([false; 256], 0);
-    while byte < ends.len() {
-        ends[byte] = matches!(byte as u8, b'"' | b'\\' | ..b' ');
-        byte += 1;
-    }
-    ends
-};
-
 #[inline(always)]
 fn end_of_text(bytes: &[u8], at: usize) -> Option<usize> {
     let [b'"', inside @ ..] = &bytes[at..] else {
         return None;
     };
-    let mut length = 0;
-    while !ENDS_PLAIN_TEXT[usize::from(*inside.get(length)?)] {
-        length += 1;
-    }
+    let length = inside
+        .iter()
+        .position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))?;
     (inside[length] == b'"').then_some(at + length + 2)
 }
 
-#[inline(always)]
-fn end_of_value(bytes: &[u8], at: usize, depth: u8) -> Option<usize> {
+fn end_of_value(bytes: &[u8], mut at: usize, depth: u8) -> Option<usize> {
     match &bytes[at..] {
         [b'0', ..] => Some(at + 1),
         rest @ [b'1'..=b'9', ..] => Some(at + rest.iter().position(|byte| !byte.is_ascii_digit())?),
         [b'n', b'u', b'l', b'l', ..] => Some(at + 4),
         [b'[', b']', ..] => Some(at + 2),
-        [b'[', ..] => end_of_list(bytes, at, depth.checked_sub(1)?),
+        [b'[', ..] => loop {
+            at = end_of_value(bytes, at + 1, depth.checked_sub(1)?)?;
+            if *bytes.get(at)? != b',' {
+                break (bytes[at] == b']').then_some(at + 1);
+            }
+        },
         _ => end_of_text(bytes, at),
-    }
-}
-
-fn end_of_list(bytes: &[u8], mut at: usize, depth: u8) -> Option<usize> {
-    loop {
-        at = end_of_value(bytes, at + 1, depth)?;
-        if *bytes.get(at)? != b',' {
-            return (bytes[at] == b']').then_some(at + 1);
-        }
     }
 }
 
