@@ -17,14 +17,13 @@ use swelkie_text::units::moment;
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Operation, Outcome, Phase, Value};
+use crate::silence;
 use crate::verdict::{Anomaly, Figure, Findings, Validity, Verdict};
-use crate::{silence, stats};
 
 /// Judges operations `add` (input [`Value::Int`]) and `read` (output
 /// [`Value::Int`]); figures are named `prefix.…`.
 ///
-/// Anomalies: `wrong-sum` (invalid); `unreadable`, and those of [`silence`] and
-/// [`stats::tried`].
+/// Anomalies: `wrong-sum` (invalid); `unreadable`, and those of [`silence`].
 #[must_use]
 pub fn check(history: &History, prefix: &str) -> Verdict {
     let mut verdict = Verdict::valid();
@@ -71,7 +70,7 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
         format!("{prefix}.acceptable.max"),
         Figure::Number(max as f64),
     );
-    verdict.merge(stats::tried(history))
+    verdict
 }
 
 /// Whether every judged node's final reads are acceptable already.

@@ -7,8 +7,8 @@ use swelkie_text::units::moment;
 use crate::canonical::canonical;
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Outcome, Value};
+use crate::silence;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
-use crate::{silence, stats};
 
 /// Judges ok operations whose input and output are [`Value::Json`]; anything
 /// else in an ok operation makes the verdict unknown (`unreadable`).
@@ -73,7 +73,7 @@ pub fn check(history: &History) -> Verdict {
         .figures
         .count("echo.anomalies.mismatch", wrong.count);
     silence::blame(history, false, &mut verdict);
-    verdict.merge(stats::tried(history))
+    verdict
 }
 
 fn same(request: &str, reply: &str) -> serde_json::Result<bool> {

@@ -24,6 +24,7 @@
 //! | [`echo`] | replies equal requests |
 //! | [`silence`] | every node answers up to the end |
 //! | [`availability`] | enough operations succeed |
+//! | [`coverage`] | the run exercised its workload |
 //! | [`stats`] | how operations ended and how long they took |
 //! | [`assertion`] | what the user wants of any figure |
 
@@ -32,6 +33,7 @@ pub mod availability;
 mod canonical;
 pub mod catalogue;
 pub mod counter;
+pub mod coverage;
 pub mod echo;
 mod elements;
 mod history;
@@ -53,4 +55,4 @@ pub use elements::{Element, Elements};
 pub use history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, View, Views,
 };
-pub use verdict::{Anomaly, EVIDENCE, Figure, Figures, Missing, Validity, Verdict};
+pub use verdict::{Anomaly, EVIDENCE, Figure, Figures, Missing, Validity, Verdict, Warning};

@@ -37,8 +37,8 @@ use swelkie_text::units::moment;
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::{History, Nanos, Operation, Outcome};
+use crate::silence;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
-use crate::{silence, stats};
 
 use order::Order;
 pub use reading::Shown;
@@ -65,7 +65,7 @@ const KINDS: [&str; 11] = [
 pub fn check(history: &History) -> Verdict {
     let mut verdict = Check::of(history).verdict();
     silence::blame(history, false, &mut verdict);
-    verdict.merge(stats::tried(history))
+    verdict
 }
 
 /// Each acknowledged send, as an index into the operations, and how much later a poll had shown its

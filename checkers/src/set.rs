@@ -12,9 +12,8 @@
 //! | `failed-but-shown` | an add that definitely failed never shows |
 //! | `duplicate` | no read lists an element twice (unless allowed) |
 //! | `leaked` | no node shows what is not meant for it |
-//! | `never-succeeded` | each kind of operation works at least once ([`stats::tried`]) |
 //! | `silent` | every node answers up to the end ([`silence`]) |
-//! | `no-final-read`, `nothing-tried`, `unreadable` | unknown: there is nothing to judge by |
+//! | `no-final-read`, `unreadable` | unknown: there is nothing to judge by |
 //!
 //! `lost` is about an element that was acknowledged, or shown once and is in no
 //! final read any more; an unanswered one that is in some final reads is `partial`.
@@ -44,8 +43,8 @@ use std::collections::BTreeMap;
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::History;
-use crate::verdict::{Findings, Validity, Verdict};
-use crate::{seen, set_full, silence, stats};
+use crate::verdict::{Findings, Verdict};
+use crate::{seen, set_full, silence};
 use rustc_hash::FxHashSet;
 use walk::Walk;
 
@@ -153,11 +152,6 @@ pub fn check_meant(history: &History, rules: &Rules, audiences: &Audiences) -> V
     let mut verdict = Verdict::valid();
     evidence::blame(history, rules, &ledger, &reads, &wrong, &mut verdict);
     silence::blame(history, true, &mut verdict);
-    let tried = stats::tried(history);
-    if tried.validity == Validity::Valid && !ledger.anything_added {
-        evidence::blame_idle(rules, &mut verdict);
-    }
-    let mut verdict = verdict.merge(tried);
     let (prefix, figures) = (rules.prefix, &mut verdict.figures);
     set_full::judge(history, rules, &reads, audiences).figures(prefix, figures);
     seen::measure(history, rules, &ledger, &reads, figures);

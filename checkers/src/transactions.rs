@@ -34,8 +34,8 @@ use swelkie_text::{Arrange as _, counted, excerpt};
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::{History, Outcome, Value};
+use crate::silence;
 use crate::verdict::{Anomaly, Validity, Verdict};
-use crate::{silence, stats};
 
 use evidence::{Anomalies, Evidence};
 use log::TransactionLog;
@@ -120,7 +120,7 @@ pub fn check(history: &History, data: Data, models: &[Model]) -> Verdict {
         verdict.remark = Some(left(&analysis, committed));
     }
     silence::blame(history, false, &mut verdict);
-    verdict.merge(stats::tried(history))
+    verdict
 }
 
 /// The strongest models that may hold, for all that was seen.

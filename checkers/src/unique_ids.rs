@@ -13,8 +13,8 @@ use swelkie_text::units::moment;
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::{History, Outcome, Value};
+use crate::silence;
 use crate::verdict::{Anomaly, Figure, Findings, Validity, Verdict};
-use crate::{silence, stats};
 
 const UNSEEN: u32 = u32::MAX;
 
@@ -69,7 +69,7 @@ pub fn check(history: &History) -> Verdict {
         figures.set("unique-ids.range.max", Figure::Number(max));
     }
     silence::blame(history, false, &mut verdict);
-    verdict.merge(stats::tried(history))
+    verdict
 }
 
 fn duplicate(history: &History, id: Element, once: usize, again: &[usize]) -> Anomaly {
@@ -215,11 +215,7 @@ mod tests {
             let history = story(&texts.iter().map(String::as_str).collect::<Vec<_>>());
             let pairs = (0..ids.len()).flat_map(|a| (0..a).map(move |b| (a, b)));
             let twice = pairs.into_iter().any(|(a, b)| ids[a] == ids[b]);
-            let expected = match (ids.is_empty(), twice) {
-                // Only the unanswered operation: generate never succeeded.
-                (true, _) | (_, true) => Validity::Invalid,
-                _ => Validity::Valid,
-            };
+            let expected = if twice { Validity::Invalid } else { Validity::Valid };
             prop_assert_eq!(check(&history).validity, expected);
         }
     }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -42,6 +43,9 @@ pub struct Anomaly {
     /// Indices of the operations that show it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<usize>,
+    /// If set, this entry is a placeholder for that many anomalies that are not listed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<u64>,
     /// Whether more time could have mended it: see [`Verdict::cut_short`].
     #[serde(skip)]
     pub mendable: bool,
@@ -59,8 +63,15 @@ impl Anomaly {
             node_name: None,
             at: None,
             operations: Vec::new(),
+            omitted: None,
             mendable: false,
         }
+    }
+
+    /// Returns the number of anomalies that this entry represents.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        self.omitted.unwrap_or(1)
     }
 
     /// Something that is not there yet, such as a message that may still be on its way:
@@ -248,6 +259,27 @@ pub struct Missing {
     pub nodes: Vec<usize>,
 }
 
+/// A caveat that does not affect validity. Displayed and serialized as `kind: text`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Warning {
+    /// A stable identifier, such as `never-succeeded`.
+    pub kind: &'static str,
+    /// The explanation.
+    pub text: String,
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "{}: {}", self.kind, self.text)
+    }
+}
+
+impl Serialize for Warning {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
 /// What a checker says.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Verdict {
@@ -255,6 +287,8 @@ pub struct Verdict {
     pub validity: Validity,
     /// The evidence, most telling first. Not empty unless valid.
     pub anomalies: Vec<Anomaly>,
+    /// Caveats that do not affect validity.
+    pub warnings: Vec<Warning>,
     /// What is missing in the end: the first thousand elements.
     #[serde(skip)]
     pub missing: Vec<Missing>,
@@ -275,6 +309,7 @@ impl Verdict {
         Verdict {
             validity: Validity::Valid,
             anomalies: Vec::new(),
+            warnings: Vec::new(),
             missing: Vec::new(),
             figures: Figures::default(),
             remark: None,
@@ -291,6 +326,12 @@ impl Verdict {
         self.anomalies.push(anomaly);
     }
 
+    /// Adds a warning.
+    pub fn warn(&mut self, kind: &'static str, text: impl Into<String>) {
+        let text = text.into();
+        self.warnings.push(Warning { kind, text });
+    }
+
     /// Says that there is more evidence of the kind blamed last than was given in full,
     /// and which figure counts all of it.
     pub fn blame_more(
@@ -304,6 +345,7 @@ impl Verdict {
             let text =
                 format!("and {more} more of this kind; the figure {figure} counts all of them");
             let mut anomaly = Anomaly::new(kind, text);
+            anomaly.omitted = Some(more as u64);
             anomaly.mendable = self.anomalies.last().is_some_and(|last| last.mendable);
             self.blame(validity, anomaly);
         }
@@ -326,6 +368,7 @@ impl Verdict {
         self.validity = self.validity.min(other.validity);
         self.lasting = self.lasting.min(other.lasting);
         self.anomalies.extend(other.anomalies);
+        self.warnings.extend(other.warnings);
         self.missing.extend(other.missing);
         self.figures.0.extend(other.figures.0);
         self.remark = self.remark.or(other.remark);

@@ -10,7 +10,8 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalogue::Catalogue;
-use swelkie_checkers::{Elements, History, Value, Verdict, counter, stats};
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{Elements, History, Operation, Value, Verdict, counter, stats};
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
@@ -108,6 +109,13 @@ impl Workload for Counter {
 
     fn may_fall_out_of_agreement(&self) -> bool {
         true
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        match operation.f == READ.f {
+            true => Role::Read,
+            false => Role::Write,
+        }
     }
 
     fn check(&self, history: &History) -> Verdict {

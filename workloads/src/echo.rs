@@ -7,7 +7,8 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalogue::Catalogue;
-use swelkie_checkers::{Elements, History, Value, Verdict, echo, stats};
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{Elements, History, Operation, Value, Verdict, echo, stats};
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
@@ -57,6 +58,10 @@ impl Workload for Echo {
     /// An echo leaves nothing behind: one that failed did not happen.
     fn only_reads(&self, _invocation: &Invocation) -> bool {
         true
+    }
+
+    fn role(&self, _operation: &Operation) -> Role {
+        Role::ReadWrite
     }
 
     fn check(&self, history: &History) -> Verdict {

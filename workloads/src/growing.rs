@@ -13,8 +13,9 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
-use swelkie_checkers::{Elements, History, Value, Verdict, Views, stats};
+use swelkie_checkers::{Elements, History, Operation, Value, Verdict, Views, stats};
 use swelkie_nodes::Body;
 
 use crate::labels::Labels;
@@ -137,6 +138,13 @@ impl Workload for Growing {
 
     fn may_fall_out_of_agreement(&self) -> bool {
         self.rules.duplicates == Duplicates::Forbid
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        match operation.f == self.rules.read {
+            true => Role::Read,
+            false => Role::Write,
+        }
     }
 
     fn check(&self, history: &History) -> Verdict {

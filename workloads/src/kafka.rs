@@ -21,6 +21,7 @@ use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::coverage::Role;
 use swelkie_checkers::logs::{self, Shown};
 use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
 use swelkie_nodes::Body;
@@ -318,6 +319,16 @@ impl Workload for Kafka {
 
     fn recordable(&self) -> &'static [&'static str] {
         &OPERATIONS
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        match operation.f {
+            "send" => Role::Write,
+            "poll" => Role::Read,
+            // An assignment with explicit offsets sends no request.
+            "assign" if parse::<Offsets>(&operation.input).is_none() => Role::Auxiliary,
+            _ => Role::Local,
+        }
     }
 
     fn check(&self, history: &History) -> Verdict {

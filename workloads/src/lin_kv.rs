@@ -21,6 +21,7 @@ use bytes::Bytes;
 use rand::RngExt;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::coverage::Role;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::{Elements, History, Operation, Outcome, Value, Verdict, stats};
 use swelkie_nodes::Body;
@@ -233,6 +234,18 @@ impl Workload for LinKv {
 
     fn recordable(&self) -> &'static [&'static str] {
         &[READ, WRITE, CAS]
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        let error = operation.cause.as_ref().map(|cause| &*cause.kind);
+        match (operation.f, error) {
+            (READ | CAS, Some("key-does-not-exist")) | (CAS, Some("precondition-failed")) => {
+                Role::NegativeRead
+            }
+            (READ, _) => Role::Read,
+            (CAS, _) => Role::ReadWrite,
+            _ => Role::Write,
+        }
     }
 
     fn check(&self, history: &History) -> Verdict {

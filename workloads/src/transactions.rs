@@ -15,8 +15,9 @@ use std::borrow::Cow;
 use rand::RngExt;
 use serde_json::value::RawValue;
 use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::coverage::Role;
 use swelkie_checkers::transactions::{self, Data, Model};
-use swelkie_checkers::{Elements, History, Outcome, Phase, Value, Verdict, stats};
+use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
 use swelkie_nodes::Body;
 use swelkie_text::short;
 
@@ -206,6 +207,15 @@ impl Workload for Transactions {
 
     fn recordable(&self) -> &'static [&'static str] {
         &[TXN]
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        let has_step = |name: &str| matches!(&operation.input, Value::Json(steps) if steps.contains(&format!("[\"{name}\"")));
+        match (has_step("r"), has_step(self.data.write())) {
+            (true, true) => Role::ReadWrite,
+            (false, true) => Role::Write,
+            (_, false) => Role::Read,
+        }
     }
 
     fn check(&self, history: &History) -> Verdict {

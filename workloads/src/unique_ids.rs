@@ -6,7 +6,8 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use swelkie_checkers::catalogue::Catalogue;
-use swelkie_checkers::{Elements, History, Value, Verdict, stats, unique_ids};
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{Elements, History, Operation, Value, Verdict, stats, unique_ids};
 use swelkie_nodes::Body;
 
 use crate::reply::Form;
@@ -54,6 +55,10 @@ impl Workload for UniqueIds {
     /// A request that failed may have used up an id.
     fn only_reads(&self, _invocation: &Invocation) -> bool {
         false
+    }
+
+    fn role(&self, _operation: &Operation) -> Role {
+        Role::ReadWrite
     }
 
     fn check(&self, history: &History) -> Verdict {

@@ -5,6 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict};
 use swelkie_nodes::{Body, Rng};
 
@@ -158,6 +159,9 @@ pub trait Workload: Send {
     /// its type says it all.
     fn answer(&self, f: &str) -> Option<&'static str>;
 
+    /// Classifies a completed operation for [`coverage`](swelkie_checkers::coverage).
+    fn role(&self, operation: &Operation) -> Role;
+
     /// Whether an operation only reads: a failed one is then `fail`, never `info`.
     fn only_reads(&self, invocation: &Invocation) -> bool;
 
@@ -180,7 +184,7 @@ pub trait Workload: Send {
         &[]
     }
 
-    /// The verdict.
+    /// Looks for anomalies. The caller checks that the history exercised the workload.
     fn check(&self, history: &History) -> Verdict;
 
     /// Lists the figures that [`check`](Workload::check) and the statistics of this

@@ -109,14 +109,6 @@ impl Accesses {
     }
 }
 
-/// Whether an answer refuses an operation for what the register holds: such an operation was
-/// served.
-pub(super) fn is_refusal(operation: &Operation) -> bool {
-    let cause = operation.cause.as_ref();
-    operation.outcome == Outcome::Fail
-        && cause.is_some_and(|cause| [MISSING, OTHER].contains(&&*cause.kind))
-}
-
 /// The key and what is said of its value: `[7,3]`, `[7,[3,4]]`. A history of a single register names
 /// no key: `3`, `[3,4]`.
 fn keyed<'a>(f: &str, value: &'a Value) -> Option<(&'a str, &'a str)> {

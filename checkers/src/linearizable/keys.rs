@@ -11,15 +11,15 @@
 
 use swelkie_text::counted;
 
-use super::accesses::{Accesses, KeyAccess, is_refusal};
+use super::accesses::{Accesses, KeyAccess};
 use super::chains::{Chains, Finding, INITIAL, Remaining};
 use super::models::{Access, Register, Value};
 use super::{Answer, Call, Contradiction, Position, evidence, search};
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::History;
+use crate::silence;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
-use crate::{silence, stats};
 
 /// How many steps searches may take in all, some ten seconds. A key with a thousand operations
 /// and twenty unanswered ones takes about a thousandth of it.
@@ -101,7 +101,7 @@ pub fn check(history: &History) -> Verdict {
     verdict.figures.count("lin-kv.key-count", keys);
     verdict.figures.count(name, broken.count);
     silence::blame(history, false, &mut verdict);
-    verdict.merge(stats::tried_or(history, is_refusal))
+    verdict
 }
 
 /// The figures that [`check`] sets.

@@ -69,8 +69,7 @@ impl Log {
             operation.process = done.process;
         }
         let kinds = check(&history).anomalies.into_iter();
-        let kinds = kinds.map(|one| one.kind.into_owned());
-        kinds.filter(|kind| kind != "never-succeeded").collect()
+        kinds.map(|one| one.kind.into_owned()).collect()
     }
 }
 

@@ -186,16 +186,6 @@ pub(super) fn blame(
     }
 }
 
-/// No add was invoked at all.
-pub(super) fn blame_idle(rules: &Rules, verdict: &mut Verdict) {
-    let (add, noun) = (rules.add, rules.noun);
-    let story = format!(
-        "no {add} was tried, so no {noun} can be judged; give the run more time or a higher rate"
-    );
-    let anomaly = Anomaly::new("nothing-tried", story).mendable();
-    verdict.blame(Validity::Unknown, anomaly);
-}
-
 fn ended(operation: &Operation) -> Nanos {
     operation.completed.unwrap_or(operation.invoked)
 }

@@ -45,8 +45,6 @@ pub(crate) struct Ledger<'a> {
     pub audiences: &'a Audiences,
     /// How many elements are owed to some node.
     owed_total: usize,
-    /// Whether any add was invoked.
-    pub anything_added: bool,
     /// Adds whose input is no element.
     pub unreadable: Vec<usize>,
 }
@@ -57,12 +55,10 @@ impl<'a> Ledger<'a> {
             entries: vec![ElementRecord::UNHEARD; history.elements.len()],
             audiences,
             owed_total: 0,
-            anything_added: false,
             unreadable: Vec::new(),
         };
         for (index, operation) in history.operations.iter().enumerate() {
             if operation.f == rules.add {
-                ledger.anything_added = true;
                 ledger.add(history, index, operation);
             }
         }

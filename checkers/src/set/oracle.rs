@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use super::*;
+use crate::Validity;
 use crate::history::{Operation, Outcome, Phase};
 use crate::testing::{Span, Story, fail, info, ok, pending};
 
@@ -294,9 +295,10 @@ fn agrees(story: &Story, meant: &Meant) -> Result<(), TestCaseError> {
         .filter(|anomaly| matches!(&*anomaly.kind, "no-final-read" | "silent"))
         .count();
     prop_assert_eq!(told, unanswered + nobody);
-    let broken = verdict.anomalies.iter().any(|anomaly| {
-        kinds.contains(&&*anomaly.kind) || matches!(&*anomaly.kind, "never-succeeded" | "silent")
-    });
+    let broken = verdict
+        .anomalies
+        .iter()
+        .any(|anomaly| kinds.contains(&&*anomaly.kind) || anomaly.kind == "silent");
     let validity = match (broken, verdict.anomalies.is_empty()) {
         (true, _) => Validity::Invalid,
         (false, false) => Validity::Unknown,

@@ -1,6 +1,7 @@
 //! Each rule both ways, by hand.
 
 use super::*;
+use crate::Validity;
 use crate::history::Phase::{Final, Main, Recovery};
 use crate::testing::{Story, fail, info, ok, pending};
 use crate::verdict::{Anomaly, Figure};
@@ -271,28 +272,6 @@ fn a_judged_node_without_a_final_read_is_unknown() {
         Validity::Unknown,
         "nobody is left to judge"
     );
-}
-
-#[test]
-fn a_run_without_operations_or_without_adds_is_unknown() {
-    let mut story = Story::new(1);
-    finals(&mut story, &[&[]]);
-    only(&story, "nothing-tried");
-    story.read(0, Main, ok(1, 2), &[]);
-    assert!(
-        only(&story, "nothing-tried")
-            .text
-            .contains("no add was tried")
-    );
-    assert_eq!(verdict(&story).validity, Validity::Unknown);
-}
-
-#[test]
-fn adds_that_all_failed_are_invalid() {
-    let mut story = Story::new(1);
-    story.add(0, 0, info(1, 500));
-    finals(&mut story, &[&[]]);
-    only(&story, "never-succeeded");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::{self, Availability};
 use swelkie_checkers::{
-    Anomaly, Figure, Figures, Outcome as Completion, Phase, Validity, Verdict, stats,
+    Anomaly, Figure, Figures, Outcome as Completion, Phase, Validity, Verdict, coverage, stats,
 };
 use swelkie_engine::{Absence, Ended, FinishedRun, OffenceRecord};
 use swelkie_network::Role;
@@ -90,6 +90,9 @@ pub fn judge(
     if operated {
         let mut kept = outcome.workload.check(&outcome.history);
         kept = kept.merge(availability::check(&outcome.history, demands.availability));
+        kept = kept.merge(coverage::check(&outcome.history, |operation| {
+            outcome.workload.role(operation)
+        }));
         if outcome.ended.is_early() {
             (kept, open) = kept.cut_short();
         }
@@ -144,6 +147,7 @@ pub fn judge(
         requests: &spread.requests,
     };
     let mut warnings = warnings(outcome, demands);
+    warnings.extend(verdict.warnings.iter().map(ToString::to_string));
     warnings.extend(
         propagation
             .into_iter()

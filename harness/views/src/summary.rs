@@ -58,6 +58,7 @@ pub fn of_history(workload: &str, verdict: &Verdict, color: bool, width: usize) 
         &judge::headline(workload, verdict),
     );
     evidence::anomalies(&mut page, &verdict.anomalies);
+    evidence::warnings(&mut page, &verdict.warnings);
     operations(&mut page, &verdict.figures);
     page.text()
 }

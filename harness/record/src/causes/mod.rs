@@ -202,6 +202,10 @@ pub(crate) fn count(anomalies: &[Anomaly], figures: &Figures, kind: &str) -> u64
     let counted = (figures.0.iter()).find(|(figure, _)| figure.ends_with(&name));
     match counted {
         Some((_, Figure::Count(count))) => *count,
-        _ => anomalies.iter().filter(|one| one.kind == kind).count() as u64,
+        _ => anomalies
+            .iter()
+            .filter(|one| one.kind == kind)
+            .map(Anomaly::count)
+            .sum(),
     }
 }

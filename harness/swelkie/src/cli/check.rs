@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use swelkie_checkers::transactions::Model;
-use swelkie_checkers::{Validity, stats};
+use swelkie_checkers::{Validity, coverage, stats};
 use swelkie_record::histories;
 use swelkie_views::summary;
 use swelkie_workloads::Workload;
@@ -60,7 +60,8 @@ pub fn run(arguments: &CheckArguments) -> Result<u8, Failure> {
     };
     let history =
         histories::read(&mut *input, &*workload).map_err(|error| wrong(error.to_string()))?;
-    let mut verdict = workload.check(&history);
+    let coverage = coverage::check(&history, |operation| workload.role(operation));
+    let mut verdict = workload.check(&history).merge(coverage);
     verdict.figures.0.extend(stats::figures(&history).0);
     // The process ends now; to take a million operations apart would take a while.
     std::mem::forget(history);

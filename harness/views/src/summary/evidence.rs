@@ -74,7 +74,7 @@ fn cases<'a>(
     for anomaly in told.take(most) {
         let kind = page.paint(&safe(&anomaly.kind), BAD);
         item(page, &kind, &anomaly.text);
-        shown += 1;
+        shown += anomaly.count();
     }
     let rest = cause.cases.values().sum::<u64>().saturating_sub(shown);
     if rest > 0 {
@@ -212,14 +212,14 @@ fn late_replies(page: &mut SummaryWriter, late: &[&OffenceReport]) {
 }
 
 /// What the reader should know before trusting the figures.
-pub fn warnings(page: &mut SummaryWriter, warnings: &[String]) {
+pub fn warnings(page: &mut SummaryWriter, warnings: &[impl ToString]) {
     if warnings.is_empty() {
         return;
     }
     page.gap();
     for warning in warnings {
         let word = page.paint("warning", HINT);
-        page.prose(&format!("{word}: {}", safe(warning)), 4);
+        page.prose(&format!("{word}: {}", safe(&warning.to_string())), 4);
     }
 }
 

@@ -1,0 +1,231 @@
+//! Checks that a run exercised its workload.
+//!
+//! The other checkers only look for anomalies, and a history in which every request failed has
+//! none. The caller merges this module's verdict with theirs, so an anomaly outranks it.
+//!
+//! | kind | condition | result |
+//! |---|---|---|
+//! | `nothing-tried` | nothing was written, or nothing was read | unknown |
+//! | `never-succeeded` | a kind of operation never got a meaningful answer | unknown |
+//! | | and every reply to it was malformed or `not-supported` | invalid |
+//! | | but it is [auxiliary](Role::Auxiliary) | a warning |
+
+use std::collections::BTreeMap;
+
+use swelkie_text::units::moment;
+use swelkie_text::{counted, short};
+
+use crate::history::{History, Operation, Outcome, Phase};
+use crate::verdict::{Anomaly, Validity, Verdict};
+
+/// The anomaly kind for an operation that never got a meaningful answer.
+pub const NEVER_SUCCEEDED: &str = "never-succeeded";
+
+/// The number of failed operations cited as evidence.
+const EXAMPLES: usize = 3;
+
+/// An operation's contribution to a test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// Observes the state.
+    Read,
+    /// Changes the state.
+    Write,
+    /// Does both, or can be checked without other kinds of operations (`echo`, `generate`).
+    ReadWrite,
+    /// Failed with an error that describes the state, such as a failed precondition.
+    /// Counts as a successful read.
+    NegativeRead,
+    /// A request that clients can do without.
+    Auxiliary,
+    /// Runs in the client and sends no request.
+    Local,
+}
+
+impl Role {
+    /// Returns whether the operation observes the state.
+    #[must_use]
+    pub fn reads(self) -> bool {
+        matches!(self, Role::Read | Role::ReadWrite | Role::NegativeRead)
+    }
+
+    /// Returns whether the operation changes the state if it succeeds.
+    #[must_use]
+    pub fn writes(self) -> bool {
+        matches!(self, Role::Write | Role::ReadWrite)
+    }
+}
+
+/// The completed operations of one kind.
+#[derive(Default)]
+struct Attempts {
+    auxiliary: bool,
+    answered: bool,
+    /// Indices of the operations without a meaningful answer.
+    failed: Vec<usize>,
+}
+
+/// Checks that the history of a run contains enough successful operations to be called valid.
+#[must_use]
+pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
+    let mut kinds: BTreeMap<&str, Attempts> = BTreeMap::new();
+    let (mut under_load, mut read, mut written) = (false, false, false);
+    for (index, operation) in history.operations.iter().enumerate() {
+        let role = role(operation);
+        if role == Role::Local || operation.outcome == Outcome::Pending {
+            continue;
+        }
+        under_load |= operation.phase == Phase::Main;
+        let attempts = kinds.entry(operation.f).or_default();
+        attempts.auxiliary = role == Role::Auxiliary;
+        if operation.outcome == Outcome::Ok || role == Role::NegativeRead {
+            attempts.answered = true;
+            read |= role.reads();
+            written |= role.writes();
+        } else {
+            attempts.failed.push(index);
+        }
+    }
+
+    let mut verdict = Verdict::valid();
+    for attempts in kinds.values().filter(|attempts| !attempts.answered) {
+        let (validity, anomaly) = never_succeeded(history, &attempts.failed);
+        match attempts.auxiliary {
+            true => verdict.warn(NEVER_SUCCEEDED, anomaly.text),
+            false => verdict.blame(validity, anomaly),
+        }
+    }
+    if verdict.validity == Validity::Valid && !(under_load && written && read) {
+        let missing = match (under_load, written) {
+            (false, _) => "no operation completed",
+            (true, false) => "nothing was written",
+            (true, true) => "nothing was read",
+        };
+        let advice = match kinds.values().map(|kind| kind.failed.len() as u64).sum() {
+            0 => "give the run more time or a higher rate".to_owned(),
+            failed => counted(failed, "operation failed", "operations failed"),
+        };
+        let text = format!("{missing}, so the run tested nothing; {advice}");
+        let anomaly = Anomaly::new("nothing-tried", text).mendable();
+        verdict.blame(Validity::Unknown, anomaly);
+    }
+    verdict
+}
+
+/// Describes a kind of operation whose attempts all `failed`.
+fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
+    let cause = |index: usize| history.operations[index].cause.as_deref();
+    let is = |index, kinds: [&str; 2]| cause(index).is_some_and(|one| kinds.contains(&&*one.kind));
+    let mut replies = failed.to_vec();
+    replies.retain(|&index| !is(index, ["timeout", "node-down"]));
+    let unimplemented = |&index: &usize| is(index, ["malformed-reply", "not-supported"]);
+    let touched = |&index: &usize| cause(index).is_some_and(|cause| cause.touched);
+    let (validity, detail) = if !replies.is_empty() && replies.iter().all(unimplemented) {
+        (
+            Validity::Invalid,
+            ": every reply was malformed or not-supported",
+        )
+    } else if failed.iter().all(touched) {
+        (
+            Validity::Unknown,
+            ", but a fault touched the node every time",
+        )
+    } else {
+        (Validity::Unknown, "")
+    };
+
+    // An error reply is more informative than a timeout.
+    let examples = if replies.is_empty() { failed } else { &replies };
+    let operation = &history.operations[examples[0]];
+    let error = match &operation.cause {
+        Some(cause) if cause.text.is_empty() => short(&cause.kind),
+        Some(cause) => format!("{}: {}", short(&cause.kind), short(&cause.text)),
+        None => "no cause given".to_owned(),
+    };
+    let text = format!(
+        "{} was tried {} and never succeeded{detail}; the attempt on {} at {} ended with {error}",
+        operation.f,
+        counted(failed.len() as u64, "time", "times"),
+        history.nodes[operation.node].name,
+        moment(operation.invoked),
+    );
+    let anomaly = Anomaly::new(NEVER_SUCCEEDED, text)
+        .mendable()
+        .when(operation.invoked)
+        .shown_by(examples.iter().copied().take(EXAMPLES));
+    (validity, anomaly)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Value;
+    use crate::testing::{Story, fail, ok, pending};
+
+    /// Checks a sequence of operations, each a name and `ok`, `pending` or an error kind.
+    fn verdict(operations: &[(&'static str, &str)]) -> Verdict {
+        let mut story = Story::new(1);
+        for (time, &(f, result)) in (0..).zip(operations) {
+            let span = match result {
+                "ok" => ok(time, time),
+                "pending" => pending(time),
+                _ => fail(time, time),
+            };
+            story.operation(0, f, Value::Nothing, span, Value::Nothing);
+        }
+        let mut history = story.history();
+        for (operation, &(_, result)) in history.operations.iter_mut().zip(operations) {
+            if let Some(cause) = &mut operation.cause {
+                cause.kind = result.to_owned();
+            }
+        }
+        check(&history, |operation| match operation.f {
+            "get" => Role::Read,
+            "put" => Role::Write,
+            "cas" => Role::NegativeRead,
+            _ => Role::Auxiliary,
+        })
+    }
+
+    #[test]
+    fn needs_a_write_and_a_read() {
+        let (get, put, cas) = (("get", "ok"), ("put", "ok"), ("cas", "precondition-failed"));
+        for operations in [
+            &[][..],
+            &[get],
+            &[put],
+            &[get, cas],
+            &[get, ("put", "pending")],
+        ] {
+            let verdict = verdict(operations);
+            assert_eq!(verdict.validity, Validity::Unknown, "{operations:?}");
+            assert_eq!(verdict.anomalies[0].kind, "nothing-tried");
+        }
+        assert_eq!(
+            verdict(&[put, ("put", "abort"), get, cas]),
+            Verdict::valid()
+        );
+    }
+
+    #[test]
+    fn only_unimplemented_operations_are_invalid() {
+        for (first, second, expected) in [
+            ("abort", "crash", Validity::Unknown),
+            ("timeout", "node-down", Validity::Unknown),
+            ("not-supported", "abort", Validity::Unknown),
+            ("not-supported", "malformed-reply", Validity::Invalid),
+            ("timeout", "not-supported", Validity::Invalid),
+        ] {
+            let verdict = verdict(&[("get", "ok"), ("put", first), ("put", second)]);
+            assert_eq!(verdict.validity, expected, "{first}, {second}");
+            assert_eq!(verdict.anomalies[0].kind, NEVER_SUCCEEDED);
+        }
+    }
+
+    #[test]
+    fn auxiliary_operations_only_warn() {
+        let verdict = verdict(&[("assign", "not-supported"), ("put", "ok"), ("get", "ok")]);
+        assert_eq!(verdict.validity, Validity::Valid);
+        assert_eq!(verdict.warnings[0].kind, NEVER_SUCCEEDED);
+    }
+}
