@@ -9,6 +9,9 @@
 //!     │ crash: forgets all this and goes on as another client
 //! ```
 //!
+//! A client resumes after a reported offset only if some client has sent a commit at or above it.
+//! Otherwise, and when `assign` fails, it reads its new keys from offset 0.
+//!
 //! In the end a new client of each node reads every log from its beginning, until it has
 //! seen all that was acknowledged or is shown nothing more.
 
@@ -25,9 +28,10 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::logs::{self, Shown};
 use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
 use swelkie_nodes::Body;
+use swelkie_text::short;
 
 use crate::keys::{KeyRange, Keys};
-use crate::reply::Form;
+use crate::reply::{Form, ReplyFields};
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
 /// One in so many operations makes a client forget, and one in so many assigns keys anew.
@@ -63,6 +67,8 @@ pub(crate) struct Kafka {
     keys: Keys,
     /// By process. One that is not here has nothing assigned.
     clients: FxHashMap<u64, Offsets>,
+    /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
+    commits: Offsets,
     /// By key: acknowledged offsets that no poll has shown since.
     unseen: BTreeMap<String, BTreeSet<i64>>,
     /// Every key with an acknowledged message.
@@ -77,6 +83,7 @@ impl Kafka {
         Kafka {
             keys: Keys::new(range),
             clients: FxHashMap::default(),
+            commits: Offsets::new(),
             unseen: BTreeMap::new(),
             known: BTreeSet::new(),
             acknowledged: 0,
@@ -93,6 +100,20 @@ impl Kafka {
         }
         invocation("assign", &json!(keys))
     }
+
+    /// Returns whether some client has sent a commit for `key` at or above `offset`.
+    fn is_committed(&self, key: &str, offset: i64) -> bool {
+        self.commits.get(key).is_some_and(|&sent| sent >= offset)
+    }
+}
+
+/// Parses a reply to `list_committed_offsets`. A null offset is the same as an omitted key.
+fn reported_offsets(body: &ReplyFields) -> Result<Offsets, Malformed> {
+    let offsets: Option<BTreeMap<String, Option<i64>>> = COMMITTED.parsed(body)?;
+    let offsets = offsets.into_iter().flatten();
+    Ok(offsets
+        .filter_map(|(key, offset)| Some((key, offset?)))
+        .collect())
 }
 
 fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
@@ -119,8 +140,10 @@ fn shown(output: &Value) -> Vec<(String, Vec<i64>)> {
     let polled: Option<((&str, Option<Shown>),)> = parse(output);
     let shown = polled.and_then(|((_, shown),)| shown).unwrap_or_default();
     let offsets = |entries: Vec<(i64, &RawValue)>| entries.iter().map(|entry| entry.0).collect();
-    let shown = shown.into_iter().filter(|(_, entries)| !entries.is_empty());
     shown
+        .into_iter()
+        .filter_map(|(key, entries)| Some((key, entries?)))
+        .filter(|(_, entries)| !entries.is_empty())
         .map(|(key, entries)| (key, offsets(entries)))
         .collect()
 }
@@ -190,12 +213,17 @@ impl Workload for Kafka {
         f == "crash"
     }
 
-    fn follow_up(&self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
+    fn follow_up(&mut self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
         let shown = (invocation.f == "poll").then(|| shown(&output.value))?;
         let highest = shown
             .iter()
             .filter_map(|(key, offsets)| Some((key.clone(), *offsets.iter().max()?)));
-        let offsets = object(highest);
+        let offsets: Offsets = highest.collect();
+        for (key, &offset) in &offsets {
+            if !self.is_committed(key, offset) {
+                self.commits.insert(key.clone(), offset);
+            }
+        }
         (!shown.is_empty())
             .then(|| Body::encode(&json!({"type": "commit_offsets", "offsets": offsets})))
     }
@@ -209,18 +237,18 @@ impl Workload for Kafka {
                 json!([["send", key, [offset, message]]]).to_string()
             }
             "poll" => {
-                let (text, _): (_, Option<Shown>) = POLLED.parsed(reply.body)?;
+                POLLED.parsed::<Option<Shown>>(reply.body)?;
+                let text = POLLED.readable_field(reply.body)?;
                 format!(r#"[["poll",{text}]]"#)
             }
             _ => {
-                let (_, offsets): (_, Option<FxHashMap<String, Option<i64>>>) =
-                    COMMITTED.parsed(reply.body)?;
-                let offsets = offsets.unwrap_or_default();
+                let offsets = reported_offsets(reply.body)?;
                 let keys: Vec<String> = parse(&reply.invocation.input).expect("keys");
                 let next = keys.into_iter().map(|key| {
-                    // What was committed was read.
-                    let committed = offsets.get(&key).copied().flatten();
-                    let next = committed.map_or(0, |last| last.saturating_add(1));
+                    let committed = offsets
+                        .get(&key)
+                        .filter(|&&last| self.is_committed(&key, last));
+                    let next = committed.map_or(0, |last| last.saturating_add(1).max(0));
                     (key, next)
                 });
                 object(next).to_string()
@@ -233,6 +261,24 @@ impl Workload for Kafka {
         })
     }
 
+    fn inconsistency(&self, invocation: &Invocation, body: &ReplyFields) -> Option<String> {
+        if invocation.f != "assign" {
+            return None;
+        }
+        // Many programs report their map's default, 0, for a key without a commit.
+        let mut reported = reported_offsets(body).ok()?.into_iter();
+        let (key, offset) =
+            reported.find(|(key, offset)| *offset != 0 && !self.is_committed(key, *offset))?;
+        let expected = match self.commits.get(&key) {
+            Some(sent) => format!("the highest offset that a client has committed is {sent}"),
+            None => "no client has committed that key; omit the key or report 0".to_owned(),
+        };
+        let key = short(key);
+        Some(format!(
+            "reported committed offset {offset} for key {key}, but {expected}"
+        ))
+    }
+
     fn completed(&mut self, operation: &Operation) {
         let process = operation.process;
         if operation.outcome == Outcome::Info || operation.f == "crash" {
@@ -240,6 +286,14 @@ impl Workload for Kafka {
             return;
         }
         if operation.outcome != Outcome::Ok {
+            if operation.f == "assign" {
+                // Drop no key: the checker tracks each position until an assign succeeds, so
+                // starting a key over would look like a skipped or nonmonotonic poll.
+                let next = self.clients.entry(process).or_default();
+                for key in parse::<Vec<String>>(&operation.input).unwrap_or_default() {
+                    next.entry(key).or_insert(0);
+                }
+            }
             return;
         }
         match operation.f {

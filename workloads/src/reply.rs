@@ -113,16 +113,9 @@ impl Form {
         Ok(text)
     }
 
-    /// The text of the field and what it holds.
-    pub fn parsed<'a, T: Deserialize<'a>>(
-        &self,
-        body: &ReplyFields<'a>,
-    ) -> Result<(&'a str, T), Malformed> {
-        let text = self.field(body)?.get();
-        let value = serde_json::from_str(text);
-        value
-            .map(|value| (text, value))
-            .map_err(|error| self.unreadable(&error))
+    /// Deserializes the field.
+    pub fn parsed<'a, T: Deserialize<'a>>(&self, body: &ReplyFields<'a>) -> Result<T, Malformed> {
+        serde_json::from_str(self.field(body)?.get()).map_err(|error| self.unreadable(&error))
     }
 
     /// What a reply returned that only has to have the right type.

@@ -139,7 +139,7 @@ pub trait Workload: Send {
 
     /// A second request of an operation that was answered well, which then ends ok whatever
     /// becomes of it: a consumer tells how far it has read.
-    fn follow_up(&self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
+    fn follow_up(&mut self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
         let _ = (invocation, output);
         None
     }
@@ -149,6 +149,13 @@ pub trait Workload: Send {
     /// # Errors
     /// If the reply has the wrong type, or a field is missing or of the wrong shape.
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed>;
+
+    /// Describes what a well-formed reply claims that cannot be true, as a phrase that follows the
+    /// node's name. This is a protocol violation; the operation still succeeds.
+    fn inconsistency(&self, invocation: &Invocation, body: &crate::ReplyFields) -> Option<String> {
+        let _ = (invocation, body);
+        None
+    }
 
     /// An operation has ended: for workloads whose next operations depend on it.
     fn completed(&mut self, operation: &Operation) {

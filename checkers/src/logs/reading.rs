@@ -23,8 +23,8 @@ use crate::history::Value;
 /// A key, numbered in the order of first sight.
 pub(super) type Key = u32;
 
-/// What a poll shows, by key: offsets and messages.
-pub type Shown<'a> = BTreeMap<String, Vec<(i64, &'a RawValue)>>;
+/// The offsets and messages that a poll returned, by key. Null stands for an empty list.
+pub type Shown<'a> = BTreeMap<String, Option<Vec<(i64, &'a RawValue)>>>;
 
 /// A message at its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,7 +96,7 @@ impl PollReader {
         let ((_, shown),): ((IgnoredAny, Option<Shown>),) = parse(output)?;
         for (key, entries) in shown.unwrap_or_default() {
             let key = self.number(&key);
-            for (offset, message) in entries {
+            for (offset, message) in entries.unwrap_or_default() {
                 let message = self.element(message)?;
                 let operation = operation as u32;
                 self.entries.push(LogEntry {

@@ -52,6 +52,8 @@ pub enum Offence {
     OddId,
     /// A reply to a client that does not have the expected shape.
     MalformedReply,
+    /// A well-formed reply that cannot be true, such as a committed offset that nobody committed.
+    InconsistentReply,
     /// A message to a client that awaits no such reply.
     UnawaitedReply,
     /// A reply that came after the client had given up.
@@ -121,6 +123,7 @@ impl Offence {
             Offence::ExtraField => "extra-field",
             Offence::OddId => "odd-id",
             Offence::MalformedReply => "malformed-reply",
+            Offence::InconsistentReply => "inconsistent-reply",
             Offence::UnawaitedReply => "unawaited-reply",
             Offence::LateReply => "late-reply",
         }

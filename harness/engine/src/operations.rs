@@ -194,6 +194,16 @@ impl Engine {
         };
         match self.config.workload.interpret(reply) {
             Ok(output) => {
+                if let Some(claim) = self
+                    .config
+                    .workload
+                    .inconsistency(&flight.invocation, fields)
+                {
+                    let name = &self.config.nodes[state.node];
+                    let text = || format!("{name} {claim}");
+                    self.conduct
+                        .charge(Offence::InconsistentReply, state.node, now, text);
+                }
                 if let Some(request) = (self.config.workload).follow_up(&flight.invocation, &output)
                 {
                     let answer = Some((output.value, output.json.into_owned()));

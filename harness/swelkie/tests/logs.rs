@@ -53,3 +53,50 @@ fn logs_of_a_program_are_valid_and_each_flaw_is_called_by_its_name() {
         );
     }
 }
+
+fn run(behavior: &str, strict: bool) -> Run {
+    let run = Run::script("kafka", "kafka.py", &[behavior]).nodes(1);
+    run.with(|options| {
+        options.sim = true;
+        options.strict = strict;
+        options.time_limit = Duration::from_secs(10);
+        options.rate = Rate::PerSecond(100.0);
+    })
+}
+
+#[test]
+fn clients_continue_after_failed_assign() {
+    for behavior in ["never-lists", "rarely-lists"] {
+        let run = run(behavior, false);
+        let report = run.report();
+        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+        let count = |name| report.figures.get(name).unwrap().as_f64();
+        assert!(count("ops.assign.fail") > 5.0 && count("ops.send.ok") > 300.0);
+        let files = run.files();
+        let commits = files
+            .messages
+            .iter()
+            .filter(|message| message.kind == "commit_offsets");
+        assert!(commits.count() > 20, "{behavior}: polls return messages");
+    }
+}
+
+#[test]
+fn allowed_replies_pass_strict() {
+    for behavior in ["reports-zero", "null-lists", "commits-unacknowledged"] {
+        let report = run(behavior, true).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    }
+}
+
+#[test]
+fn uncommitted_offset_is_a_protocol_violation() {
+    for behavior in ["reports-seven", "reports-next"] {
+        let report = run(behavior, false).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+        assert_eq!(report.offences[0].kind, "inconsistent-reply");
+        let report = run(behavior, true).report();
+        assert_eq!(report.validity, Validity::Invalid);
+        assert_eq!(report.anomalies[0].kind, "inconsistent-reply");
+    }
+}

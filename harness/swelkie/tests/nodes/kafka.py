@@ -5,9 +5,11 @@ import sys
 
 flaw = sys.argv[1] if len(sys.argv) > 1 else None
 logs, committed, me = {}, {}, None
+listings = 0
 
 
 def answer(body):
+    global listings
     kind = body["type"]
     if kind == "init":
         return {"type": "init_ok"}
@@ -25,20 +27,33 @@ def answer(body):
     if kind == "poll":
         msgs = {}
         for key, start in body["offsets"].items():
+            if flaw == "reports-zero":
+                assert start <= len(logs.get(key, [])), "polled past the end"
             entries = [[at, msg] for at, msg in enumerate(logs.get(key, [])) if at >= start and msg is not None]
             if flaw == "skips" and len(entries) > 2:
                 del entries[1]
             if flaw == "turns" and len(entries) > 2:
                 entries.reverse()
             msgs[key] = entries[:1] if flaw == "one-by-one" else entries
+            if flaw == "null-lists":
+                msgs[key] = entries or None
         return {"type": "poll_ok", "msgs": msgs}
     if kind == "commit_offsets":
         if flaw == "never-commits":
             return {"type": "error", "code": 11, "text": "not now"}
         committed.update(body["offsets"])
+        if flaw == "commits-unacknowledged":
+            return {"type": "error", "code": 13}
         return {"type": "commit_offsets_ok"}
     if kind == "list_committed_offsets":
-        return {"type": "list_committed_offsets_ok", "offsets": {k: committed[k] for k in body["keys"] if k in committed}}
+        listings += 1
+        if flaw == "never-lists" or (flaw == "rarely-lists" and listings % 3):
+            return {"type": "error", "code": 20}
+        offsets = {k: committed[k] + (flaw == "reports-next") for k in body["keys"] if k in committed}
+        default = {"reports-zero": 0, "reports-seven": 7}.get(flaw)
+        if default is not None:
+            offsets = {k: offsets.get(k, default) for k in body["keys"]}
+        return {"type": "list_committed_offsets_ok", "offsets": offsets}
 
 
 for line in sys.stdin:
