@@ -4,6 +4,7 @@
 //! them into floats would make different ids equal. An integer and a float are
 //! different values (`1` and `1.0`), as they are to the reference.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::de::Error;
@@ -22,16 +23,54 @@ const EXACT_DIGITS: usize = 17;
 /// If the text is not JSON, or nests more than 128 deep.
 pub fn canonical(json: &str) -> serde_json::Result<String> {
     let raw: &RawValue = serde_json::from_str(json)?;
-    let mut text = String::with_capacity(json.len());
-    write(raw, 0, &mut text)?;
-    Ok(text)
+    canonicalize(raw.get()).map(Cow::into_owned)
 }
 
-fn write(raw: &RawValue, depth: usize, out: &mut String) -> serde_json::Result<()> {
+/// Like [`canonical`], but faster, for text that a JSON parser has already accepted.
+///
+/// # Errors
+/// Returns an error if the value nests more than 128 deep or has an unpaired surrogate.
+pub fn canonicalize(json: &str) -> serde_json::Result<Cow<'_, str>> {
+    if let Some(text) = strip_spaces(json, 0) {
+        return Ok(text);
+    }
+    let mut text = String::with_capacity(json.len());
+    write(json, 0, &mut text)?;
+    Ok(text.into())
+}
+
+/// Canonicalizes the common values whose spellings differ only in spaces: null, unsigned integers,
+/// strings without spaces or escapes, and arrays of these. Returns `None` for all others.
+fn strip_spaces(json: &str, mut depth: usize) -> Option<Cow<'_, str>> {
+    let (mut in_string, mut has_spaces) = (false, false);
+    for byte in json.bytes() {
+        match byte {
+            b'"' => in_string = !in_string,
+            b'\\' | b' ' if in_string => return None,
+            _ if in_string => {}
+            b'0'..=b'9' | b',' | b'n' | b'u' | b'l' => {}
+            b'[' if depth < MAX_DEPTH => depth += 1,
+            b']' => depth -= 1,
+            b' ' => has_spaces = true,
+            _ => return None,
+        }
+    }
+    let mut text = Cow::Borrowed(json);
+    if has_spaces {
+        text.to_mut().retain(|c| c != ' ');
+    }
+    Some(text)
+}
+
+fn write(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
     if depth > MAX_DEPTH {
         return Err(Error::custom("nested more than 128 deep"));
     }
-    let json = raw.get().trim();
+    if let Some(text) = strip_spaces(json, depth) {
+        out.push_str(&text);
+        return Ok(());
+    }
+    let json = json.trim();
     match json.as_bytes()[0] {
         b'{' => {
             let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json)?;
@@ -40,7 +79,7 @@ fn write(raw: &RawValue, depth: usize, out: &mut String) -> serde_json::Result<(
                 out.push(separator);
                 out.push_str(&serde_json::to_string(key)?);
                 out.push(':');
-                write(value, depth + 1, out)?;
+                write(value.get(), depth + 1, out)?;
                 separator = ',';
             }
             out.push_str(if fields.is_empty() { "{}" } else { "}" });
@@ -50,7 +89,7 @@ fn write(raw: &RawValue, depth: usize, out: &mut String) -> serde_json::Result<(
             let mut separator = '[';
             for entry in &entries {
                 out.push(separator);
-                write(entry, depth + 1, out)?;
+                write(entry.get(), depth + 1, out)?;
                 separator = ',';
             }
             out.push_str(if entries.is_empty() { "[]" } else { "]" });
@@ -113,6 +152,7 @@ mod tests {
             ("1e400", "1e401"),
             ("1e-400", "0.0"),
             ("1", "1.0"),
+            (r#"[1, "a b"]"#, r#"[1, "ab"]"#),
             ("1", "\"1\""),
             ("null", "\"null\""),
         ] {

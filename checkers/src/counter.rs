@@ -6,7 +6,8 @@
 //! costs time in the number of intervals; small deltas coalesce into a few
 //! (for −5…4 into fewer than ten, however many there are), and there are never
 //! more than half the spread of the sums. Deltas that are large and all different
-//! double them each: 2^k intervals for k of those.
+//! double them each: 2^k intervals for k of those. Beyond a limit only the lowest and
+//! highest sums are kept, and a final read between them makes the verdict unknown.
 //!
 //! Counters are eventually consistent: a read that is lower than one before it is
 //! no violation. The figure `<prefix>.backward-reads` counts those that were, on
@@ -19,6 +20,9 @@ use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::silence;
 use crate::verdict::{Anomaly, Figure, Findings, Validity, Verdict};
+
+/// The most intervals of possible sums that are tracked exactly.
+const MAX_INTERVALS: usize = 1 << 20;
 
 /// Judges operations `add` (input [`Value::Int`]) and `read` (output
 /// [`Value::Int`]); figures are named `prefix.…`.
@@ -49,6 +53,13 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
     let figure = format!("{prefix}.anomalies.wrong-sum");
     verdict.blame_more(Validity::Invalid, "wrong-sum", wrong.more(), &figure);
     verdict.figures.count(figure, wrong.count);
+    if !sums.exact && wrong.count == 0 {
+        let text = format!(
+            "{} indeterminate adds have too many possible sums to check",
+            sums.indeterminate
+        );
+        verdict.blame(Validity::Unknown, Anomaly::new("too-many-sums", text));
+    }
     silence::blame(history, true, &mut verdict);
     if let Some(&index) = unreadable.first.first() {
         let story = format!("{} operations hold no integer to judge", unreadable.count);
@@ -143,6 +154,8 @@ fn backward_reads(history: &History) -> usize {
 struct Sums {
     /// Disjoint, ascending, not adjacent; both ends included.
     intervals: Vec<(i128, i128)>,
+    /// False if the intervals also cover impossible sums.
+    exact: bool,
     acknowledged: usize,
     indeterminate: usize,
 }
@@ -175,11 +188,17 @@ impl Sums {
         // Small deltas first: what they fill stays one interval under larger ones.
         maybe.arrange_by_key(|delta| delta.abs());
         let mut intervals = vec![(base, base)];
+        let mut exact = true;
         for delta in maybe {
             intervals = union(&intervals, delta);
+            if intervals.len() > MAX_INTERVALS {
+                intervals = vec![(intervals[0].0, intervals[intervals.len() - 1].1)];
+                exact = false;
+            }
         }
         Sums {
             intervals,
+            exact,
             acknowledged,
             indeterminate,
         }

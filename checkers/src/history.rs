@@ -56,7 +56,7 @@ pub enum Value {
     Element(Element),
     /// What a read of a set showed; boxed, because every operation holds two values.
     View(Box<View>),
-    /// Anything else, as JSON text; up to 24 bytes take no room of their own.
+    /// Anything else, as [canonical](crate::canonical) JSON: equal values are equal strings.
     Json(CompactString),
 }
 

@@ -50,7 +50,7 @@ pub mod transactions;
 pub mod unique_ids;
 mod verdict;
 
-pub use canonical::canonical;
+pub use canonical::{canonical, canonicalize};
 pub use elements::{Element, Elements};
 pub use history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, View, Views,

@@ -242,6 +242,10 @@ impl<'a> Check<'a> {
         let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
         let mut sent: FxHashMap<(u64, Key), (Element, usize)> = FxHashMap::default();
         for (index, operation) in history.completed() {
+            // Another tool's history may reuse a process whose position is no longer known.
+            if operation.f == "crash" || operation.outcome == Outcome::Info {
+                consumers.remove(&operation.process);
+            }
             if operation.outcome != Outcome::Ok {
                 continue;
             }

@@ -36,6 +36,7 @@
 mod audience;
 mod evidence;
 mod ledger;
+mod pooled;
 mod walk;
 
 use std::collections::BTreeMap;
@@ -50,6 +51,7 @@ use walk::Walk;
 
 pub use audience::Audiences;
 pub(crate) use ledger::{Ledger, NONE, Read, Reads};
+pub use pooled::check_pooled;
 
 /// Whether a read may list an element more than once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

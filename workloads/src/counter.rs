@@ -14,6 +14,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict, counter, stats};
 use swelkie_nodes::Body;
 
+use crate::recorded::Schema;
 use crate::reply::Form;
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
@@ -116,6 +117,10 @@ impl Workload for Counter {
             true => Role::Read,
             false => Role::Write,
         }
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::Counter
     }
 
     fn check(&self, history: &History) -> Verdict {

@@ -2,8 +2,6 @@
 //!
 //! `echo {echo: any}` → `echo_ok {echo: same}`.
 
-use std::borrow::Cow;
-
 use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalogue::Catalogue;
@@ -11,6 +9,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict, echo, stats};
 use swelkie_nodes::Body;
 
+use crate::recorded::Schema;
 use crate::reply::Form;
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
@@ -44,10 +43,10 @@ impl Workload for Echo {
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
-        let text = ECHOED.readable_field(reply.body)?;
+        let text = ECHOED.canonical_field(reply.body)?;
         Ok(ReplyValue {
-            value: Value::Json(text.into()),
-            json: Cow::Borrowed(text),
+            value: Value::Json(text.as_ref().into()),
+            json: text,
         })
     }
 
@@ -62,6 +61,10 @@ impl Workload for Echo {
 
     fn role(&self, _operation: &Operation) -> Role {
         Role::ReadWrite
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::Echo
     }
 
     fn check(&self, history: &History) -> Verdict {

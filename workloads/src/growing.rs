@@ -19,6 +19,7 @@ use swelkie_checkers::{Elements, History, Operation, Value, Verdict, Views, stat
 use swelkie_nodes::Body;
 
 use crate::labels::Labels;
+use crate::recorded::Schema;
 use crate::registry::Options;
 use crate::reply::Form;
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
@@ -145,6 +146,10 @@ impl Workload for Growing {
             true => Role::Read,
             false => Role::Write,
         }
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::Set(self.rules)
     }
 
     fn check(&self, history: &History) -> Verdict {

@@ -31,6 +31,7 @@ use swelkie_nodes::Body;
 use swelkie_text::short;
 
 use crate::keys::{KeyRange, Keys};
+use crate::recorded::Schema;
 use crate::reply::{Form, ReplyFields};
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
@@ -38,7 +39,7 @@ use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 const CRASHES: u32 = 100;
 const ASSIGNMENTS: u32 = 32;
 
-const OPERATIONS: [&str; 4] = ["send", "poll", "assign", "crash"];
+pub(crate) const OPERATIONS: [&str; 4] = ["send", "poll", "assign", "crash"];
 
 const SENT: Form = Form {
     kind: "send_ok",
@@ -238,7 +239,7 @@ impl Workload for Kafka {
             }
             "poll" => {
                 POLLED.parsed::<Option<Shown>>(reply.body)?;
-                let text = POLLED.readable_field(reply.body)?;
+                let text = POLLED.canonical_field(reply.body)?;
                 format!(r#"[["poll",{text}]]"#)
             }
             _ => {
@@ -371,8 +372,8 @@ impl Workload for Kafka {
         self.unseen.is_empty()
     }
 
-    fn recordable(&self) -> &'static [&'static str] {
-        &OPERATIONS
+    fn schema(&self) -> Schema {
+        Schema::Logs
     }
 
     fn role(&self, operation: &Operation) -> Role {

@@ -109,6 +109,17 @@ impl Labels {
     }
 }
 
+/// Returns the node names in the `audience` of a labelled element, given as canonical JSON.
+#[must_use]
+pub fn audience_of(element: &str) -> Option<Vec<String>> {
+    if !element.starts_with('{') {
+        return None;
+    }
+    let mut fields: serde_json::Value = serde_json::from_str(element).ok()?;
+    fields.get("sensitivity")?;
+    serde_json::from_value(fields["audience"].take()).ok()
+}
+
 fn draw<T: Copy>(all: &[T], turn: &mut Turn) -> Option<T> {
     (!all.is_empty()).then(|| all[turn.rng.random_range(0..all.len())])
 }

@@ -26,6 +26,8 @@ use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::{Elements, History, Operation, Outcome, Value, Verdict, stats};
 use swelkie_nodes::Body;
 
+use crate::json::tuple;
+use crate::recorded::Schema;
 use crate::reply::Form;
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
@@ -124,8 +126,7 @@ fn parts(invocation: &Invocation) -> (&str, &str) {
     let Value::Json(text) = &invocation.input else {
         unreachable!("an invocation of this workload");
     };
-    let inside = &text[1..text.len() - 1];
-    inside.split_once(',').expect("a key and a value")
+    tuple(text).expect("a key and a value").into()
 }
 
 impl Workload for LinKv {
@@ -175,9 +176,7 @@ impl Workload for LinKv {
             READ => format!(r#"{{"type":"read","key":{key}}}"#),
             WRITE => format!(r#"{{"type":"write","key":{key},"value":{value}}}"#),
             _ => {
-                let (from, to) = value[1..value.len() - 1]
-                    .split_once(',')
-                    .expect("two values");
+                let [from, to] = tuple(value).expect("two values");
                 format!(r#"{{"type":"cas","key":{key},"from":{from},"to":{to}}}"#)
             }
         };
@@ -191,7 +190,7 @@ impl Workload for LinKv {
             _ => {}
         }
         let (key, _) = parts(reply.invocation);
-        let shown = format!("[{key},{}]", SHOWN.readable_field(reply.body)?);
+        let shown = format!("[{key},{}]", SHOWN.canonical_field(reply.body)?);
         Ok(ReplyValue {
             value: Value::Json(shown.as_str().into()),
             json: Cow::Owned(shown),
@@ -208,14 +207,11 @@ impl Workload for LinKv {
             _ => &operation.input,
         };
         let Value::Json(text) = said else { return };
-        let inside = text[1..text.len() - 1].split_once(',');
-        let Some((key, value)) = inside.filter(|(_, value)| *value != "null") else {
+        let Some([key, value]) = tuple(text).filter(|[_, value]| *value != "null") else {
             return;
         };
         let value = match operation.f {
-            CAS => value[1..value.len() - 1]
-                .split_once(',')
-                .map_or(value, |(_, to)| to),
+            CAS => tuple(value).map_or(value, |[_, to]| to),
             _ => value,
         };
         let mut groups = self.groups.iter_mut();
@@ -232,8 +228,8 @@ impl Workload for LinKv {
         invocation.f == READ
     }
 
-    fn recordable(&self) -> &'static [&'static str] {
-        &[READ, WRITE, CAS]
+    fn schema(&self) -> Schema {
+        Schema::Registers
     }
 
     fn role(&self, operation: &Operation) -> Role {

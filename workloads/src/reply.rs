@@ -9,7 +9,7 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
-use swelkie_checkers::{Element, Elements, Value};
+use swelkie_checkers::{Element, Elements, Value, canonicalize};
 use swelkie_nodes::Body;
 use swelkie_text::short;
 
@@ -99,18 +99,9 @@ impl Form {
             .ok_or_else(|| self.malformed(format!("`{name}` is missing")))
     }
 
-    /// As [`Form::field`], for a field that a checker will read as JSON: nested no
-    /// deeper than a parser follows.
-    pub fn readable_field<'a>(&self, body: &ReplyFields<'a>) -> Result<&'a str, Malformed> {
-        const DEPTH: usize = 127;
-        let text = self.field(body)?.get();
-        // What is shorter than that cannot be deeper.
-        if text.len() > DEPTH
-            && let Err(error) = serde_json::from_str::<serde_json::Value>(text)
-        {
-            return Err(self.unreadable(&error));
-        }
-        Ok(text)
+    /// Returns the field as canonical JSON.
+    pub fn canonical_field<'a>(&self, body: &ReplyFields<'a>) -> Result<Cow<'a, str>, Malformed> {
+        canonicalize(self.field(body)?.get()).map_err(|error| self.unreadable(&error))
     }
 
     /// Deserializes the field.

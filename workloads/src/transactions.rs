@@ -10,10 +10,7 @@
 //!   in the end   every key is read once, the nodes taking turns
 //! ```
 
-use std::borrow::Cow;
-
 use rand::RngExt;
-use serde_json::value::RawValue;
 use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::transactions::{self, Data, Model};
@@ -21,7 +18,9 @@ use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verd
 use swelkie_nodes::Body;
 use swelkie_text::short;
 
+use crate::json::{items, tuple};
 use crate::keys::{KeyRange, Keys};
+use crate::recorded::Schema;
 use crate::registry::Options;
 use crate::reply::Form;
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
@@ -32,8 +31,8 @@ const LONGEST: u64 = 1_000;
 
 const TXN: &str = "txn";
 
-/// A step as its author wrote it: name, key, value.
-type Step<'a> = (&'a RawValue, &'a RawValue, &'a RawValue);
+/// The name of a read step, as JSON.
+const READ: &str = r#""r""#;
 
 /// A workload of transactions.
 pub(crate) struct Transactions {
@@ -115,35 +114,67 @@ impl Transactions {
             None => Some(index).filter(|&key| key < self.keys.used()),
         }
     }
+}
 
-    /// What is wrong with a reply's steps, if anything is.
-    fn wrong(&self, asked: &str, answered: &str) -> Option<String> {
-        let steps = |text| serde_json::from_str::<Vec<Step>>(text).ok();
-        let asked = steps(asked).expect("made here");
-        let Some(answered) = steps(answered) else {
-            return Some(format!("`txn` is {}", short(answered)));
+/// Returns the name, key and value of a requested step. A read may omit its value.
+fn requested_step(step: &str) -> Option<[&str; 3]> {
+    tuple(step).or_else(|| tuple(step).map(|[name, key]| [name, key, "null"]))
+}
+
+/// Returns whether a transaction, as canonical JSON, has a write step.
+pub(crate) fn writes(steps: &str) -> bool {
+    let mut steps = items(steps)
+        .into_iter()
+        .flatten()
+        .filter_map(requested_step);
+    steps.any(|[name, ..]| name != READ)
+}
+
+/// Checks that canonical JSON is a list of reads and writes.
+pub(crate) fn validate_request(data: Data, steps: &str) -> Result<(), String> {
+    let write = data.write();
+    let is_valid = |[name, _, value]: [&str; 3]| {
+        name == READ || (name.trim_matches('"') == write && value != "null")
+    };
+    let invalid = items(steps).map_or(Some(steps), |mut steps| {
+        steps.find(|step| !requested_step(step).is_some_and(is_valid))
+    });
+    invalid.map_or(Ok(()), |found| {
+        Err(format!(
+            r#"found {}; expected a list of steps ["r", key, null] and ["{write}", key, non-null value]"#,
+            short(found)
+        ))
+    })
+}
+
+/// Checks that `reply` repeats the steps of the valid `request`, with a result in each read.
+/// Both are canonical JSON.
+pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(), String> {
+    let mut requested = items(request).expect("a valid request");
+    let mut returned = items(reply).ok_or_else(|| format!("`txn` is {}", short(reply)))?;
+    loop {
+        let (step, result) = match (requested.next(), returned.next()) {
+            (Some(step), Some(result)) => (step, result),
+            (None, None) => return Ok(()),
+            _ => {
+                let count = |steps| items(steps).map_or(0, Iterator::count);
+                return Err(format!(
+                    "`txn` has {} steps instead of {}",
+                    count(reply),
+                    count(request)
+                ));
+            }
         };
-        if asked.len() != answered.len() {
-            return Some(format!(
-                "`txn` has {} steps instead of {}",
-                answered.len(),
-                asked.len()
-            ));
+        let fits = match requested_step(step) {
+            Some([READ, key, _]) => tuple(result).is_some_and(|[name, read_key, value]| {
+                let is_list = value.starts_with('[') || value == "null";
+                (name, read_key) == (READ, key) && (is_list || data == Data::Registers)
+            }),
+            _ => step == result,
+        };
+        if !fits {
+            return Err(format!("{} came back as {}", short(step), short(result)));
         }
-        let differs = asked.iter().zip(&answered).find(|(asked, answered)| {
-            let reads = asked.0.get() == "\"r\"";
-            let shown = answered.2.get();
-            let fits = match (reads, self.data) {
-                (true, Data::Lists) => shown.starts_with('[') || shown == "null",
-                (true, Data::Registers) => true,
-                (false, _) => shown == asked.2.get(),
-            };
-            (asked.0.get(), asked.1.get()) != (answered.0.get(), answered.1.get()) || !fits
-        });
-        differs.map(|(asked, answered)| {
-            let text = |step: &Step| format!("[{},{},{}]", step.0, step.1, step.2);
-            format!("{} came back as {}", text(asked), short(text(answered)))
-        })
     }
 }
 
@@ -175,17 +206,17 @@ impl Workload for Transactions {
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
-        let answered = self.done.readable_field(reply.body)?;
+        let answered = self.done.canonical_field(reply.body)?;
         let asked = reply.invocation.json(reply.elements);
-        if let Some(found) = self.wrong(&asked, answered) {
+        if let Err(found) = validate_reply(self.data, &asked, &answered) {
             return Err(Malformed {
                 expected: self.done.phrase.to_owned(),
                 found,
             });
         }
         Ok(ReplyValue {
-            value: Value::Json(answered.into()),
-            json: Cow::Borrowed(answered),
+            value: Value::Json(answered.as_ref().into()),
+            json: answered,
         })
     }
 
@@ -194,8 +225,7 @@ impl Workload for Transactions {
     }
 
     fn only_reads(&self, invocation: &Invocation) -> bool {
-        let write = format!("[\"{}\"", self.data.write());
-        matches!(&invocation.input, Value::Json(steps) if !steps.contains(&write))
+        matches!(&invocation.input, Value::Json(steps) if !writes(steps))
     }
 
     /// What was not read in the end is asked for once more.
@@ -205,8 +235,8 @@ impl Workload for Transactions {
         last.all(|operation| operation.phase != Phase::Final || operation.outcome == Outcome::Ok)
     }
 
-    fn recordable(&self) -> &'static [&'static str] {
-        &[TXN]
+    fn schema(&self) -> Schema {
+        Schema::Transactions(self.data)
     }
 
     fn role(&self, operation: &Operation) -> Role {

@@ -10,6 +10,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict, stats, unique_ids};
 use swelkie_nodes::Body;
 
+use crate::recorded::Schema;
 use crate::reply::Form;
 use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
 
@@ -59,6 +60,10 @@ impl Workload for UniqueIds {
 
     fn role(&self, _operation: &Operation) -> Role {
         Role::ReadWrite
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::UniqueIds
     }
 
     fn check(&self, history: &History) -> Verdict {

@@ -9,6 +9,8 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict};
 use swelkie_nodes::{Body, Rng};
 
+use crate::recorded::Schema;
+
 /// What a client does next.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Invocation {
@@ -185,11 +187,8 @@ pub trait Workload: Send {
         false
     }
 
-    /// The operations of a history that may come from anywhere: the checker needs to know
-    /// nothing else. None if it does, of restarts or final reads.
-    fn recordable(&self) -> &'static [&'static str] {
-        &[]
-    }
+    /// Returns the shape of its operations in a recorded history.
+    fn schema(&self) -> Schema;
 
     /// Looks for anomalies. The caller checks that the history exercised the workload.
     fn check(&self, history: &History) -> Verdict;

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! history.jsonl
-//!   {"time":1200,"process":0,"type":"invoke","f":"broadcast","value":3,"op":7,"node":"n0","client":"c1"}
+//!   {"time":1200,"process":0,"type":"invoke","f":"broadcast","value":3,"op":7,"node":"n0","client":"c1","incarnation":0}
 //!   {"time":1900,"process":0,"type":"ok","f":"broadcast","value":3,"op":7,"node":"n0","client":"c1"}
 //!   {"time":2000,"process":"nemesis","type":"info","f":"begin","value":"cut n0 | n1 n2","fault":"partition-1"}
 //! messages.jsonl
@@ -144,6 +144,8 @@ pub struct OpLine<'a> {
     pub op: usize,
     /// The node asked.
     pub node: &'a NodeId,
+    /// How often the node had been restarted; written on invocations only.
+    pub incarnation: u32,
     /// The client that asked.
     pub client: &'a NodeId,
     /// Why it did not end ok: a word and the rest of the story.
@@ -222,6 +224,10 @@ impl Journal {
         text(out, "\",\"client\":\"");
         text(out, line.client.as_str());
         text(out, "\"");
+        if line.kind == "invoke" {
+            text(out, ",\"incarnation\":");
+            number(out, line.incarnation.into());
+        }
         if let Some((kind, story)) = line.error {
             text(out, ",\"error\":");
             json(out, &[kind, story]);

@@ -437,6 +437,7 @@ impl Engine {
             value,
             op,
             node: &self.config.nodes[operation.node],
+            incarnation: operation.incarnation,
             client: self.directory.name(self.clients.slot(slot).client),
             error: error.map(|cause| (cause.kind.as_str(), cause.text.as_str())),
             recovery: self.stage == Stage::Recovering,

@@ -1,197 +1,230 @@
-//! Histories that anything wrote: one event a line, as JSON or as Jepsen's EDN.
+//! Reads and checks histories recorded by Swelkie or by other tools.
 //!
 //! ```text
 //!   {"process":0,"type":"invoke","f":"write","value":[7,1]}
 //!   {"process":0,"type":"ok","f":"write","value":[7,1]}          {:process 0, :type :ok, …}
 //! ```
 //!
-//! `process`, `type`, `f` and `value` are needed. `time` (nanoseconds), `node`, `client` and
-//! `error` ([word, story]) are taken where they are there. A completion belongs to the last
-//! invocation of its process; the order of events is that of the lines. Other fields, empty
-//! lines and the nemesis are passed over.
+//! Events are in real-time order, and a completion belongs to the last invocation of its process.
+//! Every value is canonicalized and validated here, so input that is not understood is an
+//! [`Error`] and never reaches a checker. The guide's `results.md` describes the format.
 
 mod edn;
 mod event;
+mod source;
+mod verdict;
 
-use std::fmt;
-use std::io::BufRead;
+use std::io::{self, Read};
 
 use rustc_hash::FxHashMap;
-use swelkie_checkers::{Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_text::short;
 use swelkie_workloads::Workload;
+use swelkie_workloads::recorded::{Decoder, Schema};
 
-use event::HistoryEvent;
+use event::{Event, flag, name};
+use source::Source;
+pub use verdict::check;
 
-/// Between two lines of a history without times.
-const LINE: Nanos = 1_000_000;
-
-const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
+/// The time between two events that have no timestamps.
+const TICK: Nanos = 1_000_000;
 
 /// Why a history cannot be read.
-#[derive(Debug)]
-pub struct Error {
-    /// In which line, from 1.
-    pub line: usize,
-    /// What is wrong and what was expected.
-    pub story: String,
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The input could not be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// An event is not understood.
+    #[error("line {line}: {message}")]
+    Malformed {
+        /// The line on which the event starts, from 1.
+        line: usize,
+        /// What is wrong and what was expected.
+        message: String,
+    },
+    /// The run that wrote the history left out a value to save space.
+    #[error(
+        "the value on line {line} was not recorded; repeat the run with a higher --journal-limit"
+    )]
+    ValueOmitted {
+        /// The line of the first such event, from 1.
+        line: usize,
+    },
 }
 
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.story)
-    }
-}
-
-/// Reads a history of a workload.
+/// Reads a history of `workload`.
 ///
 /// # Errors
-/// If a line is no event, or does not fit those before it.
-pub fn read(input: &mut dyn BufRead, workload: &dyn Workload) -> Result<History, Error> {
-    let mut reader = HistoryReader {
-        workload,
-        history: History::default(),
-        nodes: FxHashMap::default(),
-        nameless: ByProcess::default(),
-        waiting: ByProcess::default(),
-    };
-    let (mut text, mut line) = (String::new(), 0);
-    let mut json = String::new();
-    loop {
-        line += 1;
-        let fail = |story: String| Error { line, story };
-        let read = input.read_line(&mut text);
-        let ended = read.map_err(|error| fail(error.to_string()))? == 0;
-        let event = text.trim();
-        // EDN has comments, which JSON cannot begin with.
-        if matches!(event.as_bytes(), [] | [b';', ..]) && !ended {
-            text.clear();
-            continue;
-        }
-        if event.is_empty() {
-            return Ok(reader.history);
-        }
-        if let [b'[', ..] = event.as_bytes() {
-            return Err(fail(
-                "expected one event a line, not a list of them".to_owned(),
-            ));
-        }
-        let event = match edn::is_edn(event) {
-            false => event,
-            true => {
-                json.clear();
-                match edn::to_json(event, &mut json) {
-                    Ok(()) => &json,
-                    // A form may take several lines.
-                    Err(edn::Error::Open) if !ended => continue,
-                    Err(error) => return Err(fail(error.to_string())),
-                }
-            }
-        };
-        reader.event(event, line).map_err(fail)?;
-        text.clear();
-    }
+/// Returns an error for the first event that is malformed or does not fit the earlier ones.
+pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Error> {
+    Reader::read(input, workload).map(|reader| reader.history)
 }
 
-type ByProcess = FxHashMap<u64, usize>;
-
-struct HistoryReader<'a> {
+struct Reader<'a> {
     workload: &'a dyn Workload,
+    operations: Vec<&'static str>,
+    decoder: Decoder,
     history: History,
+    /// Node indices by name.
     nodes: FxHashMap<String, usize>,
-    /// By process.
-    nameless: ByProcess,
-    /// By process: its operation that has not completed.
-    waiting: ByProcess,
+    /// The stand-in node of each process whose events name no node.
+    stand_ins: FxHashMap<u64, usize>,
+    /// The pending operation of each process.
+    pending: FxHashMap<u64, usize>,
+    /// The operations marked `recovery`.
+    recovery: Vec<usize>,
+    /// The incarnation of each operation, where the history states it.
+    incarnations: Vec<Option<u32>>,
+    /// The number of completions before the first nemesis event.
+    first_fault: Option<usize>,
+    /// Whether events have a `process`. The first event decides.
+    has_processes: Option<bool>,
+    now: Nanos,
+    last_timestamp: Nanos,
+    time_decreased: bool,
 }
 
-impl HistoryReader<'_> {
-    fn event(&mut self, text: &str, line: usize) -> Result<(), String> {
-        let event = HistoryEvent::parse(text).map_err(|error| {
-            let why = error.to_string().replace("at line 1 column", "at column");
-            format!("this is no event; expected {EXAMPLE} ({why})")
-        })?;
-        let Ok(process) = event.process.parse() else {
-            // The nemesis has a name, and does other things than clients.
-            let is_nemesis = event.process == r#""nemesis""#;
-            if is_nemesis || !self.workload.recordable().contains(&&*event.f) {
+impl<'a> Reader<'a> {
+    fn read(input: &mut dyn Read, workload: &'a dyn Workload) -> Result<Reader<'a>, Error> {
+        let mut reader = Reader {
+            workload,
+            operations: workload.schema().operations(),
+            decoder: Decoder::new(workload.schema()),
+            history: History::default(),
+            nodes: FxHashMap::default(),
+            stand_ins: FxHashMap::default(),
+            pending: FxHashMap::default(),
+            recovery: Vec::new(),
+            incarnations: Vec::new(),
+            first_fault: None,
+            has_processes: None,
+            now: 0,
+            last_timestamp: 0,
+            time_decreased: false,
+        };
+        let mut bytes = Vec::new();
+        input.read_to_end(&mut bytes)?;
+        let mut source = Source::new(&bytes)?;
+        while let Some(event) = source.next_event()? {
+            if event.value_omitted == Some("true") {
+                return Err(Error::ValueOmitted {
+                    line: source.line(),
+                });
+            }
+            reader
+                .event(&event)
+                .map_err(|message| source.error(message))?;
+        }
+        Ok(reader)
+    }
+
+    fn event(&mut self, event: &Event) -> Result<(), String> {
+        // Elle's transaction histories may omit `f`, and sequential ones `process` too.
+        let is_txn = matches!(self.workload.schema(), Schema::Transactions(_));
+        let kind = name(event.kind);
+        let f = name(event.f).or(is_txn.then_some("txn".into()));
+        let known = self
+            .operations
+            .iter()
+            .copied()
+            .find(|&known| f.as_deref() == Some(known));
+        let Ok(process) = event.process.map(str::parse).transpose() else {
+            // Some tests give their nemesis another name.
+            if name(event.process).as_deref() == Some("nemesis")
+                || (kind.as_deref() == Some("info") && known.is_none())
+            {
+                self.first_fault
+                    .get_or_insert(self.history.completions.len());
                 return Ok(());
             }
-            let process = short(event.process);
-            return Err(format!(
-                "process is {process}; expected a number from 0, or \"nemesis\""
+            return Err(unexpected(
+                "process",
+                event.process,
+                "a number from 0, or \"nemesis\"",
             ));
         };
-        let time = event.time.unwrap_or(line as Nanos * LINE);
-        let outcome = match &*event.kind {
-            "invoke" => return self.invoke(process, time, &event),
-            "ok" => Outcome::Ok,
-            "fail" => Outcome::Fail,
-            // A client that ends as it was told has done what it should.
-            "info" if self.workload.ends_client(&event.f) => Outcome::Ok,
-            "info" => Outcome::Info,
-            other => {
-                return Err(format!(
-                    "type is {}; expected invoke, ok, fail or info",
-                    short(other)
+        let process = match (
+            process,
+            *self
+                .has_processes
+                .get_or_insert(process.is_some() || !is_txn),
+        ) {
+            (Some(process), true) => process,
+            (None, false) => 0,
+            _ => {
+                return Err(unexpected(
+                    "process",
+                    event.process,
+                    "a process on every event",
                 ));
             }
         };
-        let Some(index) = self.waiting.remove(&process) else {
-            return Err(format!(
-                "process {process} completes {}, but has invoked nothing",
-                short(&*event.f)
-            ));
+        let Some(f) = known else {
+            return Err(unexpected("f", f.as_deref(), &self.operations.join(", ")));
         };
-        let operation = &mut self.history.operations[index];
-        if operation.f != event.f {
-            let (asked, got) = (operation.f, short(&*event.f));
-            return Err(format!(
-                "process {process} completes {got}, but has invoked {asked}"
-            ));
-        }
-        operation.outcome = outcome;
-        operation.completed = Some(time);
-        if outcome == Outcome::Ok {
-            operation.output = value(&event);
-            let served = &mut self.history.nodes[operation.node].served;
-            *served = (*served).max(operation.invoked);
-        } else {
-            operation.cause = Some(Box::new(cause(event.error)));
-        }
-        self.history.completions.push(index);
-        Ok(())
+        self.advance(event.time)?;
+        let outcome = match kind.as_deref() {
+            Some("invoke") => return self.invoke(process, f, event),
+            Some("ok") => Outcome::Ok,
+            Some("fail") => Outcome::Fail,
+            // Jepsen records a deliberate client crash as `info`.
+            Some("info") if self.workload.ends_client(f) => Outcome::Ok,
+            Some("info") => Outcome::Info,
+            other => return Err(unexpected("type", other, "invoke, ok, fail or info")),
+        };
+        self.complete(process, f, outcome, event)
     }
 
-    fn invoke(&mut self, process: u64, time: Nanos, event: &HistoryEvent) -> Result<(), String> {
-        let Some(&f) = self.workload.recordable().iter().find(|&&f| f == event.f) else {
-            let known = self.workload.recordable().join(", ");
-            return Err(format!(
-                "there is no operation {}; expected {known}",
-                short(&*event.f)
-            ));
-        };
+    /// Sets the time of the current event. Time never decreases: the order of events is what counts.
+    fn advance(&mut self, time: Option<&str>) -> Result<(), String> {
+        let text = time.unwrap_or("null");
+        if let Ok(timestamp) = text.parse() {
+            self.time_decreased |= timestamp < self.last_timestamp;
+            self.last_timestamp = timestamp;
+            self.now = self.now.max(timestamp);
+        } else if text == "null" || text.parse::<f64>().is_ok() {
+            // Jepsen writes -1 for no time, and a fraction is not in nanoseconds.
+            self.now += TICK;
+        } else {
+            return Err(unexpected("time", time, "nanoseconds"));
+        }
+        match i64::try_from(self.now) {
+            Ok(_) => Ok(()),
+            Err(_) => Err(unexpected("time", time, "fewer than 2^63 nanoseconds")),
+        }
+    }
+
+    fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), String> {
         let index = self.history.operations.len();
-        if let Some(before) = self.waiting.insert(process, index) {
-            let before = self.history.operations[before].f;
+        if let Some(earlier) = self.pending.insert(process, index) {
+            let earlier = self.history.operations[earlier].f;
             return Err(format!(
-                "process {process} invokes {f}, but its {before} has not completed"
+                "process {process} invokes {f}, but its {earlier} has not completed"
             ));
         }
-        let node = self.node(process, event.node.as_deref());
-        let client = event
-            .client
-            .as_deref()
-            .and_then(|name| name.strip_prefix('c')?.parse().ok());
+        let input = event.decode(f, |fields| {
+            self.decoder.input(f, fields, &mut self.history.elements)
+        })?;
+        let incarnation = name(event.incarnation)
+            .map(|number| number.parse())
+            .transpose();
+        let incarnation = incarnation
+            .map_err(|_| unexpected("incarnation", event.incarnation, "a number from 0"))?;
+        self.incarnations.push(incarnation);
+        let client = name(event.client).and_then(|name| name.strip_prefix('c')?.parse().ok());
         let operation = Operation {
             process,
             client: client.unwrap_or(process as u32),
-            node,
+            node: match name(event.node) {
+                Some(name) => self.node(&name),
+                None => self.stand_in(process),
+            },
             incarnation: 0,
             phase: Phase::Main,
             f,
-            input: value(event),
-            invoked: time,
+            input,
+            invoked: self.now,
             after: self.history.completions.len(),
             completed: None,
             outcome: Outcome::Pending,
@@ -199,47 +232,84 @@ impl HistoryReader<'_> {
             cause: None,
         };
         self.history.operations.push(operation);
+        self.mark_final(index, event)
+    }
+
+    fn complete(
+        &mut self,
+        process: u64,
+        f: &str,
+        outcome: Outcome,
+        event: &Event,
+    ) -> Result<(), String> {
+        let Some(index) = self.pending.remove(&process) else {
+            return Err(format!(
+                "process {process} completes {f}, but has invoked nothing"
+            ));
+        };
+        // Jepsen clients can add fields only to completions.
+        if let Some(name) = name(event.node) {
+            self.history.operations[index].node = self.node(&name);
+        }
+        self.mark_final(index, event)?;
+        let operation = &mut self.history.operations[index];
+        if operation.f != f {
+            return Err(format!(
+                "process {process} completes {f}, but has invoked {}",
+                operation.f
+            ));
+        }
+        operation.outcome = outcome;
+        operation.completed = Some(self.now);
+        if outcome == Outcome::Ok {
+            let elements = &mut self.history.elements;
+            operation.output =
+                event.decode(f, |fields| self.decoder.output(operation, fields, elements))?;
+            let served = &mut self.history.nodes[operation.node].served;
+            *served = (*served).max(operation.invoked);
+        } else {
+            operation.cause = Some(Box::new(event.cause()));
+        }
+        self.history.completions.push(index);
         Ok(())
     }
 
-    /// The node that was asked; without a name each process has one of its own.
-    fn node(&mut self, process: u64, name: Option<&str>) -> usize {
-        let known = match name {
-            Some(name) => self.nodes.get(name),
-            None => self.nameless.get(&process),
-        };
-        if let Some(&node) = known {
-            return node;
+    fn mark_final(&mut self, index: usize, event: &Event) -> Result<(), String> {
+        let phase = &mut self.history.operations[index].phase;
+        let recovery = flag("recovery", event.recovery)?;
+        if recovery && *phase == Phase::Main {
+            self.recovery.push(index);
         }
-        let node = self.history.nodes.len();
-        match name {
-            Some(name) => drop(self.nodes.insert(name.to_owned(), node)),
-            None => drop(self.nameless.insert(process, node)),
+        if recovery || flag("final", event.is_final)? {
+            *phase = Phase::Final;
         }
-        self.history.nodes.push(NodeRecord {
-            name: name.map_or_else(|| format!("process {process}"), str::to_owned),
-            // Faults are not written there, so nobody is blamed for silence.
-            judged: false,
-            served: 0,
-        });
-        node
+        Ok(())
+    }
+
+    fn node(&mut self, name: &str) -> usize {
+        self.nodes.get(name).copied().unwrap_or_else(|| {
+            let node = add_node(&mut self.history, short(name));
+            self.nodes.insert(name.to_owned(), node);
+            node
+        })
+    }
+
+    fn stand_in(&mut self, process: u64) -> usize {
+        let add = || add_node(&mut self.history, format!("process {process}"));
+        *self.stand_ins.entry(process).or_insert_with(add)
     }
 }
 
-fn value(event: &HistoryEvent) -> Value {
-    Value::Json(event.value.unwrap_or("null").into())
+fn add_node(history: &mut History, name: String) -> usize {
+    history.nodes.push(NodeRecord {
+        name,
+        judged: false,
+        served: 0,
+    });
+    history.nodes.len() - 1
 }
 
-/// Why an operation did not end ok: a word, or a list that begins with one.
-fn cause(error: Option<&str>) -> Cause {
-    let json = error.unwrap_or("null");
-    let (kind, text) = match serde_json::from_str(json) {
-        Ok(both) => both,
-        Err(_) => (serde_json::from_str(json).unwrap_or_default(), short(json)),
-    };
-    Cause {
-        kind,
-        text,
-        touched: false,
-    }
+fn unexpected(field: &str, found: Option<&str>, expected: &str) -> String {
+    let found = found.map_or("missing".to_owned(), short);
+    format!("{field} is {found}; expected {expected}")
 }

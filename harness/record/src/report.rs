@@ -83,6 +83,18 @@ pub struct PlanSummary {
     pub labels: Option<String>,
     /// How many faults are planned.
     pub faults: usize,
+    /// The options that `swelkie check` needs to check this run's history by the same rules.
+    #[serde(default)]
+    pub checker: CheckerOptions,
+}
+
+/// The options of a run that decide which histories are valid.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckerOptions {
+    /// The names of the consistency models.
+    pub consistency_models: Vec<String>,
+    /// Whether a read may list an element more than once.
+    pub allow_duplicates: bool,
 }
 
 /// One kind of offence of one node.

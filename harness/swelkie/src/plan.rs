@@ -17,7 +17,7 @@ use swelkie_network::faults::{self, Participants};
 use swelkie_nodes::{Body, NodeId, registry as nodes};
 use swelkie_record::catalogue;
 use swelkie_record::judge::Demands;
-use swelkie_record::report::PlanSummary;
+use swelkie_record::report::{CheckerOptions, PlanSummary};
 use swelkie_text::units::exact_duration;
 use swelkie_workloads::topology::Topology;
 use swelkie_workloads::{Workload, registry as workloads};
@@ -237,6 +237,15 @@ impl Options {
             workload: self.workload.clone(),
             target: self.target.to_string(),
             builtin: matches!(self.target, Target::Builtin(_)),
+            checker: CheckerOptions {
+                consistency_models: self
+                    .transactions
+                    .models
+                    .iter()
+                    .map(|model| model.name().to_owned())
+                    .collect(),
+                allow_duplicates: self.allow_duplicates,
+            },
             mode: if self.sim { "sim" } else { "live" }.into(),
             nodes: self.nodes.clone(),
             seed: self.seed.0,

@@ -4,11 +4,18 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::path::Path;
 use std::process::{Output, Stdio};
+use std::time::Duration;
 
 use flate2::read::GzDecoder;
+use proptest::prelude::*;
 use serde_json::Value;
+use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
+use swelkie_checkers::Verdict;
+use swelkie_engine::Rate;
+use swelkie_record::histories::{self, Error};
+use swelkie_workloads::registry::{self, Options, WORKLOADS};
 
-use crate::common::{program, text};
+use crate::common::{Run, program, swelkie, text};
 
 /// Judges a history from stdin.
 fn check(workload: &str, more: &[&str], history: &str) -> Output {
@@ -85,10 +92,10 @@ fn what_is_no_history_is_refused_with_its_line_and_what_was_expected() {
         |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"poll","value":[["poll"]]}}"#);
     let invoke = event("invoke");
     let cases = [
-        ("[1, 2]".to_owned(), "line 1: expected one event a line"),
+        ("[1, 2]".to_owned(), "line 1: expected an event"),
         (
             "\nhello".to_owned(),
-            "line 2: this is no event; expected {\"process\":0",
+            "line 2: expected an event such as {\"process\":0",
         ),
         (
             event("ok"),
@@ -100,7 +107,7 @@ fn what_is_no_history_is_refused_with_its_line_and_what_was_expected() {
         ),
         (
             invoke.replace("poll\",\"v", "pull\",\"v"),
-            "there is no operation pull; expected send",
+            "line 1: f is pull; expected send",
         ),
         (
             event("done"),
@@ -108,7 +115,7 @@ fn what_is_no_history_is_refused_with_its_line_and_what_was_expected() {
         ),
         (
             "{:process 0".to_owned(),
-            "line 2: the history ends in the middle of an event",
+            "line 1: the history ends in the middle of an event",
         ),
     ];
     for (history, expected) in cases {
@@ -117,8 +124,6 @@ fn what_is_no_history_is_refused_with_its_line_and_what_was_expected() {
         assert!(said.contains(expected), "{history}: {said}");
         assert_eq!(output.status.code(), Some(254), "{history}");
     }
-    let output = check("broadcast", &[], &invoke);
-    assert!(text(&output.stderr).contains("restarts and final reads count too"));
 }
 
 #[test]
@@ -126,9 +131,309 @@ fn operations_of_a_process_that_has_no_number_are_not_passed_over() {
     let place = tempfile::tempdir().unwrap();
     let line = r#"{"process":"c1","type":"invoke","f":"read","value":[1,null]}"#;
     std::fs::write(place.path().join("h"), line).unwrap();
-    let said = text(&crate::common::swelkie(place.path(), &["check", "-w", "lin-kv", "h"]).stderr);
+    let said = text(&swelkie(place.path(), &["check", "-w", "lin-kv", "h"]).stderr);
     assert!(
         said.contains("line 1: process is \"c1\"; expected a number"),
         "{said}"
     );
+}
+
+/// A correct built-in node for every workload, and some broken ones.
+pub const BUILTINS: [(&str, &str); 18] = [
+    ("echo", "echo"),
+    ("echo", "broken-echo-garbles"),
+    ("unique-ids", "unique-ids"),
+    ("unique-ids", "broken-id-reuse"),
+    ("broadcast", "full-set"),
+    ("broadcast", "broken-skips-n0"),
+    ("broadcast", "broken-forgets-in-reads"),
+    ("broadcast", "broken-forgets-on-kill"),
+    ("g-set", "g-set"),
+    ("g-counter", "g-counter"),
+    ("g-counter", "broken-counter-loses-add"),
+    ("pn-counter", "pn-counter"),
+    ("lin-kv", "lin-kv-proxy"),
+    ("kafka", "kafka"),
+    ("kafka", "broken-kafka-reuses-offsets"),
+    ("txn-list-append", "txn"),
+    ("txn-list-append", "broken-lost-update"),
+    ("txn-rw-register", "txn"),
+];
+
+/// Returns a short simulated run with kills.
+pub fn recorded_run(workload: &str, builtin: &str) -> Run {
+    Run::sim(workload, builtin).nodes(3).with(|options| {
+        options.time_limit = Duration::from_secs(5);
+        options.rate = Rate::PerSecond(40.0);
+        options.nemesis = vec!["kill".to_owned()];
+        options.nemesis_interval = Duration::from_secs(1);
+    })
+}
+
+fn try_verdict(workload: &str, history: &str) -> Result<Verdict, Error> {
+    let workload = registry::build(workload, &Options::default()).unwrap();
+    histories::check(&mut history.as_bytes(), &*workload)
+}
+
+pub fn verdict(workload: &str, history: &str) -> Verdict {
+    try_verdict(workload, history).unwrap_or_else(|error| panic!("{error}\n{history}"))
+}
+
+/// Expands `f argument -> type result; …` into sequential EDN events, one per line. Further
+/// fields may follow a value. `fault` is a nemesis event.
+fn edn(operations: &str) -> String {
+    let expand = |operation: &str| {
+        if operation == "fault" {
+            return "{:process :nemesis :type :info :f :kill}\n".to_owned();
+        }
+        let (invocation, completion) = operation.split_once(" -> ").unwrap();
+        let (f, argument) = invocation.split_once(' ').unwrap();
+        let (kind, result) = completion.split_once(' ').unwrap();
+        format!(
+            "{{:process 0 :type :invoke :f :{f} :value {argument}}}\n\
+             {{:process 0 :type :{kind} :f :{f} :value {result}}}\n"
+        )
+    };
+    operations.split("; ").map(expand).collect()
+}
+
+#[test]
+fn check_agrees_with_run() {
+    assert!(
+        WORKLOADS
+            .iter()
+            .all(|entry| BUILTINS.iter().any(|case| case.0 == entry.name))
+    );
+    for (workload, builtin) in BUILTINS {
+        let run = recorded_run(workload, builtin);
+        let report = run.unchecked();
+        let checked = verdict(workload, &text(&run.bytes("history.jsonl")));
+        assert_eq!(checked.validity, report.validity, "{builtin}: {checked:?}");
+        let [found, expected] = [checked.anomalies, report.anomalies]
+            .map(|all| all.into_iter().map(|one| one.kind).collect::<Vec<_>>());
+        assert_eq!(found, expected, "{builtin}");
+    }
+}
+
+#[test]
+fn check_inherits_options_of_stored_run() {
+    for (workload, options, stricter) in [
+        (
+            "broadcast",
+            "broken-duplicate-reads --duplicates allow",
+            "--duplicates forbid",
+        ),
+        (
+            "txn-list-append",
+            "txn:isolation=read-committed --consistency-models read-committed",
+            "--consistency-models serializable",
+        ),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let status = |line: String| {
+            let arguments: Vec<_> = line.split(' ').collect();
+            swelkie(directory.path(), &arguments).status.code()
+        };
+        let run = "test --sim --seed 1 --time-limit 5 --rate 100 --latency 10";
+        assert_eq!(
+            status(format!("{run} -w {workload} --builtin {options}")),
+            Some(0)
+        );
+        let check = format!("check -w {workload} store/latest/history.jsonl");
+        assert_eq!(status(format!("{check} {stricter}")), Some(1));
+        assert_eq!(status(check), Some(0));
+    }
+}
+
+#[test]
+fn enclosed_histories_load() {
+    for (read, expected) in [(1, Valid), (2, Invalid)] {
+        let noise = r#":note été :c \) :x ##NaN :o #object[a.B 0x1f "}"] #_ :skipped"#;
+        let events = edn(&format!(
+            "write 1N {noise} -> ok 1; fault; read nil -> ok {read}"
+        ));
+        let array = serde_json::json!([
+            {"process": 0, "type": "invoke", "f": "write", "value": 1},
+            {"process": 0, "type": "ok", "f": "write"},
+            {"process": 0, "type": "invoke", "f": "read", "time": -1},
+            {"process": 0, "type": "ok", "f": "read", "value": read},
+        ]);
+        for history in [
+            format!("\u{feff}[{events}]"),
+            format!("; header\n({})", events.replace(":f", "; a } comment\n:f")),
+            events.replace('\n', " "),
+            format!("{array}"),
+            format!("{array:#}"),
+        ] {
+            assert_eq!(verdict("lin-kv", &history).validity, expected, "{history}");
+        }
+    }
+}
+
+#[test]
+fn transactions_need_no_f() {
+    let history = edn("txn [[:w x 1]] -> ok [[:w x 1]]; txn [[:r x]] -> ok [[:r x nil]]")
+        .replace(":f :txn", "");
+    for history in [history.replace(":process 0", ""), history] {
+        assert_eq!(verdict("txn-rw-register", &history).validity, Invalid);
+    }
+}
+
+#[test]
+fn foreign_shapes_get_correct_verdicts() {
+    let (big, next) = (u128::MAX - 1, u128::MAX);
+    let sent = "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]";
+    let poll = "poll [[:poll]] -> ok [[:poll {8 nil 9 [[0 1]]}]]";
+    let powers: Vec<_> = (1..40)
+        .map(|n| format!("add {} -> info nil", 3_i64.pow(n)))
+        .collect();
+    let powers = powers.join("; ");
+    #[rustfmt::skip]
+    let cases = [
+        (Valid, "lin-kv", "write 1 :key :a -> ok 1; write 2 :key :b -> ok 2; read nil :key :a -> ok 1"),
+        (Invalid, "lin-kv", "write [1 2] :key :a -> ok nil; read nil :key :b -> ok [1 2]"),
+        (Valid, "lin-kv", "write #{1 2 3} -> ok nil; read nil -> ok #{3 1 2}"),
+        (Invalid, "lin-kv", &format!("write {big} -> ok nil; read nil -> ok {next}")),
+        (Valid, "unique-ids", &format!("generate nil -> ok {big}; generate nil -> ok {next}")),
+        (Valid, "echo", r#"echo "a" -> ok {:type "echo_ok" :echo "a"}"#),
+        (Invalid, "echo", r#"echo "a" -> ok {:type "echo_ok" :echo "b"}"#),
+        (Invalid, "kafka", &format!("{sent}; {poll}; assign [9] -> ok [9]; {poll}")),
+        (Valid, "kafka", &format!("{sent}; {poll}; assign [9] :seek-to-beginning? true -> ok [9]; {poll}")),
+        (Valid, "kafka", &format!("{sent}; {poll}; crash nil -> info nil; {poll}")),
+        (Valid, "g-counter", "add 2 -> ok 2; read nil -> ok 0; read nil -> ok 2"),
+        (Invalid, "g-counter", "add 2 -> ok 2; read nil :final? true -> ok 0; read nil :final? true -> ok 2"),
+        (Invalid, "g-counter", "add 2 -> ok 2; read nil -> ok 3"),
+        (Unknown, "g-counter", "read nil -> ok 0; add 2 -> ok 2"),
+        (Unknown, "g-counter", &format!("{powers}; add 1 -> ok 1; read nil -> ok 2")),
+        (Unknown, "g-set", "add 1 -> ok 1; read nil -> ok nil :value_omitted true"),
+    ];
+    for (expected, workload, operations) in cases {
+        assert_eq!(
+            verdict(workload, &edn(operations)).validity,
+            expected,
+            "{operations}"
+        );
+    }
+}
+
+#[test]
+fn unknown_only_without_ok_operation_or_write() {
+    for (expected, operations) in [
+        (Unknown, "fault"),
+        (Unknown, "read nil -> fail nil"),
+        (Unknown, "write 1 -> info 1; read nil -> ok nil"),
+        (Invalid, "write 1 -> fail 1; read nil -> ok 1"),
+        (Valid, "read nil -> ok nil"),
+        (Valid, "write 1 -> ok 1; cas [2 3] -> fail nil"),
+    ] {
+        assert_eq!(
+            verdict("lin-kv", &edn(operations)).validity,
+            expected,
+            "{operations}"
+        );
+    }
+}
+
+#[test]
+fn sets_use_nodes_and_markers_where_present() {
+    // The reads that follow one acknowledged add, the anomalies, and the warnings.
+    #[rustfmt::skip]
+    let cases = [
+        ("[1] | nil | #{1}", "", "pooled-reads"),
+        ("[1] | []", "lost", "pooled-reads"),
+        ("[1 2]", "phantom", "pooled-reads"),
+        ("[1] :node a | [] :node a | [1] :node a", "vanished", "pooled-reads"),
+        ("[1] :node a; fault | [] :node a | [1] :node a", "", "pooled-reads"),
+        ("[] :final? true | [1] :final? true", "lost", "no-nodes"),
+        ("[] :node a :recovery true | [1] :node b :recovery true", "lost", ""),
+        ("[] :node a :recovery true | [1] :node a :recovery true", "", ""),
+        ("[] :node a | [1] :node b :final true", "no-final-read", ""),
+        ("[] :node a; fault | [1] :node b :final true", "", "unread-nodes"),
+        ("[1] :final? true; add 2 -> ok 2", "", "early-final-read pooled-reads"),
+    ];
+    for (reads, anomalies, warnings) in cases {
+        let operations = format!("add 1 -> ok 1 | {reads}").replace(" | ", "; read nil -> ok ");
+        let verdict = verdict("g-set", &edn(&operations));
+        let found: Vec<_> = verdict.anomalies.iter().map(|one| &*one.kind).collect();
+        let warned: Vec<_> = verdict.warnings.iter().map(|one| one.kind).collect();
+        assert_eq!(
+            [found.join(" "), warned.join(" ")],
+            [anomalies, warnings],
+            "{reads}"
+        );
+    }
+}
+
+#[test]
+fn sets_respect_audiences() {
+    let element = "{:id 0 :sensitivity :team :audience [a]}";
+    for (outsider, expected) in [("", Valid), (element, Invalid)] {
+        let history = edn(&format!(
+            "add {element} -> ok nil; read nil -> ok [{element}] :node a :final true; \
+             read nil -> ok [{outsider}] :node b :final true"
+        ));
+        assert_eq!(verdict("g-set", &history).validity, expected);
+    }
+}
+
+#[test]
+fn malformed_input_names_its_line() {
+    let write = edn("write 1 -> ok 1");
+    #[rustfmt::skip]
+    let cases = [
+        (2, "lin-kv", format!("[{write}")),
+        (4, "lin-kv", format!("[{write}]\n{write}")),
+        (3, "lin-kv", write + &"{".repeat(100_000)),
+        (1, "lin-kv", edn("cas 3 -> ok 3")),
+        (1, "lin-kv", edn("cas [7 [1 2 3]] -> fail nil")),
+        (2, "lin-kv", edn("read [7 nil] -> ok [8 1]")),
+        (2, "lin-kv", edn("read [7 nil] -> ok 1")),
+        (2, "lin-kv", edn("write 1 -> ok 2")),
+        (3, "lin-kv", edn("write [7 1] -> ok nil; read nil -> ok [7 1]")),
+        (3, "lin-kv", edn("write 1 :key 7 -> ok 1; read nil -> ok 1")),
+        (1, "txn-list-append", edn("txn [[:w 1 1]] -> fail nil")),
+        (2, "txn-list-append", edn("txn [[:r 1 nil]] -> ok [[:r 1 5]]")),
+        (1, "txn-rw-register", edn("txn [[:w 1 nil]] -> info nil")),
+        (2, "txn-rw-register", edn("txn [[:w 1 1]] -> ok []")),
+        (1, "kafka", edn("send [[:send 9 1] [:send 9 2]] -> info nil")),
+        (2, "kafka", edn("send [[:send 9 1]] -> ok [[:send 9 1]]")),
+        (3, "kafka", edn("send [[:send 9 1]] -> info nil; send [[:send 9 1]] -> info nil")),
+        (2, "kafka", edn("poll [[:poll]] -> ok [[:poll {9 [1]}]]")),
+        (1, "kafka", edn("assign 9 -> ok 9")),
+        (2, "broadcast", edn("read nil -> ok 1")),
+        (1, "g-set", edn("read [0 nil] -> ok [0 #{}]")),
+        (1, "g-set", edn("add 1 :key 0 -> ok 1")),
+        (1, "pn-counter", edn("add 1.5 -> ok 1.5")),
+    ];
+    for (expected, workload, history) in cases {
+        let result = try_verdict(workload, &history);
+        assert!(
+            matches!(result, Err(Error::Malformed { line, .. }) if line == expected),
+            "{history}: {result:?}"
+        );
+    }
+}
+
+proptest! {
+    #[test]
+    fn corrupt_input_never_reaches_a_checker(
+        position: prop::sample::Index,
+        removed in 0..3_usize,
+        inserted in r#"[\[\]{}()#_"\\;: 0-9é-]{0,3}"#,
+    ) {
+        for (workload, operations) in [
+            ("lin-kv", "cas [7 [nil 2]] -> ok [7 [nil 2]]; read [7 nil] -> ok [7 2]"),
+            ("txn-list-append", "txn [[:append 1 2] [:r 1]] -> ok [[:append 1 2] [:r 1 [2]]]"),
+            ("kafka", "assign [9] -> ok {9 0}; poll [[:poll]] -> ok [[:poll {9 [[0 1]]}]]"),
+            ("kafka", "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]"),
+            ("g-set", "add 1 -> ok 1; read nil -> ok #{1}"),
+        ] {
+            let mut history = edn(operations);
+            let start = position.index(history.len() - removed);
+            history.replace_range(start..start + removed, &inserted);
+            if let Ok(verdict) = try_verdict(workload, &history) {
+                prop_assert!(verdict.anomalies.iter().all(|one| one.kind != "unreadable"));
+            }
+        }
+    }
 }

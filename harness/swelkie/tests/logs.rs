@@ -75,7 +75,7 @@ fn clients_continue_after_failed_assign() {
         let files = run.files();
         let commits = files
             .messages
-            .iter()
+            .values()
             .filter(|message| message.kind == "commit_offsets");
         assert!(commits.count() > 20, "{behavior}: polls return messages");
     }

@@ -29,6 +29,7 @@ mod serve;
 mod show;
 mod shrink;
 mod simulation;
+mod spelling;
 mod storms;
 mod strategies;
 mod suites;

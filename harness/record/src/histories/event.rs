@@ -1,93 +1,171 @@
-//! One line of a history.
+//! One event of a history.
 //!
-//! Parsing JSON would take longer than judging it. So the usual line (no blanks, no escapes, no objects
-//! inside) is taken apart by hand; any other, and every mistake, is the JSON parser's.
+//! Parsing JSON takes longer than checking it, so compact events (no whitespace, escapes or nested
+//! objects) take a fast path. All others, and all errors, are left to `serde_json`.
 
 use std::borrow::Cow;
+use std::fmt;
 
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
+use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde_json::value::RawValue;
-use swelkie_checkers::Nanos;
+use swelkie_checkers::{Cause, canonicalize};
+use swelkie_text::short;
+use swelkie_workloads::recorded::Fields;
 
-/// Lists that are deeper are not usual.
+/// The deepest nesting of arrays that the fast path follows.
 const DEPTH: u8 = 4;
 
-/// What a line says; `process`, `value` and `error` as JSON.
-#[derive(Debug, Deserialize, PartialEq)]
-#[serde(expecting = "an object")]
-pub(super) struct HistoryEvent<'a> {
-    #[serde(deserialize_with = "json")]
-    pub process: &'a str,
-    #[serde(borrow, rename = "type")]
-    pub kind: Cow<'a, str>,
-    #[serde(borrow)]
-    pub f: Cow<'a, str>,
-    #[serde(default, deserialize_with = "some_json")]
-    pub value: Option<&'a str>,
-    pub time: Option<Nanos>,
-    pub node: Option<Cow<'a, str>>,
-    pub client: Option<Cow<'a, str>>,
-    #[serde(default, deserialize_with = "some_json")]
-    pub error: Option<&'a str>,
+/// The known fields of an event, each as valid JSON text.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Event<'a> {
+    pub process: Option<&'a str>,
+    pub kind: Option<&'a str>,
+    pub f: Option<&'a str>,
+    pub time: Option<&'a str>,
+    pub node: Option<&'a str>,
+    pub client: Option<&'a str>,
+    pub incarnation: Option<&'a str>,
+    pub is_final: Option<&'a str>,
+    pub recovery: Option<&'a str>,
+    pub value_omitted: Option<&'a str>,
+    value: Option<&'a str>,
+    key: Option<&'a str>,
+    rewind: Option<&'a str>,
+    error: Option<&'a str>,
 }
 
-fn json<'a, D: Deserializer<'a>>(from: D) -> Result<&'a str, D::Error> {
-    <&RawValue>::deserialize(from).map(RawValue::get)
-}
-
-fn some_json<'a, D: Deserializer<'a>>(from: D) -> Result<Option<&'a str>, D::Error> {
-    json(from).map(Some)
-}
-
-impl<'a> HistoryEvent<'a> {
-    pub(super) fn parse(line: &'a str) -> serde_json::Result<HistoryEvent<'a>> {
-        HistoryEvent::usual(line).map_or_else(|| serde_json::from_str(line), Ok)
+impl<'a> Event<'a> {
+    /// Parses the JSON object at the start of `text`, and returns it with its length.
+    pub fn parse(text: &'a str) -> serde_json::Result<(Event<'a>, usize)> {
+        Event::parse_compact(text).map_or_else(|| Event::parse_any(text), Ok)
     }
 
-    fn usual(line: &'a str) -> Option<HistoryEvent<'a>> {
-        let [
-            mut process,
-            mut kind,
-            mut f,
-            mut value,
-            mut time,
-            mut node,
-            mut client,
-            mut error,
-        ] = [None; 8];
-        let (bytes, mut at) = (line.as_bytes(), 0);
+    /// Passes the canonical value and key of an operation `f` to `decoder`.
+    pub fn decode<T>(
+        &self,
+        f: &str,
+        decoder: impl FnOnce(Fields) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let invalid = |reason: &dyn fmt::Display| format!("invalid {f}: {reason}");
+        let canonical = |json: Option<&'a str>| {
+            json.map(canonicalize)
+                .transpose()
+                .map_err(|error| invalid(&error))
+        };
+        let (value, key) = (canonical(self.value)?, canonical(self.key)?);
+        let fields = Fields {
+            value: value.as_deref(),
+            key: key.as_deref().filter(|&key| key != "null"),
+            rewind: flag("seek-to-beginning?", self.rewind)?,
+        };
+        decoder(fields).map_err(|reason| invalid(&reason))
+    }
+
+    /// Returns the cause in `error`: a string, or a list that starts with one.
+    pub fn cause(&self) -> Cause {
+        let json = self.error.unwrap_or("null");
+        let parts: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
+        let part = |index: usize| parts.get(index).map(|part| part.get());
+        let (kind, text) = match serde_json::from_str::<String>(part(0).unwrap_or(json)) {
+            Ok(kind) => (short(kind), part(1)),
+            Err(_) => (String::new(), self.error),
+        };
+        Cause {
+            kind,
+            text: name(text).unwrap_or_default().into_owned(),
+            // A history cannot rule out a fault, so no node is blamed for being unresponsive.
+            touched: true,
+        }
+    }
+
+    /// Stores a field, unless it is unknown. Returns false if the field already has another value.
+    fn set(&mut self, name: &[u8], json: &'a str) -> bool {
+        let field = match name {
+            b"process" => &mut self.process,
+            b"type" => &mut self.kind,
+            b"f" => &mut self.f,
+            b"value" => &mut self.value,
+            b"key" => &mut self.key,
+            b"time" => &mut self.time,
+            b"node" => &mut self.node,
+            b"client" => &mut self.client,
+            b"incarnation" => &mut self.incarnation,
+            b"error" => &mut self.error,
+            b"final" | b"final?" => &mut self.is_final,
+            b"recovery" => &mut self.recovery,
+            b"seek-to-beginning?" => &mut self.rewind,
+            b"value_omitted" => &mut self.value_omitted,
+            _ => return true,
+        };
+        field.replace(json).is_none_or(|earlier| earlier == json)
+    }
+
+    fn parse_any(text: &'a str) -> serde_json::Result<(Event<'a>, usize)> {
+        let mut stream = serde_json::Deserializer::from_str(text).into_iter();
+        let event = stream
+            .next()
+            .unwrap_or_else(|| Err(Error::custom("expected an event")))?;
+        Ok((event, stream.byte_offset()))
+    }
+
+    fn parse_compact(text: &'a str) -> Option<(Event<'a>, usize)> {
+        let (mut event, bytes, mut at) = (Event::default(), text.as_bytes(), 0);
         while *bytes.get(at)? == if at == 0 { b'{' } else { b',' } {
             let colon = end_of_text(bytes, at + 1).filter(|&end| bytes.get(end) == Some(&b':'))?;
-            let field = match &bytes[at + 2..colon - 1] {
-                b"process" => &mut process,
-                b"type" => &mut kind,
-                b"f" => &mut f,
-                b"value" => &mut value,
-                b"time" => &mut time,
-                b"node" => &mut node,
-                b"client" => &mut client,
-                b"error" => &mut error,
-                _ => &mut None,
-            };
+            let name = &bytes[at + 2..colon - 1];
             at = end_of_value(bytes, colon + 1, DEPTH)?;
-            if field.replace(&line[colon + 1..at]).is_some() {
+            if !event.set(name, &text[colon + 1..at]) {
                 return None;
             }
         }
-        let text = |json: &'a str| {
-            matches!(json.as_bytes(), [b'"', ..]).then(|| json[1..json.len() - 1].into())
-        };
-        let name = |json: Option<&'a str>| json.map_or(Some(None), |json| text(json).map(Some));
-        (&bytes[at..] == b"}").then_some(HistoryEvent {
-            process: process?,
-            kind: text(kind?)?,
-            f: text(f?)?,
-            value,
-            time: time.map(str::parse).transpose().ok()?,
-            node: name(node)?,
-            client: name(client)?,
-            error,
-        })
+        (at > 0 && bytes[at] == b'}').then_some((event, at + 1))
+    }
+}
+
+impl<'a> Deserialize<'a> for Event<'a> {
+    fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Event::default())
+    }
+}
+
+impl<'a> Visitor<'a> for Event<'a> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        #[derive(Deserialize)]
+        struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
+        while let Some((FieldName(name), json)) = map.next_entry::<_, &RawValue>()? {
+            if !self.set(name.as_bytes(), json.get()) {
+                return Err(Error::custom(format!("`{name}` has two values")));
+            }
+        }
+        Ok(self)
+    }
+}
+
+/// Returns the contents of a string, `None` for null, and the canonical text of any other value.
+pub(super) fn name(json: Option<&str>) -> Option<Cow<'_, str>> {
+    let json = json?;
+    let decoded = match json.as_bytes() {
+        b"null" => return None,
+        [b'"', inside @ .., _] if !inside.contains(&b'\\') => Ok(json[1..=inside.len()].into()),
+        [b'"', ..] => serde_json::from_str(json),
+        _ => canonicalize(json),
+    };
+    Some(decoded.unwrap_or(json.into()))
+}
+
+/// Parses an optional boolean field.
+pub(super) fn flag(field: &str, json: Option<&str>) -> Result<bool, String> {
+    match json {
+        None | Some("null" | "false") => Ok(false),
+        Some("true") => Ok(true),
+        _ => Err(super::unexpected(field, json, "true or false")),
     }
 }
 
@@ -123,16 +201,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_is_changed_in_a_line_it_is_read_as_the_json_parser_reads_it() {
+    fn fast_path_matches_json_parser() {
         let line = r#"{"time":10,"process":0,"type":"ok","f":"txn","g":1,"value":[["r",17,null],[]],"node":"n0","error":"x"}"#;
-        assert!(HistoryEvent::usual(line).is_some());
+        assert!(Event::parse_compact(line).is_some());
         for at in 0..line.len() {
             for new in "{}[],:\"\\ \t01-.fné".split("") {
                 for end in [at, at + 1, line.len()] {
                     let line = [&line[..at], new, &line[end..]].concat();
                     assert_eq!(
-                        HistoryEvent::parse(&line).ok(),
-                        serde_json::from_str(&line).ok(),
+                        Event::parse(&line).ok(),
+                        Event::parse_any(&line).ok(),
                         "{line}"
                     );
                 }

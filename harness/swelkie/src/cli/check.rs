@@ -1,24 +1,27 @@
-//! `swelkie check`: judges a history that anything wrote.
+//! `swelkie check`: checks a history recorded by Swelkie or by another tool.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, Read};
 use std::path::PathBuf;
 
 use clap::Args;
+use swelkie_checkers::Validity;
+use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
-use swelkie_checkers::{Validity, coverage, stats};
+use swelkie_record::archive::Archive;
 use swelkie_record::histories;
+use swelkie_record::report::CheckerOptions;
 use swelkie_views::summary;
-use swelkie_workloads::Workload;
 use swelkie_workloads::registry::{self, Options};
 
+use super::arguments::DuplicateRule;
 use super::values::{self, Word};
 use super::{Failure, lists, print, screen};
 
 /// Shown under `swelkie check --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  swelkie check -w lin-kv history.jsonl                      a file of JSON lines, or Jepsen's history.edn
+  swelkie check -w lin-kv history.jsonl                      JSON lines, a JSON array, or Jepsen's EDN
   swelkie check -w kafka store/latest/history.jsonl          a run's own history once more
   zcat history.jsonl.gz | swelkie check -w txn-list-append - from a pipe
 
@@ -33,38 +36,67 @@ pub struct CheckArguments {
     /// The history; - for stdin
     file: PathBuf,
     /// What transactions promise: serializable, snapshot-isolation, read-committed, …
-    #[arg(long, value_name = "MODELS", value_delimiter = ',', default_value = Model::STRICT_SERIALIZABLE.name(), value_parser = values::model)]
+    /// [default: a stored run's own, or strict-serializable]
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = values::model)]
     consistency_models: Vec<Model>,
+    /// Forbid or allow reads that list an element twice [default: a stored run's own, or forbid]
+    #[arg(long, value_name = "RULE")]
+    duplicates: Option<DuplicateRule>,
     /// Prints the verdict as JSON
     #[arg(long)]
     json: bool,
 }
 
-/// Judges; returns the exit status: 0 valid, 1 invalid, 2 unknown.
+impl CheckArguments {
+    /// Returns the options of the run whose history is being checked, if there is such a run.
+    fn stored_options(&self) -> Option<CheckerOptions> {
+        let directory = self
+            .file
+            .ends_with("history.jsonl")
+            .then(|| self.file.with_file_name("."))?;
+        let plan = Archive::open(&directory).ok()?.report.plan;
+        (plan.workload == self.workload).then_some(plan.checker)
+    }
+
+    /// Returns the workload's options. Flags take precedence over a stored run's options.
+    fn options(&self) -> Options {
+        let stored = self.stored_options().unwrap_or_default();
+        let mut options = Options::default();
+        let mut models = self.consistency_models.clone();
+        if models.is_empty() {
+            models.extend(
+                stored
+                    .consistency_models
+                    .iter()
+                    .flat_map(|name| Model::named(name)),
+            );
+        }
+        if !models.is_empty() {
+            options.transactions.models = models;
+        }
+        if self
+            .duplicates
+            .map_or(stored.allow_duplicates, |rule| rule == DuplicateRule::Allow)
+        {
+            options.duplicates = Duplicates::Allow;
+        }
+        options
+    }
+}
+
+/// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
 pub fn run(arguments: &CheckArguments) -> Result<u8, Failure> {
-    let mut options = Options::default();
-    (options.transactions.models).clone_from(&arguments.consistency_models);
+    let options = arguments.options();
     let workload = registry::build(&arguments.workload, &options);
     let workload = workload.map_err(|error| Failure::Usage(error.to_string()))?;
-    if workload.recordable().is_empty() {
-        return Err(Failure::Usage(not_recordable(&*workload)));
-    }
     let name = screen::name(&arguments.file.to_string_lossy());
     let wrong = |error: String| Failure::Usage(format!("{name}: error: {error}"));
-    let mut input: Box<dyn BufRead> = match arguments.file.to_str() {
+    let mut input: Box<dyn Read> = match arguments.file.to_str() {
         Some("-") => Box::new(io::stdin().lock()),
-        _ => {
-            let file = File::open(&arguments.file).map_err(|error| wrong(error.to_string()))?;
-            Box::new(BufReader::with_capacity(1 << 20, file))
-        }
+        _ => Box::new(File::open(&arguments.file).map_err(|error| wrong(error.to_string()))?),
     };
-    let history =
-        histories::read(&mut *input, &*workload).map_err(|error| wrong(error.to_string()))?;
-    let coverage = coverage::check(&history, |operation| workload.role(operation));
-    let mut verdict = workload.check(&history).merge(coverage);
-    verdict.figures.0.extend(stats::figures(&history).0);
-    // The process ends now; to take a million operations apart would take a while.
-    std::mem::forget(history);
+    let verdict =
+        histories::check(&mut *input, &*workload).map_err(|error| wrong(error.to_string()))?;
     let text = match arguments.json {
         true => serde_json::to_string_pretty(&verdict).expect("a verdict is JSON") + "\n",
         false => {
@@ -78,18 +110,4 @@ pub fn run(arguments: &CheckArguments) -> Result<u8, Failure> {
         Validity::Invalid => 1,
         Validity::Unknown => 2,
     })
-}
-
-fn not_recordable(workload: &dyn Workload) -> String {
-    let others = registry::WORKLOADS.iter().filter(|entry| {
-        registry::build(entry.name, &Options::default())
-            .is_ok_and(|one| !one.recordable().is_empty())
-    });
-    let others: Vec<&str> = others.map(|entry| entry.name).collect();
-    format!(
-        "a history alone does not decide {}: restarts and final reads count too; \
-         `swelkie show` has the verdict of a run (expected {})",
-        workload.name(),
-        others.join(", ")
-    )
 }

@@ -124,6 +124,7 @@ mod tests {
             workload: "broadcast".into(),
             target: "flood".into(),
             builtin: true,
+            checker: Default::default(),
             mode: "sim".into(),
             nodes: vec!["n0".into()],
             seed: 7,

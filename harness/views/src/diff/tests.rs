@@ -12,6 +12,7 @@ fn report(target: &str, latency: u64, messages: f64) -> Report {
         workload: "broadcast".into(),
         target: target.into(),
         builtin: true,
+        checker: Default::default(),
         mode: "live".into(),
         nodes: vec!["n0".into(), "n1".into()],
         seed: 7,

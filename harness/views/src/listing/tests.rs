@@ -12,6 +12,7 @@ fn report(change: impl FnOnce(&mut Report)) -> Report {
         workload: "broadcast".into(),
         target: "/home/me/my-\u{1b}[31mnode".into(),
         builtin: false,
+        checker: Default::default(),
         mode: "live".into(),
         nodes: vec!["n0".into()],
         seed: 7,

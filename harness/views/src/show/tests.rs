@@ -81,6 +81,7 @@ fn run(over: bool, messages: &str) -> (tempfile::TempDir, Archive) {
         workload: "broadcast".into(),
         target: "flood".into(),
         builtin: true,
+        checker: Default::default(),
         mode: "sim".into(),
         nodes: ["n0", "n1", "n2"].map(str::to_owned).into(),
         seed: 7,

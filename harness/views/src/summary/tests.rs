@@ -45,6 +45,7 @@ fn valid() -> Report {
             workload: "broadcast".into(),
             target: "./node".into(),
             builtin: true,
+            checker: Default::default(),
             mode: "live".into(),
             nodes: (0..5).map(|node| format!("n{node}")).collect(),
             seed: 7,

@@ -1,0 +1,61 @@
+//! Allocation-free access to arrays in [canonical](swelkie_checkers::canonical) JSON.
+//!
+//! The items of a canonical array are canonical too, so they are equal values exactly if they
+//! are equal strings.
+
+/// Returns the items of an array, or `None` for any other value.
+pub(crate) fn items(json: &str) -> Option<impl Iterator<Item = &str>> {
+    let mut rest = json.strip_prefix('[')?.strip_suffix(']')?;
+    Some(std::iter::from_fn(move || {
+        let (item, tail) = rest.split_at(item_length(rest));
+        rest = tail.get(1..).unwrap_or_default();
+        (!item.is_empty()).then_some(item)
+    }))
+}
+
+/// Returns the items of an array of exactly `N` items.
+pub(crate) fn tuple<const N: usize>(json: &str) -> Option<[&str; N]> {
+    let mut items = items(json)?;
+    let mut tuple = [""; N];
+    for slot in &mut tuple {
+        *slot = items.next()?;
+    }
+    items.next().is_none().then_some(tuple)
+}
+
+/// Returns `[]` for null, which is how Go encodes an empty slice.
+pub(crate) fn null_as_empty(json: &str) -> &str {
+    if json == "null" { "[]" } else { json }
+}
+
+/// Returns the length of the first of some comma-separated values.
+fn item_length(values: &str) -> usize {
+    let (mut depth, mut in_string) = (0, false);
+    let mut bytes = values.bytes().enumerate();
+    while let Some((index, byte)) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => in_string = !in_string,
+            _ if in_string => {}
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth -= 1,
+            b',' if depth == 0 => return index,
+            _ => {}
+        }
+    }
+    values.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn splits_only_at_top_level_commas() {
+        let parts = [r#""],\",\\""#, "[1,[2]]", r#"{"a":1,"é":2}"#, "null"];
+        let array = format!("[{}]", parts.join(","));
+        assert_eq!(tuple(&array), Some(parts));
+        assert_eq!((tuple::<3>(&array), tuple::<5>(&array)), (None, None));
+        assert_eq!((tuple("[]"), tuple::<0>("7")), (Some([]), None));
+    }
+}

@@ -1,0 +1,378 @@
+//! Decodes the values in a recorded history into the shapes that the checkers expect.
+//!
+//! A value that is malformed, or that could mean two things, is an error: a guess could turn
+//! into a false verdict. All JSON passed to this module must be
+//! [canonical](swelkie_checkers::canonical).
+
+use std::collections::BTreeMap;
+
+use compact_str::CompactString;
+use rustc_hash::FxHashSet;
+use swelkie_checkers::logs::Shown;
+use swelkie_checkers::set::Rules;
+use swelkie_checkers::transactions::Data;
+use swelkie_checkers::{Elements, Operation, Value, Views};
+use swelkie_text::short;
+
+use crate::json::{items, null_as_empty, tuple};
+use crate::{kafka, transactions};
+
+/// The operations of a workload and the shapes of their values.
+#[derive(Clone, Copy, Debug)]
+pub enum Schema {
+    /// `echo` of any value.
+    Echo,
+    /// `generate`, which returns any value.
+    UniqueIds,
+    /// Adds of any value, and reads that return a list.
+    Set(Rules),
+    /// `add` and `read` of integers.
+    Counter,
+    /// `read`, `write` and `cas`.
+    Registers,
+    /// `send`, `poll`, `assign` and `crash`.
+    Logs,
+    /// `txn` with a list of steps.
+    Transactions(Data),
+}
+
+impl Schema {
+    /// Returns the names of the operations.
+    #[must_use]
+    pub fn operations(self) -> Vec<&'static str> {
+        match self {
+            Schema::Echo => vec!["echo"],
+            Schema::UniqueIds => vec!["generate"],
+            Schema::Set(rules) => vec![rules.add, rules.read],
+            Schema::Counter => vec!["add", "read"],
+            Schema::Registers => vec!["read", "write", "cas"],
+            Schema::Logs => kafka::OPERATIONS.to_vec(),
+            Schema::Transactions(_) => vec!["txn"],
+        }
+    }
+
+    /// Returns whether an operation tries to change the data.
+    #[must_use]
+    pub fn is_write(self, operation: &Operation) -> bool {
+        match self {
+            Schema::Echo | Schema::UniqueIds => false,
+            Schema::Set(_) | Schema::Counter | Schema::Registers => operation.f != "read",
+            Schema::Logs => operation.f == "send",
+            Schema::Transactions(_) => transactions::writes(argument(operation)),
+        }
+    }
+}
+
+/// The fields of a history event whose meaning depends on the workload.
+#[derive(Clone, Copy, Debug)]
+pub struct Fields<'a> {
+    /// The `value` field.
+    pub value: Option<&'a str>,
+    /// The `key` field.
+    pub key: Option<&'a str>,
+    /// Jepsen's `seek-to-beginning?` flag on an `assign`.
+    pub rewind: bool,
+}
+
+impl<'a> Fields<'a> {
+    fn required(self) -> Result<&'a str, String> {
+        self.value.ok_or_else(|| "`value` is missing".to_owned())
+    }
+
+    fn optional(self) -> &'a str {
+        self.value.unwrap_or("null")
+    }
+
+    fn expected(self, shape: &str) -> String {
+        format!("`value` is {}; expected {shape}", short(self.optional()))
+    }
+
+    fn mismatch(self) -> String {
+        self.expected("the value of its invocation")
+    }
+}
+
+/// Where the operations of a register history name their key. The first operation decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum KeyLayout {
+    Field,
+    InValue,
+    SingleRegister,
+}
+
+impl KeyLayout {
+    fn describe(self) -> &'static str {
+        match self {
+            KeyLayout::Field => "a `key` field",
+            KeyLayout::InValue => "a key in its value ([key, value] or [key, [from, to]])",
+            KeyLayout::SingleRegister => "no key",
+        }
+    }
+}
+
+/// Decoder for the events of one history, in order.
+pub struct Decoder {
+    schema: Schema,
+    views: Views,
+    layout: Option<KeyLayout>,
+    /// The key and message of every kafka `send` so far.
+    sent: FxHashSet<(CompactString, CompactString)>,
+}
+
+impl Decoder {
+    /// Creates a decoder.
+    #[must_use]
+    pub fn new(schema: Schema) -> Decoder {
+        Decoder {
+            schema,
+            views: Views::default(),
+            layout: None,
+            sent: FxHashSet::default(),
+        }
+    }
+
+    /// Decodes the argument of an invocation of `f`, one of [`Schema::operations`].
+    ///
+    /// # Errors
+    /// Returns what is wrong and what was expected.
+    pub fn input(
+        &mut self,
+        f: &str,
+        fields: Fields,
+        elements: &mut Elements,
+    ) -> Result<Value, String> {
+        match (self.schema, f) {
+            (Schema::Registers, _) => {
+                let [key, value] = self.register(f, fields)?;
+                if f == "read" && fields.key.is_some() && tuple(value) == Some([key, "null"]) {
+                    return Err(fields.expected("null, because `key` already names the key"));
+                }
+                Ok(pair(key, value))
+            }
+            _ if fields.key.is_some() => Err("only lin-kv supports a `key` field".to_owned()),
+            (Schema::Echo, _) => fields.required().map(json),
+            (Schema::UniqueIds, _) | (Schema::Set(_) | Schema::Counter, "read") => {
+                match tuple(fields.optional()) {
+                    Some([_, "null"]) => Err(fields.expected("null: this workload has no keys")),
+                    _ => Ok(Value::Nothing),
+                }
+            }
+            (Schema::Set(_), _) => element(fields, elements),
+            (Schema::Counter, _) => integer(fields),
+            (Schema::Logs, "send") => self.send(fields),
+            (Schema::Logs, "poll") => {
+                let step = tuple(fields.optional()).and_then(|[step]| items(step)?.next());
+                if step != Some(r#""poll""#) && fields.optional() != "null" {
+                    return Err(fields.expected(r#"[["poll"]]"#));
+                }
+                Ok(json(fields.optional()))
+            }
+            (Schema::Logs, "assign") => assignment(fields),
+            (Schema::Logs, _) => Ok(Value::Nothing),
+            (Schema::Transactions(data), _) => {
+                let steps = null_as_empty(fields.required()?);
+                transactions::validate_request(data, steps)?;
+                Ok(json(steps))
+            }
+        }
+    }
+
+    /// Decodes the result of an operation that completed `ok`.
+    ///
+    /// # Errors
+    /// Returns what is wrong and what was expected.
+    pub fn output(
+        &mut self,
+        operation: &Operation,
+        fields: Fields,
+        elements: &mut Elements,
+    ) -> Result<Value, String> {
+        match (self.schema, operation.f) {
+            (Schema::Echo, _) => Ok(echoed(argument(operation), fields.required()?)),
+            (Schema::UniqueIds, _) => element(fields, elements),
+            (Schema::Set(_), "read") => {
+                let list = null_as_empty(fields.required()?);
+                if !list.starts_with('[') {
+                    return Err(fields.expected("a list"));
+                }
+                let list = elements.list(list).map_err(|error| error.to_string())?;
+                Ok(Value::View(self.views.observe(operation.node, &list)))
+            }
+            (Schema::Counter, "read") => integer(fields),
+            (Schema::Registers, f) => {
+                let [key, invoked] = tuple(argument(operation)).expect("decoded as a pair");
+                if f != "read" && fields.optional() == "null" {
+                    return Ok(Value::Nothing);
+                }
+                fields.required()?;
+                // A completion need not repeat the `key` field.
+                let inherited = (self.layout == Some(KeyLayout::Field)).then_some(key);
+                let fields = Fields {
+                    key: fields.key.or(inherited),
+                    ..fields
+                };
+                match self.register(f, fields)? {
+                    [other, _] if other != key => Err(format!(
+                        "the key is {}; expected {}, as in its invocation",
+                        short(other),
+                        short(key)
+                    )),
+                    [_, value] if f == "read" => Ok(pair(key, value)),
+                    [_, value] if value == invoked => Ok(Value::Nothing),
+                    _ => Err(fields.mismatch()),
+                }
+            }
+            (Schema::Set(_) | Schema::Counter, f) => {
+                if fields.optional() != "null"
+                    && self.input(f, fields, elements)? != operation.input
+                {
+                    return Err(fields.mismatch());
+                }
+                Ok(Value::Nothing)
+            }
+            (Schema::Logs, "send") => {
+                let acknowledged = send_step(fields.required()?).and_then(|(key, entry)| {
+                    let [offset, message] = tuple(entry)?;
+                    offset.parse::<i64>().is_ok().then_some((key, message))
+                });
+                if acknowledged != send_step(argument(operation)) {
+                    return Err(fields.expected(
+                        r#"[["send", key, [offset, message]]] with the key and message of its invocation"#,
+                    ));
+                }
+                Ok(json(fields.optional()))
+            }
+            (Schema::Logs, "poll") => {
+                match serde_json::from_str::<[(&str, Option<Shown>); 1]>(fields.required()?) {
+                    Ok([("poll", _)]) => Ok(json(fields.optional())),
+                    _ => Err(fields.expected(r#"[["poll", {key: [[offset, message], …]}]]"#)),
+                }
+            }
+            (Schema::Logs, "assign") if fields.optional() != "null" => assignment(fields),
+            (Schema::Logs, _) => Ok(Value::Nothing),
+            (Schema::Transactions(data), _) => {
+                let steps = null_as_empty(fields.required()?);
+                transactions::validate_reply(data, argument(operation), steps).map_err(|found| {
+                    format!("{found}; expected the steps of its invocation, with the result of each read")
+                })?;
+                Ok(json(steps))
+            }
+        }
+    }
+
+    /// Returns the key and value of a register operation. A single register has the key null.
+    fn register<'a>(&mut self, f: &str, fields: Fields<'a>) -> Result<[&'a str; 2], String> {
+        let whole = if f == "read" {
+            fields.optional()
+        } else {
+            fields.required()?
+        };
+        let keyed = tuple(whole).filter(|[_, value]| f != "cas" || value.starts_with('['));
+        let (layout, [key, value]) = match (fields.key, keyed) {
+            (Some(key), _) => (KeyLayout::Field, [key, whole]),
+            (None, Some(keyed)) => (KeyLayout::InValue, keyed),
+            (None, None) => (KeyLayout::SingleRegister, ["null", whole]),
+        };
+        if f == "cas" && tuple::<2>(value).is_none() {
+            return Err(fields.expected("[from, to] or [key, [from, to]]"));
+        }
+        let first = *self.layout.get_or_insert(layout);
+        if layout != first {
+            return Err(format!(
+                "{} has {}, but the first operation has {}\n\
+                 help: name keys in one way throughout; if registers hold lists, use a `key` field",
+                short(whole),
+                layout.describe(),
+                first.describe(),
+            ));
+        }
+        Ok([key, value])
+    }
+
+    fn send(&mut self, fields: Fields) -> Result<Value, String> {
+        let Some((key, message)) = send_step(fields.required()?) else {
+            return Err(fields.expected(r#"exactly one step, [["send", key, message]]"#));
+        };
+        if !self.sent.insert((key.into(), message.into())) {
+            return Err(fields.expected("a message that was not sent to this key before"));
+        }
+        Ok(json(fields.optional()))
+    }
+}
+
+fn json(text: &str) -> Value {
+    Value::Json(text.into())
+}
+
+fn pair(key: &str, value: &str) -> Value {
+    Value::Json(["[", key, ",", value, "]"].into_iter().collect())
+}
+
+fn argument(operation: &Operation) -> &str {
+    match &operation.input {
+        Value::Json(text) => text,
+        _ => "null",
+    }
+}
+
+fn element(fields: Fields, elements: &mut Elements) -> Result<Value, String> {
+    let element = elements.intern(fields.required()?);
+    element
+        .map(Value::Element)
+        .map_err(|error| error.to_string())
+}
+
+fn integer(fields: Fields) -> Result<Value, String> {
+    let integer = fields.required()?.parse();
+    integer
+        .map(Value::Int)
+        .map_err(|_| fields.expected("a 64-bit integer"))
+}
+
+/// Returns the echoed payload. Maelstrom records the whole `echo_ok` body as the result.
+fn echoed(request: &str, result: &str) -> Value {
+    if request != result
+        && let Ok(body) =
+            serde_json::from_str::<BTreeMap<&str, &serde_json::value::RawValue>>(result)
+        && body
+            .get("type")
+            .is_some_and(|kind| kind.get() == r#""echo_ok""#)
+        && let Some(payload) = body.get("echo")
+    {
+        return json(payload.get());
+    }
+    json(result)
+}
+
+/// Returns a log's key without quotes. `9` and `"9"` are one key, as JSON objects have string keys.
+fn log_key(key: &str) -> Option<&str> {
+    match key.as_bytes() {
+        [b'"', ..] => Some(&key[1..key.len() - 1]),
+        [b'-' | b'0'..=b'9', ..] => Some(key),
+        _ => None,
+    }
+}
+
+/// Returns the key and value of `[["send", key, value]]`.
+fn send_step(steps: &str) -> Option<(&str, &str)> {
+    let [step] = tuple(steps)?;
+    let [name, key, value] = tuple(step)?;
+    (name == r#""send""#).then_some((log_key(key)?, value))
+}
+
+/// Decodes a list of keys, or an object with the offset at which to start each key.
+fn assignment(fields: Fields) -> Result<Value, String> {
+    let value = null_as_empty(fields.required()?);
+    let keys: Option<Vec<&str>> = items(value).and_then(|keys| keys.map(log_key).collect());
+    match keys {
+        Some(mut keys) if fields.rewind => {
+            keys.sort_unstable();
+            let offsets: Vec<String> = keys.iter().map(|key| format!("\"{key}\":0")).collect();
+            Ok(json(&format!("{{{}}}", offsets.join(","))))
+        }
+        None if serde_json::from_str::<BTreeMap<String, i64>>(value).is_err() => {
+            Err(fields.expected("a list of keys or an object of offsets"))
+        }
+        _ => Ok(json(value)),
+    }
+}
