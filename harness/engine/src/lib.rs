@@ -316,7 +316,10 @@ impl Engine {
     /// Moves on to the next stage when the present one has nothing left to do.
     fn settle(&mut self, now: Time) {
         match self.stage {
-            Stage::Starting => self.maybe_operate(now),
+            Stage::Starting => {
+                self.maybe_operate(now);
+                self.maybe_abort_startup(now);
+            }
             Stage::Draining if self.clients.idle() && self.fleet.settled() => {
                 self.begin_recovery(now);
             }

@@ -7,7 +7,7 @@
 //! The first time all nodes are up is time zero of the schedule. A node that fails
 //! to come up the first time ends the run; one that fails later is crashed for good.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
@@ -41,8 +41,10 @@ pub struct Control {
     topology: Option<(u64, Body)>,
     /// The names of all nodes, a JSON list.
     members: String,
-    /// The node whose failure to start ends the run as soon as it is gone.
-    failed: Option<usize>,
+    /// The first node that failed to start, and how.
+    failed: Option<(usize, Offence)>,
+    /// Nodes that failed to start and have not exited yet. Their stderr arrives with the exit.
+    exiting: BTreeSet<usize>,
 }
 
 /// A request without a reply.
@@ -64,6 +66,7 @@ impl Control {
             topology: None,
             members: String::new(),
             failed: None,
+            exiting: BTreeSet::new(),
         }
     }
 
@@ -125,7 +128,9 @@ impl Engine {
 
     /// Starts nodes that wait, as far as there is room.
     pub(super) fn spawn_more(&mut self) {
-        while let Some(node) = self.fleet.next_spawn() {
+        while self.control.failed.is_none()
+            && let Some(node) = self.fleet.next_spawn()
+        {
             let incarnation = self.fleet.node(node).incarnation;
             let wipe = incarnation > 0 && self.config.options.wipe;
             self.outputs.push_back(Output::Start {
@@ -431,15 +436,13 @@ impl Engine {
             // It failed before, and we ended it.
             NodeStatus::Crashed => {
                 self.conduct.attach_stderr(node, stderr_tail);
-                if self.control.failed == Some(node) {
-                    self.finish(now, Ended::StartFailed { node });
-                }
+                self.control.exiting.remove(&node);
                 return;
             }
             NodeStatus::Init if self.fleet.node(node).spoke_at_end.is_some() => {
                 self.unanswered(now, node);
                 self.conduct.attach_stderr(node, stderr_tail);
-                self.finish(now, Ended::StartFailed { node });
+                self.control.exiting.remove(&node);
                 return;
             }
             NodeStatus::Waiting | NodeStatus::Down => return,
@@ -452,6 +455,27 @@ impl Engine {
             )
         });
         self.conduct.attach_stderr(node, stderr_tail);
+    }
+
+    /// Ends the run if a node failed to start and all the evidence has arrived.
+    ///
+    /// Live nodes start a few milliseconds apart, and so time out a few milliseconds apart. After
+    /// a timeout the run waits for the other deadlines, so that it reports every node that hangs.
+    pub(super) fn maybe_abort_startup(&mut self, now: Time) {
+        let Some((node, kind)) = self.control.failed else {
+            return;
+        };
+        let timed_out = matches!(kind, Offence::InitTimeout | Offence::TopologyTimeout);
+        let is_starting = |node| {
+            matches!(
+                self.fleet.node(node).life,
+                NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology
+            )
+        };
+        let waiting = timed_out && (0..self.config.nodes.len()).any(is_starting);
+        if !waiting && self.control.exiting.is_empty() {
+            self.finish(now, Ended::StartFailed { node });
+        }
     }
 
     /// Ends whatever a node was doing when it went down.
@@ -489,7 +513,8 @@ impl Engine {
             }
             // Its exit brings what it wrote to stderr, which may say why.
             (Stage::Starting, _) if lives => {
-                self.control.failed.get_or_insert(node);
+                self.control.failed.get_or_insert((node, kind));
+                self.control.exiting.insert(node);
             }
             (Stage::Starting, _) => self.finish(now, Ended::StartFailed { node }),
             _ => self.spawn_more(),

@@ -402,3 +402,18 @@ fn what_maelstrom_would_refuse_is_told_in_a_line_and_counts_in_a_strict_run_alon
     let line = "\nMaelstrom would refuse this: unknown-src, extra-field, odd-id\n";
     assert!(told.contains(line), "{told}");
 }
+
+#[test]
+fn every_init_timeout_is_reported() {
+    // `cat` echoes the request; `sleep` writes nothing at all.
+    for (program, args) in [("cat", vec![]), ("sleep", vec!["60".into()])] {
+        let binary = swelkie::options::Binary {
+            program: program.into(),
+            args,
+            ..Default::default()
+        };
+        let mut run = Run::new("echo", swelkie::options::Target::Binary(binary)).nodes(20);
+        run.options.init_timeout = Duration::from_millis(200);
+        assert_eq!(run.unchecked().headline, "init-timeout ×20", "{program}");
+    }
+}
