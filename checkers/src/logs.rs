@@ -467,19 +467,18 @@ impl<'a> Check<'a> {
             }
             verdict.blame_more(Validity::Invalid, kind, more, &name);
         }
-        for anomaly in self
-            .findings
-            .remove("not-polled")
-            .into_iter()
-            .flat_map(|one| one.first)
-        {
+        let not_polled = self.findings.remove("not-polled").unwrap_or_default();
+        let omitted = not_polled.more();
+        for anomaly in not_polled.first {
             verdict.blame(Validity::Unknown, anomaly.mendable());
         }
+        verdict.count_omitted(omitted);
         for (index, why) in &self.unreadable.first {
             let story = format!("{} cannot be judged: {why}", self.operation(*index));
             let anomaly = Anomaly::new("unreadable", story).shown_by([*index]);
             verdict.blame(Validity::Unknown, anomaly);
         }
+        verdict.count_omitted(self.unreadable.more());
         let lags: Vec<Nanos> = self.lags().filter_map(|(_, lag)| lag).collect();
         let sent = self.lags().count();
         verdict.figures.count("kafka.sent", sent);

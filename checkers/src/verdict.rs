@@ -351,6 +351,17 @@ impl Verdict {
         }
     }
 
+    /// Records `count` unlisted anomalies like the last one, for a kind that has no metric.
+    pub(crate) fn count_omitted(&mut self, count: usize) {
+        if let Some(last) = self.anomalies.last().filter(|_| count > 0) {
+            self.anomalies.push(Anomaly {
+                omitted: Some(count as u64),
+                mendable: last.mendable,
+                ..Anomaly::new(last.kind.clone(), format!("and {count} more of this kind"))
+            });
+        }
+    }
+
     /// The verdict if the run was cut short: without what more time could have mended,
     /// which is returned beside it.
     #[must_use]

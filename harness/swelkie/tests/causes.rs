@@ -166,3 +166,20 @@ fn a_test_of_a_run_that_is_not_valid_fails_with_the_cause() {
     let run = run.with(|options| options.nemesis = vec!["partition".to_owned()]);
     run.report().assert_valid();
 }
+
+#[test]
+fn headline_counts_unlisted_anomalies() {
+    let restart = "[[fault]]\nkind = 'restart'\ntargets = 'all'\nat = '10s'";
+    let mut run = Run::script("unique-ids", "planted/ids.py", &["duplicate-id"])
+        .nodes(1)
+        .schedule(restart);
+    (run.options.sim, run.options.time_limit) = (true, Duration::from_secs(20));
+    let report = run.report();
+    let count = report
+        .figures
+        .get("unique-ids.duplicated-count")
+        .unwrap()
+        .as_f64();
+    assert!(count > 9.0, "{count}");
+    assert_eq!(report.headline, format!("duplicate-id ×{count}"));
+}
