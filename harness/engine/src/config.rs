@@ -83,6 +83,17 @@ pub enum Rate {
     Max,
 }
 
+impl Rate {
+    /// Returns the longest time between two invocations, provided that a client is free.
+    #[must_use]
+    pub fn longest_gap(self) -> Duration {
+        match self {
+            Rate::PerSecond(rate) => crate::clients::interval(rate, 1.0),
+            Rate::Max => Duration::ZERO,
+        }
+    }
+}
+
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {

@@ -6,6 +6,7 @@
 mod copies;
 mod storm;
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use swelkie_checkers::{
 };
 use swelkie_engine::{Absence, Ended, FinishedRun, OffenceRecord};
 use swelkie_network::Role;
+use swelkie_network::faults::random_kind;
 use swelkie_text::printable;
 use swelkie_text::units::short_duration;
 
@@ -147,6 +149,9 @@ pub fn judge(
         requests: &spread.requests,
     };
     let mut warnings = warnings(outcome, demands);
+    if outcome.ended == Ended::Complete && verdict.validity != Validity::Invalid {
+        warnings.extend(untested_recoveries(outcome));
+    }
     warnings.extend(verdict.warnings.iter().map(ToString::to_string));
     warnings.extend(
         propagation
@@ -452,6 +457,25 @@ fn fault_warnings(outcome: &FinishedRun, warnings: &mut Vec<String>) {
             "{never} planned faults never began: the run ended before"
         ));
     }
+}
+
+/// Warns about each kind of random fault that never healed before the last operation, which
+/// happens if the rate is very low or all clients are waiting for replies.
+fn untested_recoveries(outcome: &FinishedRun) -> impl Iterator<Item = String> {
+    let mut operations = outcome.history.operations.iter();
+    let last = operations.rfind(|operation| operation.phase == Phase::Main);
+    let mut tested: BTreeMap<&str, bool> = BTreeMap::new();
+    for fault in &outcome.faults {
+        if let Some(kind) = random_kind(&fault.name) {
+            let healed = fault
+                .ended
+                .zip(last)
+                .is_some_and(|(end, last)| end.nanos() <= last.invoked);
+            *tested.entry(kind.name()).or_default() |= healed;
+        }
+    }
+    tested.retain(|_, tested| !*tested);
+    tested.into_keys().map(|kind| format!("no random {kind} healed before the last operation, so recovery under load was not tested; raise --time-limit or --rate"))
 }
 
 /// What every link between nodes and services carried.

@@ -10,13 +10,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_nodes::Seed;
 use swelkie_record::journal::Orders;
 use swelkie_record::report::Report;
+use swelkie_views::warnings::Warnings;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
-use crate::shrink::{NEVER_SUCCEEDED, ShrinkLimits, in_turn, reasons, trial};
+use crate::shrink::{ShrinkLimits, in_turn, reasons, trial};
 use crate::suite::lock;
 
 /// One cause, and the first run that failed for it.
@@ -45,6 +47,8 @@ pub struct Hunt {
     pub undecided: Option<(u64, String)>,
     /// How many showed an [order of events](Orders) that none before had.
     pub novel: u64,
+    /// The warnings of all runs.
+    pub warnings: Warnings,
     /// By their first runs.
     pub findings: Vec<Finding>,
     /// Each order, and the run that showed it as long as that is one alone.
@@ -126,10 +130,10 @@ impl Hunt {
     }
 
     fn judged(&mut self, run: usize, rung: usize, report: &Report, time: Duration) {
-        // Little time and many faults are no fault of a program.
-        let counts = |reason: &&str| *reason != NEVER_SUCCEEDED || report.faults.is_empty();
-        // One mistake shows in many ways: the most telling one stands for its run.
-        let Some(reason) = reasons(report).find(counts) else {
+        self.warnings.merge(&Warnings::of(report));
+        // The first cause represents the run. `never-succeeded` comes last, because it may be a
+        // side effect of the faults in a run that is invalid for another reason.
+        let Some(reason) = reasons(report).min_by_key(|reason| *reason == NEVER_SUCCEEDED) else {
             if report.exit_status != 0 {
                 let first = || (0, report.headline.clone());
                 self.undecided.get_or_insert_with(first).0 += 1;

@@ -71,6 +71,7 @@
 pub mod cli;
 pub mod experiment;
 pub mod hunt;
+mod input;
 mod labels;
 mod netlog;
 pub mod options;
@@ -84,6 +85,7 @@ pub mod suite;
 mod tests;
 mod waits;
 
+pub use input::InputFile;
 pub use options::Options;
 pub use swelkie_record::report;
 pub use swelkie_views::summary;

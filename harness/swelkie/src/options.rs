@@ -16,6 +16,8 @@ use swelkie_nodes::strategy::{Priority, Sensitivity};
 use swelkie_workloads::topology::Shape;
 use swelkie_workloads::{KeyRange, registry};
 
+use crate::input::InputFile;
+
 pub use swelkie_drivers::trace::TraceFormat;
 
 /// The options of a run.
@@ -29,6 +31,8 @@ pub struct Options {
     pub sim: bool,
     /// The nodes' names.
     pub nodes: Vec<String>,
+    /// The file that `nodes` was read from, if any. The run stores a copy.
+    pub nodes_file: Option<InputFile>,
     /// How long operations are invoked.
     pub time_limit: Duration,
     /// How often, over all clients.
@@ -48,7 +52,7 @@ pub struct Options {
     /// Mean interval between their beginnings and ends.
     pub nemesis_interval: Duration,
     /// A schedule file.
-    pub faults: Option<PathBuf>,
+    pub faults: Option<InputFile>,
     /// What the engine takes as it is: limits, and what a kill takes away.
     pub engine: EngineOptions,
     /// Where every random choice comes from.
@@ -182,7 +186,7 @@ pub enum TopologyChoice {
     /// A shape by name.
     Shape(Shape),
     /// A JSON file: `{"n0": ["n1"], …}`.
-    File(PathBuf),
+    File(InputFile),
 }
 
 /// The labels that elements get.
@@ -239,7 +243,7 @@ impl fmt::Display for TopologyChoice {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {
             TopologyChoice::Shape(shape) => shape.fmt(f),
-            TopologyChoice::File(path) => write!(f, "{}", path.display()),
+            TopologyChoice::File(file) => write!(f, "{}", file.path().display()),
         }
     }
 }
@@ -267,6 +271,7 @@ impl Options {
             target,
             sim: false,
             nodes: node_names(5),
+            nodes_file: None,
             time_limit: Duration::from_secs(60),
             rate: Rate::PerSecond(5.0),
             concurrency: None,

@@ -2,7 +2,6 @@
 //! wrong is found here, before any node starts.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::time::Duration;
 
 use swelkie_checkers::assertion::Assertion;
@@ -399,29 +398,36 @@ impl Options {
                     .build(names.len(), &mut rng)
                     .map_err(|err| UsageError(format!("--topology: {err}")))
             }
-            TopologyChoice::File(path) => {
-                let shown = path.display();
-                let text =
-                    fs::read_to_string(path).map_err(|err| format!("--topology {shown}: {err}"))?;
-                Topology::from_lists(&text, names)
+            TopologyChoice::File(file) => {
+                let shown = file.path().display();
+                let text = file
+                    .text()
+                    .map_err(|err| format!("--topology {shown}: {err}"))?;
+                Topology::from_lists(text, names)
                     .map_err(|err| UsageError(format!("--topology {shown}: {err}")))
             }
         }
     }
 
     fn faults(&self, cluster: &Participants) -> Result<faults::Plan, UsageError> {
-        let mut file = match &self.faults {
-            None => faults::File::empty(),
-            Some(path) => {
-                let shown = path.display().to_string();
-                let text =
-                    fs::read_to_string(path).map_err(|err| format!("--faults {shown}: {err}"))?;
-                faults::parse(&shown, &text).map_err(|err| err.to_string())?
-            }
-        };
+        let mut file = faults::File::empty();
+        let mut empty = None;
+        if let Some(input) = &self.faults {
+            let name = input.path().display().to_string();
+            let text = input
+                .text()
+                .map_err(|err| format!("--faults {name}: {err}"))?;
+            file = faults::parse(&name, text).map_err(|err| err.to_string())?;
+            empty = file
+                .is_empty()
+                .then(|| format!("--faults {name}: the schedule is empty and injects no faults"));
+        }
         file.add_nemesis(&self.nemesis.join(","), self.nemesis_interval)?;
-        faults::resolve(&file, cluster, self.seed.child("faults"))
-            .map_err(|err| UsageError(err.to_string()))
+        file.set_operation_gap(self.rate.longest_gap());
+        let mut plan = faults::resolve(&file, cluster, self.seed.child("faults"))
+            .map_err(|err| err.to_string())?;
+        plan.warnings.extend(empty);
+        Ok(plan)
     }
 
     fn parse_assertions(&self, workload: &dyn Workload) -> Result<Vec<Assertion>, UsageError> {

@@ -128,6 +128,7 @@ impl Plan {
             }
             _ => Store::create(&place)?,
         };
+        options.stored_inputs().try_for_each(|input| input.save())?;
         store.write_faults(&self.schedule_toml)?;
         let run = RunInfo {
             command: options.command.clone(),

@@ -14,7 +14,6 @@ mod smaller;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::fs;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -25,6 +24,7 @@ use swelkie_record::report::Report;
 use swelkie_text::counted;
 use swelkie_text::units::exact_duration;
 
+use crate::input::InputFile;
 use crate::options::{Keep, Options, UsageError};
 use crate::plan::Plan;
 use crate::run::{RunError, Watcher};
@@ -32,9 +32,6 @@ use crate::suite::lock;
 
 /// How often a smaller run is tried before it counts as one that does not fail.
 const TRIES: u64 = 3;
-
-/// A kind of operation that no node ever carried out. Too little time may be why.
-pub(crate) const NEVER_SUCCEEDED: &str = "never-succeeded";
 
 /// A run that fails, or one that is tried: all that can be made smaller of it.
 #[derive(Clone)]
@@ -278,8 +275,7 @@ pub(crate) fn trial(
     options.store = scratch.path().to_owned();
     (options.keep, options.report) = (Keep::None, false);
     if let Some(schedule) = schedule {
-        let file = options.faults.insert(scratch.path().join("faults.toml"));
-        fs::write(file, schedule)?;
+        options.faults = Some(InputFile::from_text("faults.toml", schedule));
         options.nemesis.clear();
     }
     options.plan().map_err(RunError::Usage)?.run(watcher)

@@ -118,13 +118,14 @@ fn a_hostile_node_issues_no_command_whatever_is_shown_of_it() {
     );
     assert_eq!(
         commands(&output),
-        ["group", "endgroup", "error"],
+        ["group", "endgroup", "error", "warning"],
         "{}",
         show(&output)
     );
+    assert!(text(&output.stdout).contains("\n::warning title=broadcast::what messages carried"));
     // As JSON on stdout, for a program: the annotation stands on stderr.
     let output = run(directory.path(), &[&hostile, &shown, &["--json"]], &github);
-    assert_eq!(commands(&output), ["error"], "{}", show(&output));
+    assert_eq!(commands(&output), ["error", "warning"], "{}", show(&output));
     serde_json::from_slice::<serde_json::Value>(&output.stdout).expect("JSON");
     // Its own file is XML, with what the node wrote to stderr visible.
     let own =

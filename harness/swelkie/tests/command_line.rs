@@ -121,7 +121,9 @@ fn without_a_seed_one_is_drawn_and_the_command_repeats_it() {
     let second = text(&swelkie(directory.path(), &words).stdout);
     // The wall time and the directory are no part of it.
     let same = |text: &str| {
-        text.lines()
+        let directory = text.lines().find_map(|line| line.strip_prefix("files"));
+        text.replace(directory.expect(text).trim(), "")
+            .lines()
             .take_while(|line| !line.starts_with("seed"))
             .collect::<Vec<_>>()
             .join("\n")

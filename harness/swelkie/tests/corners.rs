@@ -14,7 +14,7 @@ use crate::common::{Run, story};
 fn with_faults(run: Run, toml: &str) -> Run {
     let path = run.directory().join("schedule.toml");
     std::fs::write(&path, toml).expect("written");
-    run.with(|options| options.faults = Some(path))
+    run.with(|options| options.faults = Some(swelkie::InputFile::new(path)))
 }
 
 fn flood_retry(toml: &str) -> Run {

@@ -420,8 +420,10 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
         window: Window::first(10),
         ..default
     });
+    let directory = run.file("").canonicalize().unwrap();
+    let suggestion = format!("swelkie report {} --from", directory.display());
     assert!(
-        text.contains("swelkie report --from") && text.contains("10 is as many"),
+        text.contains(&suggestion) && text.contains("10 is as many"),
         "{text}"
     );
     let text = said(PageOptions {
@@ -429,7 +431,7 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
         ..default
     });
     assert!(
-        text.contains("bodies") && text.contains("swelkie report --from"),
+        text.contains("bodies") && text.contains(&suggestion),
         "{text}"
     );
     let text = said(PageOptions {

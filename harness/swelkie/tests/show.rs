@@ -51,8 +51,9 @@ fn the_newest_run_is_shown_as_after_the_run_with_plots_below() {
     let shown = out(directory, &["show"]);
     assert!(shown.starts_with("INVALID: lost "), "{shown}");
     for part in [
-        "  lost ×17: n2 ",
-        "\n      One of them: swelkie show --follow-value '0'\n",
+        "  lost ×18: n2 ",
+        "\n      One of them: swelkie show store/broadcast/",
+        " --follow-value 0\n",
         "operations  ok",
         "fault   ",
         "\nseed          3",

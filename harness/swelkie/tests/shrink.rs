@@ -1,6 +1,10 @@
 //! What fails is found, and becomes a small run that fails in the same way.
 
-use crate::common::{swelkie, text};
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::common::{command, eventually, swelkie, text};
 
 #[test]
 fn a_run_with_many_faults_comes_down_to_one_on_two_nodes() {
@@ -87,4 +91,31 @@ fn a_hunt_in_which_no_run_can_be_judged_does_not_pass() {
     let shown = text(&run.stdout);
     assert_eq!(run.status.code(), Some(2), "{shown}");
     assert!(shown.contains("undecided (nothing-tried)"), "{shown}");
+}
+
+#[test]
+fn interrupted_shrink_reports_the_signal() {
+    // Crashes in the original run. In later runs it creates `shrinking` and never answers.
+    let node = "test -e first || { : > first; exit 1; }; : > shrinking; exec sleep 9999";
+    let flags = "test -w echo --bin sh --node-count 1 --init-timeout 100 --cwd";
+    for (signal, status, combined) in [(Signal::INT, 130, false), (Signal::TERM, 143, true)] {
+        let directory = tempfile::tempdir().unwrap();
+        let directory = directory.path();
+        let mut arguments: Vec<&str> = flags.split(' ').collect();
+        arguments.extend([directory.to_str().unwrap(), "--", "-c", node]);
+        if combined {
+            arguments.insert(1, "--shrink");
+        } else {
+            assert_eq!(swelkie(directory, &arguments).status.code(), Some(1));
+            arguments = vec!["shrink"];
+        }
+        let mut child = command(directory, &arguments)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        eventually("shrinking starts", || directory.join("shrinking").exists());
+        kill_process(Pid::from_child(&child), signal).unwrap();
+        assert_eq!(child.wait().unwrap().code(), Some(status));
+    }
 }

@@ -194,7 +194,9 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
         command.contains("--bin ci/tests/nodes/gossip.py"),
         "{command}"
     );
-    assert!(command.contains("--faults ci/split.toml"), "{command}");
+    let mut words = command.split(' ').skip_while(|word| *word != "--faults");
+    let read = |path: &str| std::fs::read_to_string(directory.path().join(path)).expect(command);
+    assert_eq!(read(words.nth(1).expect(command)), read("ci/split.toml"));
 
     let xml = std::fs::read_to_string(directory.path().join("junit.xml")).expect("written");
     let document = roxmltree::Document::parse(&xml).expect("XML");
@@ -434,8 +436,8 @@ fn rungs_are_chosen_by_name_and_a_dry_run_runs_nothing() {
 #[test]
 fn a_sweep_goes_on_after_a_failure_and_groups_what_failed() {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let line = "test -w broadcast --builtin flood --sim --time-limit 5 --nemesis partition \
-                --nemesis-interval 8 --seed 1 --stress-count 12";
+    let line = "test -w broadcast --builtin flood --sim --time-limit 5 --nemesis loss \
+                --seed 1 --stress-count 12";
     let arguments: Vec<&str> = line.split_whitespace().collect();
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 1, "{out}{err}");

@@ -9,7 +9,7 @@ use swelkie_record::report::Report;
 use swelkie_text::grouped;
 use swelkie_text::units::short_duration;
 
-use crate::summary::{BAD, SummaryWriter, safe};
+use crate::summary::{BAD, SummaryWriter, safe, warnings};
 
 /// A hunt that is over.
 pub struct Overview {
@@ -17,6 +17,8 @@ pub struct Overview {
     pub headline: String,
     /// How much there is left to see.
     pub seen: String,
+    /// The aggregated warnings of all runs.
+    pub warnings: Vec<String>,
     /// The seed of its first runs.
     pub seed: u64,
     /// What was found.
@@ -92,6 +94,7 @@ impl Overview {
                 page.quote("report", &safe(&file.display().to_string()));
             }
         }
+        warnings(page, &self.warnings);
         page.gap();
         page.fact("seen", &self.seen);
         page.fact("seed", &self.seed.to_string());
@@ -116,6 +119,7 @@ impl Overview {
                 body { main {
                     h1 { (self.headline) }
                     p.soft { (self.seen) ". Seed " (self.seed) "." }
+                    @for warning in &self.warnings { p { "Warning: " (safe(warning)) } }
                     table {
                         tr { @for column in COLUMNS { th { (column) } } }
                         @for one in &self.causes { tr { @for cell in one.row() { td { (cell) } } } }

@@ -11,8 +11,10 @@ pub mod layout;
 pub mod listing;
 pub mod page;
 pub mod render;
+pub mod shell;
 pub mod show;
 pub mod summary;
+pub mod warnings;
 
 /// The style sheet of pages that list runs.
 pub const LIST_STYLE: &str = include_str!("lists.css");

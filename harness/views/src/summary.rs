@@ -18,6 +18,7 @@ use swelkie_record::report::Report;
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, grouped, three_digits};
 
+pub use evidence::warnings;
 pub use style::{BAD, DOUBTFUL, FAINT, GOOD, HINT, SummaryWriter, TITLE, safe};
 
 /// The summary of a run, with a newline at its end.

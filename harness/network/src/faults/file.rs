@@ -18,6 +18,7 @@ pub struct File {
     pub(super) groups: Vec<Group>,
     pub(super) faults: Vec<FaultEntry>,
     pub(super) random: Vec<RandomFaults>,
+    pub(super) operation_gap: Duration,
 }
 
 impl File {
@@ -25,6 +26,23 @@ impl File {
     #[must_use]
     pub fn empty() -> File {
         File::default()
+    }
+
+    /// Returns whether the file specifies neither a fault nor any latency.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        let network = &self.network;
+        let mut latencies = network.latency.iter().chain(&network.client_latency);
+        self.faults.is_empty()
+            && self.random.iter().all(|section| section.kinds.is_empty())
+            && network.everywhere.is_empty()
+            && network.links.is_empty()
+            && latencies.all(|latency| latency.mean.is_zero())
+    }
+
+    /// Sets the longest time between two operations, for which random faults leave room.
+    pub fn set_operation_gap(&mut self, gap: Duration) {
+        self.operation_gap = gap;
     }
 
     /// Whether anything is left to chance, so that another seed may mean another plan.

@@ -47,6 +47,7 @@ use kinds::FaultEffect;
 
 pub use file::{DEFAULT_INTERVAL, File};
 pub use kinds::{FaultKind, ProcessFault};
+pub use random::random_kind;
 pub use read::parse;
 pub use resolve::resolve;
 pub use schema::schema;

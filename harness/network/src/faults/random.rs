@@ -7,7 +7,11 @@
 //!
 //! The kinds run side by side and know nothing of each other. Times and targets come
 //! from streams of their own, so that a kind more or less changes no other.
+//!
+//! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
+//! placed in the middle of the run: see [`ensure_full_cycle`].
 
+use std::ops::Range;
 use std::time::Duration;
 
 use rand::RngExt as _;
@@ -26,6 +30,7 @@ use swelkie_text::mistake::Mistake;
 /// Adds the faults of a section up to its end or the time limit.
 pub(super) fn expand(
     section: &RandomFaults,
+    operation_gap: Duration,
     resolver: &mut Resolver,
     seed: Seed,
     names: &mut FxHashSet<String>,
@@ -46,25 +51,22 @@ pub(super) fn expand(
             resolver.wrong(mistake.label("it is left out").warning());
             continue;
         }
+        let timing = Timing {
+            window: section.at..until,
+            interval: section.interval,
+            instant: kind.is_over_at_once(),
+        };
         let mut clock = seed.fork("times");
-        let mut now = section.at;
+        let mut spans = draw_spans(&timing, &mut clock);
+        ensure_full_cycle(&mut spans, &timing, operation_gap, &mut clock);
         let mut number = 0;
-        let mut count = 0u64;
-        let before = faults.len();
-        loop {
-            now += gap(section.interval, &mut clock);
-            if now >= until || faults.len() > MOST_FAULTS {
-                break;
+        for (count, span) in (1u64..).zip(&spans) {
+            if faults.len() > MOST_FAULTS {
+                return;
             }
-            count += 1;
-            let at = now;
-            let lasts = if kind.is_over_at_once() {
-                None
-            } else {
-                now += gap(section.interval, &mut clock);
-                // What is still there at the time limit stays until the final heal.
-                (now < limit || until < limit).then(|| now.min(until) - at)
-            };
+            let at = span.start;
+            // A fault that is active at the time limit stays until the final heal.
+            let lasts = (!timing.instant && span.end < limit).then(|| span.end - at);
             let mut rng = seed.fork(&count.to_string());
             let action = draw(section, kind, &words, resolver, &mut rng);
             faults.push(Fault {
@@ -76,7 +78,7 @@ pub(super) fn expand(
                 action,
             });
         }
-        if faults.len() == before {
+        if spans.is_empty() {
             let title = format!("no random {kind} came about in this run");
             let mean = exact_duration(section.interval);
             let end = exact_duration(until);
@@ -84,9 +86,85 @@ pub(super) fn expand(
             let mistake = Mistake::maybe_at(section.span.clone(), title)
                 .label(label)
                 .warning();
-            resolver.wrong(mistake.help("choose a shorter interval or another seed"));
+            resolver.wrong(
+                mistake.help("there is no time for a fault to start and heal; raise --time-limit"),
+            );
         }
     }
+}
+
+/// The timing parameters of one kind of fault.
+struct Timing {
+    /// The part of the run in which faults may be active.
+    window: Range<Duration>,
+    interval: Duration,
+    /// Whether faults end as soon as they start, like a restart.
+    instant: bool,
+}
+
+/// Draws the start and end of each fault.
+fn draw_spans(timing: &Timing, rng: &mut Rng) -> Vec<Range<Duration>> {
+    let mut spans = Vec::new();
+    let mut now = timing.window.start;
+    loop {
+        now += gap(timing.interval, rng);
+        if now >= timing.window.end || spans.len() > MOST_FAULTS {
+            return spans;
+        }
+        let start = now;
+        if !timing.instant {
+            now += gap(timing.interval, rng);
+        }
+        spans.push(start..now.min(timing.window.end));
+    }
+}
+
+/// Ensures that some fault has time for operations before, during and after it.
+///
+/// If no fault in `spans` does, adds one and removes those too close to it. Does nothing in a
+/// window of only a few milliseconds.
+fn ensure_full_cycle(
+    spans: &mut Vec<Range<Duration>>,
+    timing: &Timing,
+    operation_gap: Duration,
+    rng: &mut Rng,
+) {
+    let length = timing.window.end.saturating_sub(timing.window.start);
+    let margin = operation_gap.clamp(length / 10, length / 10 * 4);
+    let (earliest, latest) = (timing.window.start + margin, timing.window.end - margin);
+    // An interval shorter than the gap between operations is what the user asked for.
+    let room = operation_gap.min(margin).min(timing.interval);
+    let is_full_cycle = |(index, span): (usize, &Range<Duration>)| {
+        earliest <= span.start
+            && span.end <= latest
+            && (timing.instant || span.start + room <= span.end)
+            && spans
+                .get(index + 1)
+                .is_none_or(|next| span.end + room <= next.start)
+    };
+    let third = (latest.saturating_sub(earliest).as_millis() / 3) as u64;
+    if third == 0 || spans.len() > MOST_FAULTS || spans.iter().enumerate().any(is_full_cycle) {
+        return;
+    }
+    // Whole milliseconds keep the schedule readable.
+    let start = Duration::from_millis(earliest.as_millis() as u64 + rng.random_range(1..=third));
+    let lasts = Duration::from_millis(rng.random_range(third..=2 * third));
+    let end = match timing.instant {
+        true => start,
+        false => start + lasts.min(timing.interval.saturating_mul(2)),
+    };
+    spans.retain(|other| other.end + room < start || end + room < other.start);
+    let index = spans.partition_point(|other| other.start < start);
+    spans.insert(index, start..end);
+}
+
+/// Returns the kind of a randomly generated fault, given its name (`nemesis-kill-3`).
+#[must_use]
+pub fn random_kind(name: &str) -> Option<FaultKind> {
+    let name = name
+        .strip_prefix("nemesis-")
+        .or_else(|| name.strip_prefix("random-"))?;
+    FaultKind::parse(name.rsplit_once('-')?.0)
 }
 
 /// A time uniform on 0…2·mean, in milliseconds where that is fine enough: people

@@ -56,7 +56,14 @@ pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, 
         resolver.entry(entry, &name, seed.child(&name), &mut names, &mut faults);
     }
     for section in &file.random {
-        random::expand(section, &mut resolver, seed, &mut names, &mut faults);
+        random::expand(
+            section,
+            file.operation_gap,
+            &mut resolver,
+            seed,
+            &mut names,
+            &mut faults,
+        );
     }
     if faults.len() > MOST_FAULTS {
         let title = format!(

@@ -218,7 +218,7 @@ pub struct Faults {
     /// Mean time between their begins and ends; a bare number means seconds
     #[arg(long, value_name = "TIME", default_value = default(|options| exact_duration(options.nemesis_interval)), allow_negative_numbers = true, value_parser = values::positive_seconds)]
     pub nemesis_interval: Duration,
-    /// A schedule of faults, or the faults.toml of an earlier run
+    /// A schedule of faults, or the faults.toml of an earlier run; - for stdin
     #[arg(long, value_name = "FILE")]
     pub faults: Option<PathBuf>,
     /// With --sim: stops threads at random moments as well, to find races
@@ -358,7 +358,7 @@ pub struct OutputArguments {
     /// Prints results.json (of several runs, a suite's JSON), and no summary
     #[arg(long)]
     pub json: bool,
-    /// No progress, and a summary only of a run that is not valid
+    /// No progress, and only the warnings of a valid run
     #[arg(short, long)]
     pub quiet: bool,
     /// Where runs are kept

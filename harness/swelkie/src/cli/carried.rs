@@ -1,9 +1,9 @@
 //! What scripts for the reference's `test` say beside the flags that are here too. None of
 //! it is shown in the help.
 
-use std::fs;
-
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
+
+use crate::input::InputFile;
 
 /// Flags that mean nothing here, whether they have a value, and why not.
 pub const IDLE: [(&str, bool, &str); 7] = [
@@ -24,19 +24,27 @@ const LOCAL: &str = "nodes are processes on this machine";
 pub struct Carried {
     /// The names in the `--nodes-file`.
     pub nodes: Vec<String>,
+    /// The file itself.
+    pub nodes_file: Option<InputFile>,
     /// What is ignored, as a sentence each.
     pub ignored: Vec<String>,
 }
 
-/// The lines of a file.
-#[derive(Clone, Default)]
-struct NamesFile(Vec<String>);
+/// A file with one node name per line.
+#[derive(Clone)]
+struct NamesFile {
+    file: InputFile,
+    names: Vec<String>,
+}
 
 fn names(path: &str) -> Result<NamesFile, String> {
-    let text = fs::read_to_string(path)
+    let file = InputFile::shared(path);
+    let text = file
+        .text()
         .map_err(|error| format!("{error}; expected a file with a node's name on each line"))?;
     let names = text.lines().map(str::trim).filter(|name| !name.is_empty());
-    Ok(NamesFile(names.map(str::to_owned).collect()))
+    let names = names.map(str::to_owned).collect();
+    Ok(NamesFile { file, names })
 }
 
 impl Args for Carried {
@@ -65,7 +73,8 @@ impl FromArgMatches for Carried {
         let ignored = IDLE.iter().filter(|(name, ..)| given(name));
         let nodes = matches.get_one::<NamesFile>(NODES_FILE);
         Ok(Carried {
-            nodes: nodes.cloned().unwrap_or_default().0,
+            nodes: nodes.map(|nodes| nodes.names.clone()).unwrap_or_default(),
+            nodes_file: nodes.map(|nodes| nodes.file.clone()),
             ignored: ignored
                 .map(|(name, _, why)| format!("{name} is ignored: {why}"))
                 .collect(),

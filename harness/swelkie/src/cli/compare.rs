@@ -69,7 +69,6 @@ fn scoreboard() -> &'static str {
 /// Plays all of them and shows how they did. Returns the exit status.
 pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8, Failure> {
     let suite = arguments.suite(command)?;
-    suite.warnings.iter().for_each(|told| screen::warn(told));
     if arguments.test.output.dry_run {
         print(&dry_run(&suite)?)?;
         return Ok(0);
@@ -130,7 +129,6 @@ impl CompareArguments {
             name: "compare".to_owned(),
             rungs: Vec::new(),
             budget: None,
-            warnings: Vec::new(),
         };
         let mut first = None;
         for (key, node) in nodes {

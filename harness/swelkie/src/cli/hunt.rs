@@ -125,6 +125,7 @@ pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failur
     }
     let overview = Overview {
         headline: headline(&hunt) + signals.came().map_or("", |_| " (interrupted)"),
+        warnings: hunt.warnings.lines(),
         seen: seen(&hunt),
         seed,
         causes,
@@ -139,9 +140,8 @@ pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failur
     }
     print(&page.text())?;
     // A hunt that was interrupted, or decided nothing, has not shown that there is nothing.
-    let signal = signals.came().and_then(|signal| u8::try_from(signal).ok());
-    Ok(match (signal, &hunt.undecided) {
-        (Some(signal), _) => 128 + signal,
+    Ok(match (signals.exit_status(), &hunt.undecided) {
+        (Some(status), _) => status,
         (_, Some((runs, _))) if *runs == hunt.runs => 2,
         _ => u8::from(!hunt.findings.is_empty()),
     })

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use swelkie_views::ci::{self, Attached, Case, Fold, Host, Results, SUMMARY_LIMIT, Status};
+use swelkie_views::warnings::Warnings;
 
 use super::arguments::{CiOutput, CiRule};
 use super::{Failure, print, screen};
@@ -54,10 +55,13 @@ impl Reporter {
     pub fn folded(&self, case: &Case, text: &str) -> String {
         let id = format!("{}.{}", case.class, self.results.cases.len() + 1);
         let title = format!("{} · {}: {}", case.class, case.name, case.headline());
+        let warns = case
+            .report()
+            .is_some_and(|report| !Warnings::of(report).lines().is_empty());
         let fold = Fold {
             id: &id,
             title: &title,
-            open: case.status() != Status::Passed,
+            open: warns || case.status() != Status::Passed,
             span: span(case.duration),
         };
         self.host.folded(&fold, text)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use crate::input::InputFile;
 use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
 use swelkie_engine::Recovery;
 use swelkie_network::{Latency, LatencyShape, node_names};
@@ -48,7 +49,8 @@ impl TestArguments {
             unique_values: self.operations.unique_values,
             nemesis: self.faults.nemesis.clone(),
             nemesis_interval: self.faults.nemesis_interval,
-            faults: self.faults.faults.clone(),
+            faults: self.faults.faults.as_ref().map(InputFile::shared),
+            nodes_file: self.carried.nodes_file.clone(),
             explore: self.faults.explore,
             seed: Seed(seed),
             init_timeout: self.cluster.init_timeout,

@@ -57,6 +57,13 @@ pub fn warn(text: &str) {
     anstream::eprintln!("{} {text}", painted("warning:", yellow));
 }
 
+/// Prints warnings that may contain text from nodes to stderr.
+pub fn warn_all(warnings: &[String]) {
+    for warning in warnings {
+        warn(&swelkie_views::summary::safe(warning));
+    }
+}
+
 fn painted(text: impl Display, style: Style) -> String {
     format!("{style}{text}{style:#}")
 }

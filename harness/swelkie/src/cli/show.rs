@@ -118,9 +118,10 @@ fn chosen_figures(
     }
     if some.0.is_empty() {
         return Err(Failure::Usage(format!(
-            "none of the {} figures fits `{}`; `swelkie show --figures` lists them",
+            "none of the {} figures fits `{}`; `{} --figures` lists them",
             all.0.len(),
-            screen::name(pattern)
+            screen::name(pattern),
+            swelkie_views::shell::for_run("show", &archive.directory)
         )));
     }
     match arguments.json {

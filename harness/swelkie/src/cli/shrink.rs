@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::input::InputFile;
 use crate::run::RunError;
 use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker, reasons};
 use clap::{Args, Parser as _};
@@ -33,13 +34,14 @@ Each try must fail in the same way. Runs of real processes are tried in virtual 
 where they are fast and repeat. The schedule of the smallest run is put beside the run that it
 comes from: smallest.toml.
 
-Exit status: 1 if it fails again, 254 if it does not.";
+Exit status: 1 if it fails again, 254 if it does not, 130 and 143 interrupted.";
 
 /// The schedule of the smallest run, in the directory of the run that it comes from.
 const SCHEDULE: &str = "smallest.toml";
 
 /// Options that the smallest run has of its own, or has in its schedule.
-const REPLACED: [&str; 13] = [
+const REPLACED: [&str; 14] = [
+    "nodes-file",
     "nodes",
     "node-count",
     "time-limit",
@@ -70,10 +72,13 @@ pub fn run(arguments: &ShrinkArguments) -> Result<u8, Failure> {
     shrink(&arguments.which.open()?, arguments.budget)
 }
 
-/// Shrinks a run that has just been shown.
-pub fn after(directory: &Path) -> Result<u8, Failure> {
+/// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
+pub fn after(directory: &Path, status: u8) -> Result<u8, Failure> {
     print("\n")?;
-    shrink(&runs::opened(directory)?, Duration::from_secs(60))
+    match shrink(&runs::opened(directory)?, Duration::from_secs(60))? {
+        interrupted @ (130 | 143) => Ok(interrupted),
+        _ => Ok(status),
+    }
 }
 
 /// Shrinks a run, plays the smallest one that fails likewise, and shows it.
@@ -93,7 +98,7 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
         .map_err(|error| Failure::Usage(error.to_string()))?
         .options(archive.report.plan.seed, String::new())?;
     // What happened, whatever made it happen.
-    options.faults = Some(archive.directory.join("faults.toml"));
+    options.faults = Some(InputFile::new(archive.directory.join("faults.toml")));
     options.nemesis.clear();
     let here = std::env::current_dir()?;
     let directory = archive.directory.strip_prefix(here);
@@ -107,15 +112,25 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
     line.stands(|| "does it fail again?".to_owned());
     let plan = options.plan().map_err(RunError::Usage)?;
     let search = Shrinker::new(reason, limits);
-    let first = search.again(&Setup::of(&plan))?;
-    let smallest = Smallest::find(first, &search, &line);
+    let first = search.again(&Setup::of(&plan));
+    if let Some(status) = signals.exit_status() {
+        line.clear();
+        print("Interrupted before a smaller run was found.\n")?;
+        return Ok(status);
+    }
+    let smallest = Smallest::find(first?, &search, &line);
     print(&format!("{smallest}\n\n"))?;
     let schedule = directory.unwrap_or(&archive.directory).join(SCHEDULE);
     // What is shown is what its own command gives.
     let again = smallest.command(&keys, &command[0], given, &schedule)?;
+    if let Some(status) = signals.exit_status() {
+        print(&format!("Interrupted. The smallest run so far: {again}\n"))?;
+        return Ok(status);
+    }
     let command = words(&again).unwrap_or_default();
     let cli = Cli::try_parse_from(&command).map_err(|error| Failure::Ours(error.to_string()))?;
-    carry_out(cli.command, &command)
+    let status = carry_out(cli.command, &command)?;
+    Ok(signals.exit_status().unwrap_or(status))
 }
 
 /// A failing run, and the smallest that was found to fail likewise.
@@ -174,7 +189,7 @@ pub fn play(again: &str, seed: Seed) -> Result<Report, Failure> {
     let command = words(again).unwrap_or_default();
     let cli = Cli::try_parse_from(&command).map_err(|error| Failure::Ours(error.to_string()))?;
     match cli.command {
-        Command::Test(test) => Ok(test.options(seed.0, again.to_owned())?.run()?),
+        Command::Test(test) => Ok(super::test::plan(&test, &command, seed.0)?.run(&mut ())?),
         _ => unreachable!("it runs a test"),
     }
 }

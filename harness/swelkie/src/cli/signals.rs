@@ -42,6 +42,11 @@ impl Signals {
         &self.came
     }
 
+    /// Returns 130 or 143 if a signal has arrived.
+    pub fn exit_status(&self) -> Option<u8> {
+        u8::try_from(128 + self.came()?).ok()
+    }
+
     /// The signal that came, if one did.
     pub fn came(&self) -> Option<i32> {
         let signal = i32::try_from(self.which.load(Ordering::Relaxed)).ok()?;

@@ -25,7 +25,7 @@ use super::{Failure, print, screen, values};
 
 pub use keys::{OptionKeys, Setting, without_default};
 pub use play::{PlayOptions, Suite};
-pub use rung::{again, merged};
+pub use rung::{again, merged, reproduce};
 pub use schema::schema;
 
 /// Shown under `swelkie suite --help`.
@@ -108,9 +108,6 @@ pub struct SuiteArguments {
 /// Plays a suite. Returns the exit status.
 pub fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8, Failure> {
     let suite = assemble(arguments, command)?;
-    for warning in &suite.warnings {
-        screen::warn(warning);
-    }
     if arguments.dry_run {
         print(&dry_run(&suite)?)?;
         return Ok(0);

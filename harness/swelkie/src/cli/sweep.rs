@@ -64,7 +64,6 @@ pub fn run(arguments: &TestArguments, seeds: Seeds, command: &[OsString]) -> Res
         name: name.to_owned(),
         rungs: vec![rung],
         budget: None,
-        warnings: Vec::new(),
     };
     let options = PlayOptions {
         telling: &arguments.telling,

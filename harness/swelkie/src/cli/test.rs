@@ -8,12 +8,13 @@ use crate::plan::Plan;
 use swelkie_record::report::Report;
 use swelkie_views::ci::{self, Case};
 use swelkie_views::summary::on_screen;
+use swelkie_views::warnings::Warnings;
 
 use super::arguments::TestArguments;
 use super::progress::Screen;
 use super::reporter::Reporter;
 use super::signals::Signals;
-use super::suite::{OptionKeys, again, merged};
+use super::suite::{OptionKeys, merged, reproduce};
 use super::{Failure, print, screen, shrink, sweep};
 
 /// Shown under `swelkie test --help`.
@@ -70,7 +71,7 @@ fn once(arguments: &TestArguments, command: &[OsString], seed: u64) -> Result<u8
     };
     reporter.finish();
     if let (Ok(1), Some(directory)) = (&status, &directory) {
-        shrink::after(directory)?;
+        return shrink::after(directory, 1);
     }
     status
 }
@@ -91,10 +92,11 @@ fn closing(status: u8) -> &'static str {
     }
 }
 
-fn plan(arguments: &TestArguments, command: &[OsString], seed: u64) -> Result<Plan, Failure> {
+/// Plans a single run of `swelkie test`.
+pub fn plan(arguments: &TestArguments, command: &[OsString], seed: u64) -> Result<Plan, Failure> {
     let given = OptionKeys::new(Path::new("")).given(command);
-    let again = again(&command[0], &merged(&[], &given));
-    let options = arguments.options(seed, again(seed))?;
+    let mut options = arguments.options(seed, String::new())?;
+    options.command = reproduce(&command[0], &merged(&[], &given), &options)(seed);
     options
         .plan()
         .map_err(|error| Failure::Usage(error.to_string()))
@@ -119,7 +121,7 @@ fn show(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> Result<(
             .map_err(|error| Failure::Ours(error.to_string()))?;
         print(&format!("{}\n", ci::inert_json(&json)))?;
     } else if valid && arguments.output.quiet {
-        // The exit status says it.
+        screen::warn_all(&Warnings::of(report).lines());
     } else {
         print(&reporter.folded(case, &on_screen(report, color, width, false)))?;
     }

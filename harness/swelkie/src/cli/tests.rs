@@ -219,7 +219,7 @@ fn the_rest_of_the_flags_arrive_where_they_belong() {
     );
     assert_eq!(options.nodes, ["a", "b", "c"]);
     assert_eq!(options.nemesis, ["partition", "kill"]);
-    assert_eq!(options.faults, Some(PathBuf::from("f.toml")));
+    assert_eq!(options.faults.as_ref().unwrap().path(), "f.toml");
     assert!(
         options.strict
             && options.allow_duplicates
@@ -252,7 +252,7 @@ fn the_rest_of_the_flags_arrive_where_they_belong() {
         Some(Availability::AtLeast(0.999))
     );
     assert!(
-        matches!(accepted("--topology graph.json").topology, TopologyChoice::File(path) if path == *"graph.json")
+        matches!(accepted("--topology graph.json").topology, TopologyChoice::File(file) if file.path() == "graph.json")
     );
     assert!(matches!(
         accepted("--topology tree4").topology,

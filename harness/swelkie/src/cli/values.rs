@@ -7,6 +7,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::input::InputFile;
 use crate::options::{Concurrency, TopologyChoice};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use swelkie_checkers::transactions::{Model, Unknown};
@@ -144,8 +145,8 @@ pub fn alpha(text: &str) -> Result<f64, String> {
 
 /// A shape by name, or the path of a JSON file.
 pub fn topology(text: &str) -> Result<TopologyChoice, String> {
-    if topology::is_file(text) {
-        return Ok(TopologyChoice::File(PathBuf::from(text)));
+    if text == "-" || topology::is_file(text) {
+        return Ok(TopologyChoice::File(InputFile::shared(text)));
     }
     let shape = text.parse::<Shape>().map(TopologyChoice::Shape);
     shape.map_err(|error| format!("{error}; a path ending in .json is a file of your own"))

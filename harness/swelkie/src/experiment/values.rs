@@ -16,6 +16,7 @@ use swelkie_text::units::{
 use swelkie_workloads::topology::{self, Topology, TopologyError};
 
 use super::matrix::{Combination, filled};
+use crate::input::InputFile;
 
 /// A trial has no more nodes, and no more broadcasts.
 const MOST: u32 = 10_000_000;
@@ -123,13 +124,15 @@ fn graph(name: &str, nodes: u32, directory: &Path) -> Result<CellTopology, Strin
     }
     let path = directory.join(name);
     let shown = path.display();
-    let text = std::fs::read_to_string(&path)
+    let file = InputFile::shared(&path);
+    let text = file
+        .text()
         .map_err(|error| format!("the topology {shown} cannot be read: {error}"))?;
-    let graph = Topology::from_lists(&text, &names(nodes))
+    let graph = Topology::from_lists(text, &names(nodes))
         .map_err(|error| format!("the topology {shown} does not fit {nodes} nodes: {error}"))?;
     Ok(CellTopology::File {
         name: name.to_owned(),
-        digest: Seed(0).child(&text).0,
+        digest: Seed(0).child(text).0,
         neighbours: Arc::new(Neighbourhoods::from(&graph)),
     })
 }
@@ -144,8 +147,10 @@ fn unit(latency: Latency) -> Duration {
 
 fn schedule(path: &Path) -> Result<faults::File, String> {
     let shown = path.display();
-    let text = std::fs::read_to_string(path)
+    let file = InputFile::shared(path);
+    let text = file
+        .text()
         .map_err(|error| format!("the fault schedule {shown} cannot be read: {error}"))?;
-    faults::parse(&shown.to_string(), &text)
+    faults::parse(&shown.to_string(), text)
         .map_err(|all| format!("this schedule has mistakes\n{all}"))
 }

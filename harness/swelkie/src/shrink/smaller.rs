@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_network::faults::{Fault, Participants, Schedule};
 
-use super::{Failing, NEVER_SUCCEEDED, Setup, operations};
+use super::{Failing, Setup, operations};
 use crate::options::Options;
 
 type Reduction = fn(&Failing) -> Vec<Setup>;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use swelkie_checkers::{Figure, Validity};
 use swelkie_record::report::{OffenceReport, Report};
+use swelkie_views::warnings::Warnings;
 
 use super::Rung;
 use super::worst::watched;
@@ -53,6 +54,8 @@ pub struct Judged {
     pub unmet: Option<String>,
     /// How much evidence there is, by kind.
     pub kinds: BTreeMap<String, u64>,
+    /// The run's warnings.
+    pub warnings: Warnings,
     /// What Maelstrom would refuse.
     pub refused: Vec<String>,
     /// The figures that tables show, by name.
@@ -134,7 +137,7 @@ impl Judged {
         }
         let mut kinds = BTreeMap::new();
         for anomaly in &report.anomalies {
-            *kinds.entry(anomaly.kind.to_string()).or_insert(0) += 1;
+            *kinds.entry(anomaly.kind.to_string()).or_insert(0) += anomaly.count();
         }
         let figure = |name: String| {
             let figure = report.figures.get(&name)?;
@@ -147,6 +150,7 @@ impl Judged {
             exit_status: report.exit_status,
             headline: report.headline.clone(),
             kinds,
+            warnings: Warnings::of(&report),
             refused: OffenceReport::refused_by_maelstrom(&report.offences)
                 .into_iter()
                 .map(str::to_owned)

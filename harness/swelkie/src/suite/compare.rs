@@ -14,7 +14,7 @@ use swelkie_nodes::registry::{self, Promises};
 use swelkie_text::three_digits;
 use swelkie_views::summary::style::SummaryWriter;
 
-use super::table::{RungRow, failures};
+use super::table::{RungRow, failures, warnings};
 use super::{Case, Rung};
 use crate::options::Target;
 
@@ -109,6 +109,7 @@ impl<'a> Ranking<'a> {
         for compared in self.judged() {
             failures(&mut page, &compared.row);
         }
+        warnings(&mut page, self.nodes.iter().map(|node| &node.row));
         page.text()
     }
 
@@ -258,6 +259,8 @@ impl<'a> Compared<'a> {
                 fields.push((format!("{key}{end}"), json!(figure.map(|of| of[at]))));
             }
         }
+        let warnings = super::warnings(self.row.cases.iter().copied());
+        fields.push(("warnings".to_owned(), json!(warnings)));
         fields
     }
 }

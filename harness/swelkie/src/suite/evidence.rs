@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
+use swelkie_views::warnings::Warnings;
 
-use super::{Case, End, seed_list};
+use super::{Case, End, Rung, seed_list};
 
 /// One kind of evidence and the runs that have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -57,4 +58,19 @@ pub fn evidence<'c>(cases: impl IntoIterator<Item = &'c Case>) -> Vec<EvidenceGr
     let mut grouped: Vec<EvidenceGroup> = grouped.collect();
     grouped.sort_by_key(|evidence| std::cmp::Reverse(evidence.runs));
     grouped
+}
+
+/// Aggregates the warnings of the runs of one test.
+pub fn warnings<'c>(cases: impl IntoIterator<Item = &'c Case>) -> Vec<String> {
+    let mut all = Warnings::default();
+    for run in cases.into_iter().filter_map(Case::judged) {
+        all.merge(&run.warnings);
+    }
+    all.lines()
+}
+
+/// Like [`warnings`], with the name of the test before each warning.
+pub fn named_warnings<'c>(test: &Rung, cases: impl IntoIterator<Item = &'c Case>) -> Vec<String> {
+    let named = |warning| format!("{}: {warning}", test.name);
+    warnings(cases).into_iter().map(named).collect()
 }

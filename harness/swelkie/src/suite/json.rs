@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use swelkie_checkers::Figure;
 
-use super::{Case, Counts, Rung, Sweep, evidence, exit_status, worst};
+use super::{Case, Counts, Rung, Sweep, evidence, exit_status, warnings, worst};
 
 /// A suite as JSON, version 1. Everything but the objects called `run` is the same to the
 /// byte for given seeds in simulation, for any number of jobs.
@@ -54,6 +54,7 @@ fn rung(rung: &Rung, rungs: &[Rung], cases: &[&Case]) -> Value {
             "confidence": 0.95,
         },
         "evidence": evidence(each()),
+        "warnings": warnings(each()),
         "worst": worst.collect::<serde_json::Map<String, Value>>(),
         "cases": each().map(case).collect::<Vec<Value>>(),
     })

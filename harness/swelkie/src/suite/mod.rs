@@ -44,7 +44,7 @@ use crate::options::Options;
 pub use case::{Case, End, Judged};
 pub use ci::{result, results};
 pub use compare::{Ranking, keys};
-pub use evidence::{EvidenceGroup, evidence};
+pub use evidence::{EvidenceGroup, evidence, named_warnings, warnings};
 pub use expect::Expectation;
 pub use json::json;
 pub use play::{SuiteLimits, SuiteState, Watcher, play};

@@ -7,9 +7,9 @@ use swelkie_lab::interval::{Confidence, Interval, Proportion};
 use swelkie_text::units::{percent, short_duration};
 use swelkie_text::{counted, grouped};
 use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
-use swelkie_views::summary::{shown, summary};
+use swelkie_views::summary::{self, shown, summary};
 
-use super::{Case, Counts, Rung, evidence, seed_list, worst};
+use super::{Case, Counts, Rung, evidence, seed_list, warnings, worst};
 
 /// The share of runs that failed, and how sure that is.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -56,6 +56,7 @@ pub fn sweep(rung: &Rung, cases: &[Case], wall: Duration, color: bool) -> String
     for evidence in evidence(cases) {
         page.line(&format!("  {}", safe(&evidence.to_string())));
     }
+    summary::warnings(&mut page, &warnings(cases));
     page.gap();
     let ended = cases.iter().filter(|case| case.passed() || case.failed());
     let seeds = seed_list(ended.clone().map(|case| case.seed));

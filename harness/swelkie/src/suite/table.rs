@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use swelkie_text::units::short_duration;
 use swelkie_text::{counted, excerpt, grouped};
-use swelkie_views::summary::shown;
 use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
+use swelkie_views::summary::{self, shown};
 
-use super::{Case, Counts, Rung, Worst, evidence, seed_list, worst};
+use super::{Case, Counts, Rung, Worst, evidence, named_warnings, seed_list, worst};
 
 /// As many figures have a column.
 const COLUMNS: usize = 4;
@@ -39,7 +39,17 @@ pub fn table(
         refused(&mut page, row);
         failures(&mut page, row);
     }
+    warnings(&mut page, &rows);
     page.text()
+}
+
+/// Lists the warnings of each test.
+pub(super) fn warnings<'a>(
+    page: &mut SummaryWriter,
+    rows: impl IntoIterator<Item = &'a RungRow<'a>>,
+) {
+    let of_row = |row: &RungRow| named_warnings(row.rung, row.cases.iter().copied());
+    summary::warnings(page, &Vec::from_iter(rows.into_iter().flat_map(of_row)));
 }
 
 /// What passes here and would not there is worth a line.

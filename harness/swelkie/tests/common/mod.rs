@@ -106,7 +106,7 @@ impl Run {
     pub fn schedule(mut self, toml: &str) -> Run {
         let file = self.directory.path().join("faults.toml");
         std::fs::write(&file, toml).expect("a file");
-        self.options.faults = Some(file);
+        self.options.faults = Some(swelkie::InputFile::new(file));
         self
     }
 }

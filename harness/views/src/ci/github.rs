@@ -20,6 +20,7 @@ const CAUSES: usize = 3;
 const LONGEST: usize = 4000;
 
 /// An `::error` for each run that is not valid; from the tenth on one for all the rest.
+/// Then a `::warning` for each distinct warning.
 pub fn annotations(results: &Results) -> String {
     let bad = |case: &&Case| matches!(case.status(), Status::Failed | Status::Error);
     let bad: Vec<&Case> = results.cases.iter().filter(bad).collect();
@@ -36,6 +37,10 @@ pub fn annotations(results: &Results) -> String {
         let title = property(&format!("{}: {rest} more runs are not valid", results.name));
         let text = data("The job summary and junit.xml have all of them.");
         let _ = writeln!(out, "::error title={title}::{text}");
+    }
+    for (test, warning) in results.warnings() {
+        let (title, text) = (property(test), data(&shortened(&warning, LONGEST)));
+        let _ = writeln!(out, "::warning title={title}::{text}");
     }
     out
 }

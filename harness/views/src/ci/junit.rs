@@ -27,6 +27,7 @@ use swelkie_text::{Arrange as _, printable};
 
 use super::{Attached, Case, CaseOutcome, Results, Status, head, shortened, troubles};
 use crate::summary::summary;
+use crate::warnings::Warnings;
 
 /// Names and values, by name.
 type Properties = Vec<(String, String)>;
@@ -237,14 +238,20 @@ fn story(report: &Report) -> String {
     text
 }
 
-/// The summary (of a valid run its headline), what is particular to this case, and the
-/// files that belong to it.
+/// The summary (of a valid run its headline and warnings), what is particular to this case,
+/// and the files that belong to it.
 fn system_out(case: &Case, shared: &Properties, attached: &Attached) -> String {
     let Some(report) = case.report() else {
         return String::new();
     };
     let mut text = match case.status() {
-        Status::Passed => format!("{}\n", paragraph(&report.headline)),
+        Status::Passed => {
+            let mut text = format!("{}\n", paragraph(&report.headline));
+            for warning in Warnings::of(report).lines() {
+                let _ = writeln!(text, "warning: {}", line(&warning));
+            }
+            text
+        }
         _ => paragraph(&summary(report, false)),
     };
     text.push('\n');

@@ -45,6 +45,10 @@ pub fn job_summary(results: &Results, limit: usize) -> String {
     if untold > 0 {
         let _ = writeln!(room.out, "… and {untold} more runs.\n");
     }
+    for (test, warning) in results.warnings() {
+        let (test, warning) = (inline(test), inline(&warning));
+        room.push(true, &format!("⚠️ **warning** {test}: {warning}\n\n"));
+    }
     room.left_out = 0;
     for case in cases {
         if matches!(case.status(), Status::Failed | Status::Error) {

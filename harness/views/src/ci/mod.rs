@@ -21,6 +21,7 @@ mod markdown;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::io;
@@ -31,6 +32,8 @@ use swelkie_checkers::Validity;
 use swelkie_record::archive::Archive;
 use swelkie_record::report::Report;
 use swelkie_text::Arrange as _;
+
+use crate::warnings::Warnings;
 
 pub use attached::{Attached, Tail};
 pub use junit::junit;
@@ -230,6 +233,24 @@ impl Results {
     pub fn count(&self, status: Status) -> usize {
         let alike = self.cases.iter().filter(|case| case.status() == status);
         alike.count()
+    }
+
+    /// Aggregates the warnings of each test. Returns pairs of test name and warning.
+    fn warnings(&self) -> Vec<(&str, String)> {
+        let mut tests: BTreeMap<&str, Warnings> = BTreeMap::new();
+        for case in &self.cases {
+            if let Some(report) = case.report() {
+                tests
+                    .entry(&case.suite)
+                    .or_default()
+                    .merge(&Warnings::of(report));
+            }
+        }
+        let mut lines = Vec::new();
+        for (test, warnings) in tests {
+            lines.extend(warnings.lines().into_iter().map(|line| (test, line)));
+        }
+        lines
     }
 }
 

@@ -186,6 +186,7 @@ fn missing(
     options: &PageOptions,
     blocks: &bodies::Blocks,
 ) {
+    let command = crate::shell::for_run("report", &archive.directory);
     let Window { from, to, .. } = options.window;
     if from > 0 || to < Nanos::MAX {
         let until = if to == Nanos::MAX {
@@ -194,14 +195,14 @@ fn missing(
             moment(to)
         };
         left_out.push(format!(
-            "Only messages sent from {} to {until} are here, as was asked for; `swelkie report` without \
+            "Only messages sent from {} to {until} are here, as was asked for; `{command}` without \
              --from and --to has all of them.",
             moment(from)
         ));
     }
     if let Some(since) = messages.left_out.since {
         left_out.push(format!(
-            "Messages sent from {} on are not here: {} is as many as a page holds. `swelkie report --from \
+            "Messages sent from {} on are not here: {} is as many as a page holds. `{command} --from \
              {:.3}s --to …` makes a page of them.",
             moment(since),
             grouped(options.window.limit as u64),
@@ -241,7 +242,7 @@ fn missing(
     } else if blocks.end < rows.len() {
         let sent = rows[blocks.end].sent;
         left_out.push(format!(
-            "The bodies of messages sent from {} on are not here: they are too large. `swelkie report \
+            "The bodies of messages sent from {} on are not here: they are too large. `{command} \
              --from {:.3}s --to …` makes a page with them.",
             moment(sent),
             sent as f64 / 1e9

@@ -48,7 +48,21 @@ impl Screen {
 /// A run: its summary, and plots of what it recorded; `all` of the evidence and faults.
 #[must_use]
 pub fn run(archive: &Archive, screen: &Screen, all: bool) -> String {
-    let mut text = summary::on_screen(&archive.report, screen.color, screen.width, all);
+    // The recorded directory is stale if the run was moved, or made in another working directory.
+    let mut report = archive.report.clone();
+    let recorded = report
+        .run
+        .directory
+        .as_ref()
+        .and_then(|path| path.canonicalize().ok());
+    if recorded.as_ref() != Some(&archive.directory) {
+        report.run.directory = Some(archive.directory.clone());
+        report.run.report = report
+            .run
+            .report
+            .map(|_| archive.directory.join(crate::render::REPORT));
+    }
+    let mut text = summary::on_screen(&report, screen.color, screen.width, all);
     if screen.ascii {
         text = ascii(&text);
     }

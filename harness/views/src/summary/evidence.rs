@@ -10,6 +10,7 @@ use swelkie_record::report::{OffenceReport, Report};
 use swelkie_text::{counted, grouped, printable};
 
 use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
+use crate::shell;
 
 /// As many are told; the rest is counted.
 const CAUSES: usize = 5;
@@ -27,6 +28,8 @@ pub fn causes(page: &mut SummaryWriter, report: &Report, all: bool) {
         return;
     }
     page.gap();
+    let directory = report.run.directory.as_deref();
+    let show = directory.map(|directory| safe(&shell::for_run("show", directory)));
     let most = if all { usize::MAX } else { CAUSES };
     for cause in report.causes.iter().take(most) {
         let told = cause
@@ -46,20 +49,21 @@ pub fn causes(page: &mut SummaryWriter, report: &Report, all: bool) {
             cases(page, told, usize::MAX, cause);
         } else if let Some(element) = told.clone().find_map(|one| one.element.as_deref())
             && report.carried.is_some()
-            && report.run.directory.is_some()
+            && !report.run.dropped
+            && let Some(show) = &show
         {
-            let element = safe(element);
+            let element = safe(&shell::quote(element));
             page.line(&format!(
-                "      One of them: swelkie show --follow-value '{element}'"
+                "      One of them: {show} --follow-value {element}"
             ));
         }
     }
     if let Some(rest) = report.causes.get(most..).filter(|rest| !rest.is_empty()) {
         let rest: Vec<String> = rest.iter().map(Cause::tally).collect();
-        page.line(&format!(
-            "  … and more with --all: {}",
-            safe(&rest.join(", "))
-        ));
+        page.line(&format!("  … and more: {}", safe(&rest.join(", "))));
+        if let Some(show) = &show {
+            page.line(&format!("      All of them: {show} --all"));
+        }
     }
 }
 

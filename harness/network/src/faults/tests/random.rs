@@ -241,7 +241,7 @@ fn a_run_too_short_for_its_nemesis_is_warned_about() {
         plan.warnings,
         [
             "warning: no random kill came about in this run: 10s is the mean interval, 2ms the end\n    \
-          = choose a shorter interval or another seed"
+          = there is no time for a fault to start and heal; raise --time-limit"
         ]
     );
 }
@@ -263,4 +263,26 @@ fn a_wrong_nemesis_is_answered_with_what_was_probably_meant() {
         .add_nemesis("kill", Duration::ZERO)
         .unwrap_err();
     assert!(zero.starts_with("--nemesis-interval 0:"), "{zero}");
+}
+
+#[test]
+fn every_kind_starts_and_heals() {
+    let kinds = FaultKind::ALL.map(FaultKind::name);
+    for limit in [50, 1_000, 5_000, 30_000].map(Duration::from_millis) {
+        for seed in 0..50 {
+            let plan = nemesis(&kinds.join(","), DEFAULT_INTERVAL, limit, seed);
+            for kind in kinds {
+                let end = |fault: &Fault| match fault.lasts {
+                    Some(lasts) => fault.at + lasts,
+                    None if kind == "restart" => fault.at,
+                    None => limit,
+                };
+                let inside =
+                    |fault: &&Fault| fault.at >= limit / 10 && end(fault) <= limit / 10 * 9;
+                let faults = of_kind(&plan, kind);
+                assert!(faults.iter().any(inside), "{kind}, {limit:?}, seed {seed}");
+                assert!(faults.windows(2).all(|pair| end(pair[0]) < pair[1].at));
+            }
+        }
+    }
 }

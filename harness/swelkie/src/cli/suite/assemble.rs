@@ -44,23 +44,18 @@ pub fn assemble(arguments: &SuiteArguments, command: &[OsString]) -> Result<Suit
         drawn: drawn_seed(),
         mistakes,
         foreign: Vec::new(),
-        warnings: Vec::new(),
         file: &file,
         shipped: shipped.is_some(),
     };
     let rungs = maker.rungs(&chosen, whole);
     let Maker {
-        mistakes,
-        foreign,
-        warnings,
-        ..
+        mistakes, foreign, ..
     } = maker;
     conclude(&file.source, mistakes, foreign).map_err(Failure::Usage)?;
     Ok(Suite {
         name: file.name.clone().unwrap_or(name),
         rungs,
         budget: file.budget,
-        warnings,
     })
 }
 
@@ -130,7 +125,6 @@ struct Maker<'a> {
     mistakes: Vec<Mistake>,
     /// Mistakes in other files, such as a schedule of faults.
     foreign: Vec<String>,
-    warnings: Vec<String>,
     file: &'a File<'a>,
     /// Whether it comes with Swelkie: then the command line says what is tested, and how.
     shipped: bool,
@@ -175,13 +169,10 @@ impl Maker<'_> {
         let made = self
             .keys
             .rung(block.called(), settings, self.program, seeds);
-        let (rung, plan) = match made {
-            Ok(made) => made,
+        let rung = match made {
+            Ok((rung, _)) => rung,
             Err(text) => return self.wrong(block, settings, &text),
         };
-        let told = plan.warnings.iter();
-        self.warnings
-            .extend(told.map(|told| format!("{}: {told}", block.called())));
         let defaults = &self.file.defaults;
         let expect = block.expect.as_ref().or(defaults.expect.as_ref());
         Some(Rung {

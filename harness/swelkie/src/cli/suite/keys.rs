@@ -269,6 +269,7 @@ impl OptionKeys {
         let is_path = match key {
             "bin" => text.contains('/'),
             "topology" => topology::is_file(&text),
+            "faults" => text != "-",
             _ => true,
         };
         if !is_path || path.is_absolute() || self.directory.as_os_str().is_empty() {

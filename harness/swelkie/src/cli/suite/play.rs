@@ -16,7 +16,6 @@ pub struct Suite {
     pub name: String,
     pub rungs: Vec<Rung>,
     pub budget: Option<Duration>,
-    pub warnings: Vec<String>,
 }
 
 /// How it is played, and who is told.
@@ -95,6 +94,10 @@ impl Suite {
             print(&ci::inert_json(&show(&played, false)))?;
         } else if status != 0 || !options.quiet {
             print(&show(&played, screen::color_on_stdout()))?;
+        } else {
+            for cases in played.cases.chunk_by(|one, next| one.rung == next.rung) {
+                screen::warn_all(&suite::named_warnings(&self.rungs[cases[0].rung], cases));
+            }
         }
         let mut told = suite::results(&self.name, &self.rungs, &played.cases);
         told.cases
@@ -104,8 +107,9 @@ impl Suite {
         let invalid = judged.find(|judged| judged.exit_status == 1 && judged.unmet.is_some());
         if let Some(directory) = invalid.and_then(|judged| judged.directory.as_deref())
             && options.sweeping.shrink
+            && played.signal.is_none()
         {
-            shrink::after(directory)?;
+            return shrink::after(directory, status);
         }
         Ok(status)
     }

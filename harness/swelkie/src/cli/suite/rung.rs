@@ -2,11 +2,11 @@
 //! command that repeats its runs.
 
 use std::ffi::{OsStr, OsString};
-use std::os::unix::ffi::OsStrExt as _;
 
-use crate::options::Keep;
+use crate::options::{Keep, Options};
 use crate::plan::Plan;
 use crate::suite::{Again, Rung, Seeds};
+use swelkie_views::shell::quote;
 
 use super::keys::{ARGUMENTS, OptionKeys, Setting, first_paragraph, is_flag};
 use crate::cli::arguments::TestArguments;
@@ -51,7 +51,7 @@ impl OptionKeys {
         let plan = options.plan().map_err(|error| error.to_string())?;
         let rung = Rung {
             seeds,
-            again: again(program, settings),
+            again: reproduce(program, settings, &options),
             ..Rung::new(name, options)
         };
         Ok((rung, plan))
@@ -103,23 +103,25 @@ pub fn again(program: &OsStr, settings: &[&Setting]) -> Again {
     let split = words.iter().position(|word| word == "--");
     let rest = words.split_off(split.unwrap_or(words.len()));
     let quoted = |words: &[OsString]| -> String {
-        let words: Vec<String> = words.iter().map(|word| quote(word)).collect();
+        let words: Vec<String> = words.iter().map(quote).collect();
         words.join(" ")
     };
     let (ours, rest) = (quoted(&words), quoted(&rest));
     Box::new(move |seed| format!("{ours} --seed {seed} {rest}").trim_end().to_owned())
 }
 
-/// As a shell reads it back.
-fn quote(word: &OsStr) -> String {
-    let bytes = word.as_bytes();
-    let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_./:=,@%+".contains(byte);
-    if !bytes.is_empty() && bytes.iter().all(plain) {
-        return word.to_string_lossy().into_owned();
+/// Like [`again`], but names the stored copies of the input files.
+pub fn reproduce(program: &OsStr, settings: &[&Setting], options: &Options) -> Again {
+    let mut settings: Vec<Setting> = settings.iter().copied().cloned().collect();
+    for input in options.stored_inputs() {
+        if let Some(setting) = settings
+            .iter_mut()
+            .find(|setting| setting.key == input.option)
+        {
+            setting.flags = vec![(format!("--{}", input.option), Some(input.path.into()))];
+        }
     }
-    // Only NUL cannot be quoted, and no argument has one.
-    let quoted = shlex::bytes::try_quote(bytes).unwrap_or_default();
-    String::from_utf8_lossy(&quoted).into_owned()
+    again(program, &Vec::from_iter(&settings))
 }
 
 /// Settings as words: flags, then node arguments behind `--`.

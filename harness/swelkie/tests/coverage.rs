@@ -1,0 +1,99 @@
+//! A run that exercised less than was asked for says so, in every output format.
+
+use std::fs;
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+
+use crate::common::{Run, command, story, swelkie, text};
+
+#[test]
+fn rejected_operations() {
+    for (request, code, expected) in [
+        ("none", "0", Validity::Valid),
+        ("cas", "11", Validity::Unknown),
+        ("write", "20", Validity::Unknown),
+        ("read", "22", Validity::Unknown),
+        ("cas", "10", Validity::Invalid),
+    ] {
+        let mut run = Run::script("lin-kv", "errors.py", &[request, code]).nodes(1);
+        (run.options.sim, run.options.rate) = (true, Rate::PerSecond(50.0));
+        let report = run.report();
+        assert_eq!(report.validity, expected, "{}", story(&report));
+    }
+}
+
+#[test]
+fn short_runs_inject_faults_or_warn() {
+    for (rate, warnings) in [(5.0, 0), (1.0, 0), (0.001, 1)] {
+        for seed in 0..10 {
+            let run = Run::sim("echo", "echo").with(|options| {
+                options.nemesis = vec!["kill".to_owned()];
+                options.time_limit = Duration::from_secs(5);
+                (options.rate, options.seed.0) = (Rate::PerSecond(rate), seed);
+            });
+            let report = run.unchecked();
+            assert!(report.faults.iter().any(|fault| fault.touched > 0));
+            assert_eq!(report.warnings.len(), warnings, "{}", story(&report));
+        }
+    }
+}
+
+const WARNING: &str = "there is no random partition of 1 node";
+const OPTIONS: &str =
+    "-w echo --builtin echo --sim --node-count 1 --time-limit 1 --nemesis partition";
+
+#[test]
+fn every_command_warns_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let suite = "[[rung]]\nname = 'a'\nnode-count = 1\nnemesis = 'partition'\nseeds = 3\n";
+    fs::write(directory.path().join("suite.toml"), suite).unwrap();
+    let commands = [
+        format!("test {OPTIONS}"),
+        format!("test {OPTIONS} --test-count 3"),
+        format!("compare {OPTIONS} --stress-count 3"),
+        "suite suite.toml -w echo --builtin echo --sim".to_owned(),
+    ];
+    let formats = |line: String| ["", "-q", "--json"].map(|flag| format!("{line} {flag}"));
+    let hunt = format!("hunt {OPTIONS} --budget 100ms");
+    for line in commands.into_iter().flat_map(formats).chain([hunt]) {
+        let output = swelkie(directory.path(), &Vec::from_iter(line.split_whitespace()));
+        let shown = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(0), "{line}: {shown}");
+        assert_eq!(shown.matches(WARNING).count(), 1, "{line}: {shown}");
+    }
+}
+
+#[test]
+fn ci_outputs_warn() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = format!("test {OPTIONS} -q --seed 4 --test-count 3 --ci github --junit junit.xml");
+    let output = command(directory.path(), &Vec::from_iter(line.split(' ')))
+        .env("GITHUB_STEP_SUMMARY", "summary.md")
+        .output()
+        .unwrap();
+    assert_eq!(
+        text(&output.stdout),
+        format!(
+            "::warning title=echo::{WARNING}: it is left out (3 of 3 runs, first with seed 4)\n"
+        )
+    );
+    for (file, count) in [("summary.md", 1), ("junit.xml", 3)] {
+        let contents = fs::read_to_string(directory.path().join(file)).unwrap();
+        assert_eq!(contents.matches(WARNING).count(), count, "{contents}");
+    }
+}
+
+#[test]
+fn empty_schedule_warns() {
+    for (schedule, warnings) in [
+        ("# nothing\n", 1),
+        ("[network]\nlatency = '0ms'", 1),
+        ("[network]\nlatency = '5ms'", 0),
+        ("[network]\nloss = '5%'", 0),
+    ] {
+        let plan = Run::sim("echo", "echo").schedule(schedule).options.plan();
+        assert_eq!(plan.unwrap().warnings.len(), warnings, "{schedule}");
+    }
+}

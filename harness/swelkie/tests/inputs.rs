@@ -1,0 +1,100 @@
+//! Input files are read once, and printed commands keep working after later runs.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Output, Stdio};
+
+use serde_json::Value;
+
+use crate::common::{command, text};
+
+const FLOOD: &str = "-w broadcast --builtin flood --sim --time-limit 5 --seed 1";
+const ISOLATE: &str = "[[fault]]\nkind = 'partition'\ntargets = ['n0']\nat = '0s'\n";
+
+/// Runs a command line, whose first word is ignored, with `input` on a pipe.
+fn run(directory: &Path, line: &str, input: &str) -> Output {
+    let words = shlex::split(line).unwrap();
+    let arguments: Vec<&str> = words[1..].iter().map(String::as_str).collect();
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    writer.write_all(input.as_bytes()).unwrap();
+    drop(writer);
+    command(directory, &arguments)
+        .stdin(Stdio::from(reader))
+        .output()
+        .unwrap()
+}
+
+fn json(output: &Output) -> Value {
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+}
+
+#[test]
+fn piped_inputs_reach_every_run_and_reproduce() {
+    for (options, input, status) in [
+        ("--faults -", ISOLATE, 1),
+        ("--faults /dev/fd/0 --nemesis pause", ISOLATE, 1),
+        (
+            "--node-count 2 --topology /dev/stdin",
+            r#"{"n0":["n1"],"n1":["n0"]}"#,
+            0,
+        ),
+        ("--nodes-file /dev/stdin", "a\nb\n", 0),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let line = format!("swelkie test {FLOOD} {options} --stress-count 2 --json");
+        let sweep = json(&run(directory.path(), &line, input));
+        let case = &sweep["rungs"][0]["cases"][1];
+        assert_eq!(case["exit_status"], status, "{sweep:#}");
+
+        let again = format!("{} --json", case["command"].as_str().unwrap());
+        let report = json(&run(directory.path(), &again, ""));
+        assert_eq!(report["exit_status"], status, "{again}");
+        assert_eq!(report["run"]["command"], case["command"]);
+        if options.contains("--nodes-file") {
+            assert_eq!(report["plan"]["nodes"], serde_json::json!(["a", "b"]));
+        }
+    }
+}
+
+#[test]
+fn tests_share_a_piped_schedule() {
+    let directory = tempfile::tempdir().unwrap();
+    let suite = "[defaults]\nfaults = '-'\n[[rung]]\nname = 'a'\n[[rung]]\nname = 'b'\n";
+    fs::write(directory.path().join("suite.toml"), suite).unwrap();
+    let line = "swelkie suite ./suite.toml -w broadcast --builtin flood --sim --seed 1 --json";
+    assert_eq!(
+        json(&run(directory.path(), line, ISOLATE))["counts"]["failed"],
+        2
+    );
+}
+
+#[test]
+fn sweep_survives_moving_latest_link() {
+    let directory = tempfile::tempdir().unwrap();
+    run(
+        directory.path(),
+        &format!("swelkie test {FLOOD} --faults -"),
+        ISOLATE,
+    );
+    let line =
+        format!("swelkie test {FLOOD} --faults store/latest/faults.toml --stress-count 8 --json");
+    let sweep = json(&run(directory.path(), &line, ""));
+    for case in sweep["rungs"][0]["cases"].as_array().unwrap() {
+        assert_eq!(case["exit_status"], 1, "{case}");
+        assert!(!case["command"].as_str().unwrap().contains("latest"));
+    }
+}
+
+#[test]
+fn suggested_command_names_its_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = format!("swelkie test {FLOOD} --faults - --stress-count 2 --store 'my runs'");
+    let shown = text(&run(directory.path(), &line, ISOLATE).stdout);
+    let (_, suggested) = shown.split_once("One of them: ").expect(&shown);
+    let suggested = suggested.lines().next().unwrap();
+    assert!(run(directory.path(), suggested, "").status.success());
+    let (show, _) = suggested.split_once("--follow-value").unwrap();
+    let report = json(&run(directory.path(), &format!("{show} --json"), ""));
+    assert_eq!(report["plan"]["seed"], 1);
+}

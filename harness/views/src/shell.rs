@@ -1,0 +1,24 @@
+//! Commands that the user can paste into a shell.
+
+use std::ffi::OsStr;
+use std::path::Path;
+
+/// Quotes one word for a POSIX shell, if it needs quoting.
+#[must_use]
+pub fn quote(word: impl AsRef<OsStr>) -> String {
+    let bytes = word.as_ref().as_encoded_bytes();
+    let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_./:=,@%+".contains(byte);
+    if !bytes.is_empty() && bytes.iter().all(plain) {
+        return String::from_utf8_lossy(bytes).into_owned();
+    }
+    // Only NUL cannot be quoted, and no argument has one.
+    let quoted = shlex::bytes::try_quote(bytes).unwrap_or_default();
+    String::from_utf8_lossy(&quoted).into_owned()
+}
+
+/// Returns `swelkie <subcommand> <directory>`. The directory identifies both the run and its
+/// store; without it the command would open the latest run of the default store.
+#[must_use]
+pub fn for_run(subcommand: &str, directory: &Path) -> String {
+    format!("swelkie {subcommand} {}", quote(directory))
+}
