@@ -139,6 +139,8 @@ pub struct NodeRecord {
 pub struct History {
     /// The nodes.
     pub nodes: Vec<NodeRecord>,
+    /// The nodes that stopped answering clients but still responded to other nodes.
+    pub responsive_to_peers: Vec<usize>,
     /// One per invocation.
     pub operations: Vec<Operation>,
     /// Indices into `operations` in the order of completion. Views are relative

@@ -5,6 +5,9 @@
 //! reply time-outs break its promise, unless a fault or the harness had a hand in it
 //! ([`Cause::touched`](crate::Cause::touched)). With fewer nobody knows.
 //!
+//! A node that [still responds to its peers](History::responsive_to_peers) does not hang. It is
+//! `unavailable`, which is UNKNOWN: a correct consensus protocol may fail to elect a leader.
+//!
 //! ```text
 //!   n0  |--read--|ok   |--add ····· time-out|--read ····· time-out|--read ····· time-out| the end
 //!                      └ silent since then: 3 requests over 3 time-outs
@@ -16,6 +19,8 @@ use swelkie_text::{excerpt, short};
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::verdict::{Anomaly, Validity, Verdict};
 
+/// The kinds of anomaly that report a node that does not answer.
+pub const KINDS: [&str; 3] = ["silent", "unavailable", "no-final-read"];
 /// So many unanswered requests show that a node hangs.
 pub const REQUESTS: usize = 3;
 const TIMEOUTS: Nanos = 2;
@@ -88,7 +93,11 @@ pub(crate) fn blame(history: &History, final_reads: bool, verdict: &mut Verdict)
     let judged = || (0..nodes.len()).filter(|&node| history.nodes[node].judged);
     for node in judged().filter(|&node| !nodes[node].served) {
         let last = &nodes[node];
-        let (validity, anomaly) = if is_silent(history, &last.unanswered) {
+        let responsive = history.responsive_to_peers.contains(&node);
+        let is_silent = is_silent(history, &last.unanswered);
+        let (validity, anomaly) = if is_silent && responsive {
+            (Validity::Unknown, unavailable(history, node, last))
+        } else if is_silent {
             (Validity::Invalid, silent(history, last))
         } else if final_reads {
             (Validity::Unknown, no_final_read(history, node, last))
@@ -140,6 +149,20 @@ fn silent(history: &History, last: &LastRequests) -> Anomaly {
     );
     let shown_by = last.unanswered.iter().copied().take(crate::EVIDENCE);
     Anomaly::new("silent", story).when(since).shown_by(shown_by)
+}
+
+fn unavailable(history: &History, node: usize, last: &LastRequests) -> Anomaly {
+    let since = history.operations[last.unanswered[0]].invoked;
+    let text = format!(
+        "{} is unavailable: it left {} requests unanswered from {} to the end of recovery, but still responded to its peers. It may be waiting for a leader or a quorum; try a longer --recovery or a lower --latency",
+        history.nodes[node].name,
+        last.unanswered.len(),
+        moment(since)
+    );
+    let evidence = last.unanswered.iter().copied().take(crate::EVIDENCE);
+    Anomaly::new("unavailable", text)
+        .when(since)
+        .shown_by(evidence)
 }
 
 fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly {

@@ -208,6 +208,7 @@ impl Story {
                 .collect(),
             completions,
             elements: self.elements.clone(),
+            ..History::default()
         }
     }
 

@@ -329,7 +329,11 @@ impl Workload for Kafka {
             "poll" => {
                 let shown = shown(&operation.output);
                 if let Some(reader) = self.readers.get_mut(&operation.node) {
-                    reader.1 = !shown.is_empty();
+                    *reader = (process, !shown.is_empty());
+                    // After an indefinite error, a new process retries the final poll.
+                    if let Some(((_, start),)) = parse::<((&str, Offsets),)>(&operation.input) {
+                        self.clients.entry(process).or_insert(start);
+                    }
                 }
                 for (key, offsets) in shown {
                     let last = offsets.iter().max().copied().unwrap_or(0);

@@ -87,6 +87,8 @@ pub struct TracedReport {
     /// What may be otherwise in a repetition, who was slowed down, and why something that a node wrote to
     /// stderr is not in its log.
     pub warnings: Vec<String>,
+    /// The first panic in the stderr of each node's last incarnation.
+    pub panics: Vec<Option<String>>,
 }
 
 struct Driver<'a> {
@@ -284,7 +286,12 @@ impl Driver<'_> {
                 }
             }
             Output::Pause { node } => self.nodes[node].paused = true,
-            Output::Resume { node } => self.nodes[node].paused = false,
+            Output::Resume { node } => {
+                self.nodes[node].paused = false;
+                if let Some(process) = &mut self.nodes[node].process {
+                    process.woken |= self.tracer.continue_stopped(process.number);
+                }
+            }
             Output::Finished => {}
         }
         Ok(())
@@ -404,15 +411,12 @@ impl Driver<'_> {
 
     fn kill(&mut self, node: usize, power: bool) -> Result<(), Error> {
         if let Some(process) = self.nodes[node].process.take() {
-            match power {
-                true => {
-                    let lost = self.tracer.lose_power(process.number);
-                    let data = &self.nodes[node].home.data;
-                    lost.map_err(|error| {
-                        Error::at("taking what was not synced from", data, error)
-                    })?;
-                }
-                false => self.tracer.kill(process.number),
+            self.tracer.kill(process.number);
+            if power {
+                let data = &self.nodes[node].home.data;
+                make_data_dir(data, true)
+                    .and_then(|()| self.tracer.restore_synced(process.number))
+                    .map_err(|error| Error::at("restoring the synced files in", data, error))?;
             }
             self.hear_stderr(node, process.number);
             // What it wrote in its last moment was written.
@@ -456,15 +460,28 @@ impl Driver<'_> {
         }
         let by_us = process.ended_by_us;
         self.hand_in(node, process, exit, by_us);
-        let endless = match ran {
-            Halt::Spins => {
-                "computed for seconds without waiting for anything: a loop that never ends?"
-            }
-            Halt::Swells => "has more than 2 GiB of memory: does it keep what it no longer needs?",
+        let name = &self.nodes[node].home.name;
+        let input = match ran {
             Halt::Waits | Halt::Interrupted => return Ok(()),
+            Halt::Spins => Input::Endless {
+                story: format!("{name} computed for seconds without waiting for anything: a loop that never ends?"),
+            },
+            Halt::Swells => Input::Endless {
+                story: format!("{name} has more than 2 GiB of memory: does it keep what it no longer needs?"),
+            },
+            Halt::BusyWaits => Input::SimulatorLimit {
+                node,
+                reason: "a thread ran for seconds without blocking. It may be busy-waiting for another thread, a timer or a message, which the simulator holds back while the thread runs".to_owned(),
+            },
+            Halt::Blocked { call } => Input::SimulatorLimit {
+                node,
+                reason: format!(
+                    "a thread is blocked in a system call{}, waiting for an event that the simulator does not model",
+                    call.map_or_else(String::new, |call| format!(" (`{call}`)"))
+                ),
+            },
         };
-        let story = format!("{} {endless}", self.nodes[node].home.name);
-        self.engine.handle(self.now, Input::Endless { story });
+        self.engine.handle(self.now, input);
         Ok(())
     }
 
@@ -589,6 +606,12 @@ impl Driver<'_> {
 
     /// Ends the nodes: their stdin first, then a moment to end by themselves.
     fn finish(mut self) -> Result<TracedReport, Error> {
+        // Collected first, because many nodes panic when their stdin closes.
+        let panics = self
+            .nodes
+            .iter()
+            .map(|node| node.home.stderr.first_panic())
+            .collect();
         let end = self.now + FAREWELL;
         let mut patience = PATIENCE;
         for node in 0..self.nodes.len() {
@@ -627,7 +650,7 @@ impl Driver<'_> {
             let times = counted(times, "time", "times");
             format!("the same seed may give something else another time: {what} ({times})")
         });
-        let processors = swelkie_tracer::processors(self.settings.explore);
+        let processors = swelkie_tracer::PROCESSORS;
         let endless: Vec<&str> = (self.endless.iter())
             .map(|&node| self.nodes[node].home.name.as_str())
             .collect();
@@ -638,6 +661,7 @@ impl Driver<'_> {
             )
         });
         Ok(TracedReport {
+            panics,
             time: VirtualTime { level, processors },
             warnings: disturbed.chain(slowed).chain(self.unlogged).collect(),
         })

@@ -16,7 +16,7 @@ use swelkie_nodes::{Body, NodeId, Time};
 use swelkie_text::excerpt;
 
 use super::fleet::NodeStatus;
-use super::{DropReason, Ended, Engine, Offence, Output, Payload, wire};
+use super::{DropReason, Ended, Engine, Offence, Output, Payload, PeerMonitor, wire};
 
 impl Engine {
     /// A node wrote a line.
@@ -96,6 +96,9 @@ impl Engine {
         self.next_message += 1;
         let size = letter.body.len();
         self.traffic.sent(src, dest, size);
+        if let Some(monitor) = self.monitor(src, dest) {
+            monitor.on_send(now, dest.index(), &letter.body);
+        }
         if let Some(watch) = &mut self.storm
             && self.directory.role(src) == Role::Node
         {
@@ -136,6 +139,13 @@ impl Engine {
             }
         }
         self.look_for_storm(now);
+    }
+
+    /// Returns the monitor of `node`, if it has one and `peer` is another node.
+    #[inline(always)]
+    fn monitor(&mut self, node: Endpoint, peer: Endpoint) -> Option<&mut PeerMonitor> {
+        let monitor = self.monitors.get_mut(&node.index())?;
+        (peer != node && self.directory.role(peer) == Role::Node).then_some(monitor)
     }
 
     /// Looks at what is on its way to nodes, each time there is twice as much.
@@ -268,6 +278,9 @@ impl Engine {
             .delivered(packet.src, packet.dest, now.nanos() - due.nanos());
         let ends = (packet.src, packet.dest);
         let letter = packet.payload;
+        if let Some(monitor) = self.monitor(packet.dest, packet.src) {
+            monitor.on_receive(now, packet.src.index(), &letter.body);
+        }
         let sighting = match (&mut self.storm, self.directory.role(packet.src)) {
             (Some(watch), Role::Node) => watch.heard(now, ends, &letter.body),
             (Some(watch), Role::Client) => {

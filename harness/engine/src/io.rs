@@ -118,6 +118,13 @@ pub enum Input {
         /// Who does what.
         story: String,
     },
+    /// The simulator cannot run a node any further: end the run without blaming the node.
+    SimulatorLimit {
+        /// The node's index.
+        node: usize,
+        /// The behaviour that cannot be simulated.
+        reason: String,
+    },
     /// A node never comes to rest, for which there may be a good reason: end the run if it is a
     /// [storm](crate::storm).
     Restless,

@@ -34,13 +34,14 @@ mod operations;
 mod outcome;
 mod recovery;
 mod reply;
+mod responsiveness;
 pub mod services;
 mod startup;
 pub mod storm;
 mod traffic;
 mod wire;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use swelkie_checkers::{History, NodeRecord};
 use swelkie_network::{Network, NetworkSettings, Packet};
@@ -52,6 +53,7 @@ use clients::Clients;
 use fleet::Fleet;
 use nemesis::Nemesis;
 use recovery::RecoveryState;
+use responsiveness::PeerMonitor;
 use startup::Control;
 
 pub use conduct::{Conduct, Offence, OffenceRecord};
@@ -102,6 +104,8 @@ pub struct Engine {
     traffic: Traffic,
     /// Looks for storms, where elements spread.
     storm: Option<Watch>,
+    /// A monitor for each node that has answered no client since one timed out.
+    monitors: BTreeMap<usize, PeerMonitor>,
     conduct: Conduct,
     outputs: VecDeque<Output>,
     stage: Stage,
@@ -154,6 +158,7 @@ impl Engine {
             traffic: Traffic::new(layout),
             storm: (config.workload.spreads())
                 .then(|| Watch::new(config.options.storm_limit, layout.nodes)),
+            monitors: BTreeMap::new(),
             conduct: Conduct::default(),
             outputs: VecDeque::new(),
             stage: Stage::Starting,
@@ -196,6 +201,9 @@ impl Engine {
                 self.finish(now, Ended::Overload { story });
             }
             Input::Endless { story } => self.finish(now, Ended::Overload { story }),
+            Input::SimulatorLimit { node, reason } => {
+                self.finish(now, Ended::SimulatorLimit { node, reason });
+            }
             Input::Restless => {
                 if let Some(storm) = self.storm.as_ref().and_then(Watch::rages) {
                     let storm = storm.clone();
@@ -358,6 +366,10 @@ impl Engine {
             (ended, _) => ended,
         };
         self.charge_unfinished(now);
+        let timeout = (self.config.recovery.bound / 2).max(self.config.rpc_timeout);
+        self.monitors
+            .retain(|_, monitor| monitor.is_responsive(now, timeout));
+        self.history.responsive_to_peers = self.monitors.keys().copied().collect();
         self.stage = Stage::Finished;
         self.milestones.end = now;
         self.ended = Some(ended);

@@ -163,7 +163,10 @@ impl Engine {
         let flight = self.clients.slot(slot).flight.as_ref();
         let invoked = flight.map_or(0, |flight| self.history.operations[flight.op].invoked);
         self.served(packet.src, invoked);
+        // The node that was asked may have forwarded the request to the one that replied.
+        self.served(Endpoint(self.clients.slot(slot).node as u32), invoked);
         if kind == "error" {
+            self.note_error_reply(slot);
             self.error_reply(now, slot, packet);
         } else {
             self.good_reply(now, slot, packet, &fields);
@@ -322,6 +325,7 @@ impl Engine {
     fn served(&mut self, node: Endpoint, invoked: u64) {
         if let Some(record) = self.history.nodes.get_mut(node.index()) {
             record.served = record.served.max(invoked);
+            self.monitors.remove(&node.index());
         }
     }
 
@@ -348,6 +352,7 @@ impl Engine {
     pub(super) fn operation_timeout(&mut self, now: Time, slot: usize) {
         let limit = self.config.rpc_timeout;
         let (client, node) = (self.clients.slot(slot).client, self.clients.slot(slot).node);
+        self.monitors.entry(node).or_default();
         let ends = [client, Endpoint(node as u32)];
         let between = |one: &Packet<Payload>| ends.contains(&one.src) && ends.contains(&one.dest);
         let underway = self.network.underway().any(between);

@@ -33,6 +33,13 @@ pub enum Ended {
         /// Who wrote, who did not read, how much.
         story: String,
     },
+    /// The simulator could not run a node any further.
+    SimulatorLimit {
+        /// The node's index.
+        node: usize,
+        /// The behaviour that cannot be simulated.
+        reason: String,
+    },
     /// Nodes answer copies of a message with more of them.
     Storm(StormEvidence),
     /// Somebody ended the process above the nodes, which ends them too.
@@ -55,6 +62,7 @@ impl Ended {
             self,
             Ended::Interrupted { .. }
                 | Ended::Orphaned { .. }
+                | Ended::SimulatorLimit { .. }
                 | Ended::Storm(_)
                 | Ended::Overload { .. }
         )

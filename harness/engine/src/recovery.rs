@@ -13,13 +13,16 @@
 //! may tick every 5 s, or never stop. Rounds that were superseded stay in the history as
 //! [`Phase::Recovery`]; only the judged one counts in statistics.
 //!
-//! Where there is no final read, nodes that left a request unanswered are asked again, until they
-//! answer or it is known that they hang.
+//! A final read that returns an error is retried on its own, within its round.
+//!
+//! In a workload without final reads, nodes that left a request unanswered are asked again until
+//! they answer or recovery ends.
 
 use std::time::Duration;
 
 use swelkie_checkers::{Outcome, Phase, silence};
 use swelkie_nodes::Time;
+use swelkie_workloads::Invocation;
 
 use super::{Ended, Engine, Stage};
 use crate::storm::StormEvidence;
@@ -29,6 +32,8 @@ const FIRST_WAIT: Duration = Duration::from_millis(5);
 const LONGEST_WAIT: Duration = Duration::from_millis(500);
 /// No message is waited for any longer.
 const LONGEST_WAY: Duration = Duration::from_secs(60);
+/// Number of retries that a failed final read gets even after recovery has ended (about 2 s).
+const MIN_RETRIES: u32 = 10;
 
 /// How far recovery has come.
 #[derive(Debug, Default)]
@@ -45,6 +50,14 @@ pub struct RecoveryState {
     /// How many steps of the workload's final phase it has taken.
     step: usize,
     open: bool,
+    /// Start time of the current round.
+    began: Time,
+    /// Reads of the current step that returned an error, by operation index.
+    failed: Vec<(usize, Invocation)>,
+    /// Number of retries since the last step without errors.
+    retries: u32,
+    /// Whether the current round has retried a read.
+    delayed: bool,
 }
 
 impl RecoveryState {
@@ -98,16 +111,72 @@ impl Engine {
         self.config.workload.final_invocation(0, 0).is_some()
     }
 
-    /// Reads every node once.
+    /// Retries the failed reads of the current round, or starts a new round.
     pub(super) fn recovery_round(&mut self, now: Time) {
+        self.recovery.next_round = None;
+        self.recovery.open = true;
+        if !self.recovery.failed.is_empty() {
+            return self.retry_failed(now);
+        }
         for op in std::mem::take(&mut self.recovery.round) {
             self.history.operations[op].phase = Phase::Recovery;
         }
         self.recovery.rounds += 1;
-        self.recovery.next_round = None;
-        self.recovery.open = true;
+        self.recovery.began = now;
+        self.recovery.retries = 0;
+        self.recovery.delayed = false;
         self.recovery.step = 0;
         self.take_step(now);
+    }
+
+    /// Marks the operation of client `slot` for a retry, if it is a final read.
+    pub(super) fn note_error_reply(&mut self, slot: usize) {
+        if self.stage == Stage::Recovering
+            && self.has_final_phase()
+            && let Some(flight) = &self.clients.slot(slot).flight
+            // An error in a follow-up request does not fail the read.
+            && flight.answer.is_none()
+        {
+            self.recovery
+                .failed
+                .push((flight.op, flight.invocation.clone()));
+        }
+    }
+
+    /// Schedules a retry of the failed reads, with exponential backoff. Returns whether it did.
+    fn schedule_retry(&mut self, now: Time) -> bool {
+        let state = &mut self.recovery;
+        if state.failed.is_empty() {
+            state.retries = 0;
+            return false;
+        }
+        // A fixed recovery starts reading at the bound, and retries for the same time again.
+        let recovery = self.config.recovery;
+        let deadline = if recovery.fixed {
+            state.bound + recovery.bound
+        } else {
+            state.bound
+        };
+        if now >= deadline && state.retries >= MIN_RETRIES {
+            state.failed.clear();
+            return false;
+        }
+        let backoff = FIRST_WAIT * 2_u32.saturating_pow(state.retries);
+        state.next_round = Some(now + backoff.min(LONGEST_WAIT));
+        state.retries += 1;
+        state.delayed = true;
+        state.open = false;
+        true
+    }
+
+    fn retry_failed(&mut self, now: Time) {
+        for (op, invocation) in std::mem::take(&mut self.recovery.failed) {
+            let failed = &mut self.history.operations[op];
+            failed.phase = Phase::Recovery;
+            let slot = self.recovery.readers[failed.node];
+            let retry = self.invoke(now, slot, invocation, Phase::Final);
+            self.recovery.round.push(retry);
+        }
     }
 
     /// Asks every node for the next thing; says whether there was one.
@@ -142,7 +211,7 @@ impl Engine {
 
     /// Judges the round when its last read has completed.
     pub(super) fn maybe_finish_round(&mut self, now: Time) {
-        if !self.recovery.open || !self.clients.idle() {
+        if !self.recovery.open || !self.clients.idle() || self.schedule_retry(now) {
             return;
         }
         while self.take_step(now) {
@@ -154,15 +223,16 @@ impl Engine {
         if !self.has_final_phase() {
             // The first request may still have met the end of a fault.
             let asked_enough = self.recovery.rounds as usize > silence::REQUESTS;
-            let answered = !silence::is_open(&self.history);
+            let conclusive = asked_enough || !silence::is_open(&self.history);
+            let answered = self.to_be_asked().is_empty();
             if answered {
                 self.milestones.recovered = Some(now);
                 self.traffic.at_recovery = self.traffic.servers;
             }
-            if asked_enough || answered {
+            if answered || (conclusive && now >= self.recovery.bound) {
                 self.finish(now, Ended::Complete);
             } else {
-                self.recovery.next_round = Some(now);
+                self.recovery.next_round = Some(now.max(self.recovery.began + FIRST_WAIT));
             }
             return;
         }
@@ -178,7 +248,9 @@ impl Engine {
             .recovered
             .map_or(Time::MAX, |since| since + self.config.agreement);
         let last_round = lasts.min(self.recovery.bound);
-        if last_round <= now {
+        // Reads from before the retries are too old to show the state at the bound.
+        let outdated = lasts > now && self.recovery.delayed && self.recovery.began < last_round;
+        if last_round <= now && !outdated {
             self.finish(now, Ended::Complete);
             return;
         }
@@ -186,7 +258,7 @@ impl Engine {
             self.recovery.wait = self.recovery.wait.min(LONGEST_WAIT);
         }
         let next = now + self.recovery.wait;
-        self.recovery.next_round = Some(next.min(last_round));
+        self.recovery.next_round = Some(next.min(last_round).max(now));
         self.recovery.wait *= 2;
     }
 }

@@ -307,6 +307,7 @@ impl Engine {
     fn up(&mut self, now: Time, node: usize) {
         self.fleet.set_life(node, NodeStatus::Up);
         self.history.nodes[node].served = now.nanos();
+        self.monitors.remove(&node);
         if self.stage != Stage::Starting {
             self.fleet.node_mut(node).touched = Some(now);
             self.nemesis.note_restarted(node);

@@ -14,7 +14,8 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::{self, Availability};
 use swelkie_checkers::{
-    Anomaly, Figure, Figures, Outcome as Completion, Phase, Validity, Verdict, coverage, stats,
+    Anomaly, Figure, Figures, Outcome as Completion, Phase, Validity, Verdict, coverage, silence,
+    stats,
 };
 use swelkie_engine::{Absence, Ended, FinishedRun, OffenceRecord};
 use swelkie_network::Role;
@@ -31,6 +32,8 @@ pub use copies::Copies;
 
 /// The kind of a storm's anomaly.
 const STORM: &str = "storm";
+/// The kind of anomaly that reports [`Ended::SimulatorLimit`].
+pub const SIMULATOR_LIMIT: &str = "simulator-limit";
 
 /// What is asked of a run beyond its workload's promises.
 #[derive(Clone, Debug, Default)]
@@ -75,6 +78,8 @@ pub struct JournalFacts {
     pub requests: Requests,
     /// Every copy of what a storm sent on and on.
     pub storm: Option<Copies>,
+    /// The first panic in each node's stderr, by node index.
+    pub panics: Vec<Option<String>>,
     /// What the reader of any of these should know.
     pub warnings: Vec<String>,
 }
@@ -108,7 +113,7 @@ pub fn judge(
     }
     traffic(outcome, &mut verdict.figures);
     times(outcome, &mut verdict.figures);
-    let spread = spread(&verdict);
+    let mut spread = spread(&verdict);
     let propagation = spread.propagation.as_ref();
     if let Some(propagation) = propagation {
         let prefix = outcome.workload.name();
@@ -125,7 +130,13 @@ pub fn judge(
     {
         anomaly.text = storm::story(outcome, sighting, Some(copies));
     }
-    if operated && !interrupted && !matches!(outcome.ended, Ended::Orphaned { .. }) {
+    if operated
+        && !interrupted
+        && !matches!(
+            outcome.ended,
+            Ended::Orphaned { .. } | Ended::SimulatorLimit { .. }
+        )
+    {
         for assertion in &demands.assertions {
             if let Err(mut anomaly) = assertion.evaluate(&verdict.figures) {
                 let cost = propagation
@@ -140,6 +151,18 @@ pub fn judge(
     for anomaly in &mut verdict.anomalies {
         if let Some(node) = anomaly.node {
             anomaly.node_name = Some(outcome.nodes[node].to_string());
+            if silence::KINDS.contains(&&*anomaly.kind)
+                && let Some(Some(panic)) = spread.panics.get(node)
+            {
+                anomaly
+                    .text
+                    .push_str(". The first panic or traceback in its stderr:");
+                for line in printable(&panic.replace('\t', "    ")).lines() {
+                    let _ = write!(anomaly.text, "\n  {line}");
+                }
+                // The thread that sent an unanswered request may be dead rather than waiting.
+                spread.requests.waits.remove(outcome.nodes[node].as_str());
+            }
         }
     }
     let records = Records {
@@ -241,6 +264,14 @@ fn ending(outcome: &FinishedRun) -> Verdict {
         }
         Ended::Overload { story } => {
             verdict.blame(Validity::Invalid, Anomaly::new("overload", story.clone()));
+        }
+        Ended::SimulatorLimit { node, reason } => {
+            let (name, at) = (&outcome.nodes[*node], outcome.milestones.end);
+            let text = format!("{name} cannot be simulated beyond {at}: {reason}");
+            let mut anomaly = Anomaly::new(SIMULATOR_LIMIT, text);
+            anomaly.node = Some(*node);
+            anomaly.at = Some(at.nanos());
+            verdict.blame(Validity::Unknown, anomaly);
         }
         Ended::Storm(sighting) => {
             let mut anomaly = Anomaly::new(STORM, storm::story(outcome, sighting, None));

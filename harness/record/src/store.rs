@@ -27,6 +27,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Cursor, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -337,9 +338,36 @@ fn remove_records(directory: &Path) -> io::Result<()> {
         gone(fs::remove_file(directory.join(name)), name)?;
     }
     for name in ["nodes", "shared"] {
-        gone(fs::remove_dir_all(directory.join(name)), name)?;
+        gone(remove_tree(&directory.join(name)), name)?;
     }
     Ok(())
+}
+
+/// Removes a directory tree in which a node may have write-protected directories.
+///
+/// # Errors
+/// Returns the errors of [`fs::remove_dir_all`].
+pub fn remove_tree(root: &Path) -> io::Result<()> {
+    let mut pending = vec![root.to_owned()];
+    while let Some(path) = pending.pop() {
+        if restore_access(&path)
+            && let Ok(entries) = fs::read_dir(path)
+        {
+            pending.extend(entries.flatten().map(|entry| entry.path()));
+        }
+    }
+    fs::remove_dir_all(root)
+}
+
+/// Gives the owner full access to a directory, without following a symbolic link.
+/// Returns whether `path` is now an accessible directory.
+pub fn restore_access(path: &Path) -> bool {
+    const OWNER: u32 = 0o700;
+    path.symlink_metadata().is_ok_and(|metadata| {
+        let mode = metadata.permissions().mode();
+        let grant = || fs::set_permissions(path, fs::Permissions::from_mode(mode | OWNER));
+        metadata.is_dir() && (mode & OWNER == OWNER || grant().is_ok())
+    })
 }
 
 /// Makes `parent/name`, or `parent/name-2` and so on if it exists.

@@ -155,9 +155,17 @@ impl Plan {
         let driven = driven?;
         let outcome = engine.into_outcome();
         let (traced, untraced) = put_together(driven.trace, &outcome, &store);
-        let judgement = judge(&outcome, &self.demands, |verdict| {
-            spread(&outcome, verdict, &options, &store)
+        let mut judgement = judge(&outcome, &self.demands, |verdict| JournalFacts {
+            panics: driven.panics,
+            ..spread(&outcome, verdict, &options, &store)
         });
+        for anomaly in &mut judgement.verdict.anomalies {
+            if anomaly.kind == judge::SIMULATOR_LIMIT
+                && let Some(command) = live_command(&begun.run.command)
+            {
+                anomaly.text += &format!("\nhelp: run the test live:\n$ {command}");
+            }
+        }
         let kept = options.keep.keeps(judgement.exit_status);
         store.settle(kept)?;
         let happened = |fault: usize| describe(&outcome.faults[fault]);
@@ -217,6 +225,31 @@ impl Plan {
         }
         Ok(report)
     }
+}
+
+/// Returns `command` without the flags and random faults that require simulation.
+fn live_command(command: &str) -> Option<String> {
+    let mut words = shlex::split(command)?.into_iter();
+    let mut live = vec![words.next()?];
+    while let Some(word) = words.next() {
+        let (flag, value) = word.split_once('=').unzip();
+        match flag.unwrap_or(&word) {
+            "--sim" | "--explore" => {}
+            "--nemesis" => {
+                let kinds = value.map(str::to_owned).or_else(|| words.next())?;
+                let kinds: Vec<&str> = kinds
+                    .split(',')
+                    .filter(|kind| !["power", "clock"].contains(kind))
+                    .collect();
+                if !kinds.is_empty() {
+                    live.extend(["--nemesis".to_owned(), kinds.join(",")]);
+                }
+            }
+            "--" => live.extend([word].into_iter().chain(words.by_ref())),
+            _ => live.push(word),
+        }
+    }
+    shlex::try_join(live.iter().map(String::as_str)).ok()
 }
 
 /// Says so if there were as many operations as a run may have before its time was over.
@@ -302,6 +335,7 @@ fn simulate(
 struct DriverReport {
     trace: Option<Trace>,
     time: Option<VirtualTime>,
+    panics: Vec<Option<String>>,
     warnings: Vec<String>,
 }
 
@@ -356,6 +390,7 @@ fn live(
         return Ok(DriverReport {
             trace: None,
             time: Some(report.time),
+            panics: report.panics,
             warnings: report.warnings,
         });
     }
@@ -363,6 +398,7 @@ fn live(
     Ok(DriverReport {
         trace,
         time: None,
+        panics: report.panics,
         warnings: report.unlogged.into_iter().collect(),
     })
 }

@@ -31,6 +31,8 @@ mod serve;
 mod show;
 mod shrink;
 mod simulation;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod simulator_limits;
 mod spelling;
 mod storms;
 mod strategies;
@@ -38,4 +40,5 @@ mod suites;
 mod thresholds;
 mod traces;
 mod transactions;
+mod unresponsive;
 mod virtual_time;

@@ -56,7 +56,10 @@ impl Tracer {
     pub fn kill(&mut self, _: usize) {
         match self.0 {}
     }
-    pub fn lose_power(&mut self, _: usize) -> io::Result<()> {
+    pub fn continue_stopped(&mut self, _: usize) -> bool {
+        match self.0 {}
+    }
+    pub fn restore_synced(&mut self, _: usize) -> io::Result<()> {
         match self.0 {}
     }
     pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> (Halt, u64) {

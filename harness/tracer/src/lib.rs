@@ -55,8 +55,16 @@ pub struct Start {
 pub enum Halt {
     /// It waits, or has ended.
     Waits,
-    /// It has computed for seconds without waiting or looking at the clock.
+    /// The node has computed for seconds, and nothing outside the loop could end it.
     Spins,
+    /// A thread keeps running in a loop that another thread, a timer or input could end. The tracer
+    /// cannot tell how much virtual time the loop should take.
+    BusyWaits,
+    /// A thread keeps blocking in a system call that the tracer does not model.
+    Blocked {
+        /// The name of the system call, if known.
+        call: Option<&'static str>,
+    },
     /// It uses ever more memory.
     Swells,
     /// The caller did not want to wait for it.
@@ -77,11 +85,5 @@ pub const MACHINES_NUMBERS: &str = "programs see the machine's process numbers";
 /// Another one: the system does not let their memory be laid out in the same way each time.
 const RANDOM_ADDRESSES: &str = "programs get other addresses each time";
 
-/// How many processors the machine has that programs see.
-const PROCESSORS: u32 = 4;
-
-/// How many of them a program may use: all if races are looked for, so that it starts threads.
-#[must_use]
-pub fn processors(explore: bool) -> u32 {
-    if explore { PROCESSORS } else { 1 }
-}
+/// The number of CPUs that programs see on every host. Runtimes size their thread pools by it.
+pub const PROCESSORS: u32 = 4;

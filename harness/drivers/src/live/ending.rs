@@ -17,6 +17,12 @@ impl<C: Core> Driver<'_, C> {
     /// Ends the nodes. What they still write to stdout is nobody's; their stderr is logged.
     pub(super) fn finish(&mut self) -> Result<LiveReport, Error> {
         let finished = self.clock.now();
+        // Collected first, because many nodes panic when their stdin closes.
+        let panics = self
+            .nodes
+            .iter()
+            .map(|node| node.home.stderr.first_panic())
+            .collect();
         self.close_stdins()?;
         let kill_at = finished + FAREWELL;
         let mut ready = Vec::new();
@@ -42,6 +48,7 @@ impl<C: Core> Driver<'_, C> {
         Ok(LiveReport {
             finished,
             survivors,
+            panics,
             unlogged: self.unlogged.take(),
         })
     }

@@ -85,6 +85,8 @@ pub struct LiveReport {
     pub survivors: Vec<usize>,
     /// Why something that a node wrote to stderr is not in its log, the first time.
     pub unlogged: Option<String>,
+    /// The first panic in the stderr of each node's last incarnation.
+    pub panics: Vec<Option<String>>,
 }
 
 /// Runs the engine with real processes until it is [`Output::Finished`]; when it

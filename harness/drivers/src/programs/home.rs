@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use swelkie_nodes::NodeId;
+use swelkie_record::store::{remove_tree, restore_access};
 
 use super::stderr::StderrLog;
 use super::{Error, NodeSettings, ProgramSettings, dest_field};
@@ -41,11 +42,14 @@ pub(crate) fn open_homes(settings: &ProgramSettings) -> Result<(Vec<Home>, PathB
     Ok((homes?, shared))
 }
 
-/// Makes a node's data directory, emptied if `wipe`. What cannot be deleted (a node may
-/// have forbidden it) is moved aside, where the node does not look.
+/// Creates a node's data directory, emptied if `wipe`. An earlier incarnation may have deleted,
+/// replaced or write-protected the directory. Anything that cannot be deleted is moved aside.
 pub(crate) fn make_data_dir(data: &Path, wipe: bool) -> io::Result<()> {
-    if wipe {
-        match fs::remove_dir_all(data) {
+    for directory in data.parent().into_iter().chain([data]) {
+        restore_access(directory);
+    }
+    if wipe || !data.is_dir() {
+        match remove_tree(data) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 let mut aside = (1..).map(|turn| data.with_extension(format!("wiped-{turn}")));
                 let free = aside.find(|path| path.symlink_metadata().is_err());

@@ -5,6 +5,7 @@ mod command;
 mod home;
 mod last_words;
 mod lines;
+mod panics;
 mod stderr;
 mod wire;
 

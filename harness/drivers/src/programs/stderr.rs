@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use swelkie_text::uncoloured;
 
 use super::last_words::{last_words, shorten};
+use super::panics::PanicFinder;
 
 /// How much of it is kept at least, for evidence.
 const TAIL: usize = 32 << 10;
@@ -21,6 +22,7 @@ pub(crate) struct StderrLog {
     /// How many more bytes the file takes.
     room: u64,
     tail: Vec<u8>,
+    panic: PanicFinder,
     /// The line under way, for the hook.
     line: Vec<u8>,
 }
@@ -35,6 +37,7 @@ impl StderrLog {
             path,
             room: if kept { LONGEST } else { 0 },
             tail: Vec::new(),
+            panic: PanicFinder::default(),
             line: Vec::new(),
         })
     }
@@ -46,11 +49,13 @@ impl StderrLog {
     /// The node starts anew: the evidence is that life's alone.
     pub(crate) fn begin_life(&mut self) {
         self.tail.clear();
+        self.panic = PanicFinder::default();
     }
 
     /// Appends to the log. The file is opened for each chunk: a thousand
     /// logs held open would be a thousand descriptors.
     pub(crate) fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
+        self.panic.feed(chunk);
         self.tail.extend_from_slice(chunk);
         // To move it for each chunk would cost more than to read the chunk.
         if self.tail.len() > 2 * TAIL {
@@ -89,6 +94,11 @@ impl StderrLog {
             hook(&self.line);
             self.line.clear();
         }
+    }
+
+    /// Returns the first panic or stack trace of this incarnation.
+    pub(crate) fn first_panic(&self) -> Option<String> {
+        self.panic.excerpt()
     }
 
     /// What this life said in the end, in a few lines.

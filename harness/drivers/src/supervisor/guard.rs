@@ -4,7 +4,6 @@
 //! A keeper that was stopped goes on at once. What a keeper leaves behind when somebody
 //! kills it falls to the guard, which is the next sub-reaper above, and is killed.
 
-use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
@@ -49,7 +48,7 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     }
     if let Some(scratch) = scratch {
         // What a node has made undeletable is not worth a failure.
-        let _ = fs::remove_dir_all(scratch);
+        let _ = swelkie_record::store::remove_tree(&scratch);
     }
     Ok(status)
 }

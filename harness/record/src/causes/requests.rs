@@ -114,6 +114,10 @@ struct RequestReader {
     /// By sender and number: requests without an answer so far, since their sender answered
     /// a client last.
     open: BTreeMap<String, BTreeMap<i64, OpenRequest>>,
+    /// Message types that were still unanswered when their sender served a client.
+    not_awaited: FxHashSet<String>,
+    /// Message types that were answered before their sender served another client.
+    awaited: FxHashSet<String>,
     /// By service and key.
     cells: FxHashMap<(String, String), StoredValue>,
     /// By sender and number: the key that is read; the key and value that would be set.
@@ -151,7 +155,10 @@ impl Requests {
                         (true, true) => reader.sent(record.at, record.id, message),
                         // Who answers clients does not wait for anything.
                         (true, false) => {
-                            reader.open.remove(&*message.src);
+                            let open = reader.open.remove(&*message.src).unwrap_or_default();
+                            reader
+                                .not_awaited
+                                .extend(open.into_values().map(|request| request.kind));
                         }
                         (false, _) => {}
                     }
@@ -268,7 +275,8 @@ impl RequestReader {
         if let Some(number) = flight.in_reply_to {
             let asked = (flight.dest, number);
             if let Some(waits) = self.open.get_mut(&asked.0) {
-                waits.remove(&number);
+                self.awaited
+                    .extend(waits.remove(&number).map(|request| request.kind));
             }
             if let Some((key, value)) = self.changes.remove(&asked)
                 && let Some(cell) = self.cells.get_mut(&(flight.src.clone(), key))
@@ -345,8 +353,18 @@ impl RequestReader {
     }
 
     fn finish(mut self) -> Requests {
+        // A `msg_id` alone does not prove that the sender waits for a reply.
+        let may_block = |request: &OpenRequest| {
+            self.awaited.contains(&request.kind) || !self.not_awaited.contains(&request.kind)
+        };
         let first = |(node, waits): (String, BTreeMap<i64, OpenRequest>)| {
-            Some((node, waits.into_values().min_by_key(|wait| wait.at)?))
+            Some((
+                node,
+                waits
+                    .into_values()
+                    .filter(may_block)
+                    .min_by_key(|wait| wait.at)?,
+            ))
         };
         self.found.waits = self.open.into_iter().filter_map(first).insert_all();
         self.found

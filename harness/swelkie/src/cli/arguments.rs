@@ -258,7 +258,7 @@ pub struct VerdictFlags {
     /// How long they must then agree [default: 2s; --sim: all of --recovery]
     #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = values::seconds)]
     pub agreement: Option<Duration>,
-    /// Waits all of --recovery and reads once, as the reference does
+    /// Wait all of --recovery, then read once, as Maelstrom does; retry errors
     #[arg(long)]
     pub recovery_fixed: bool,
 }

@@ -237,7 +237,7 @@ fn surround(
     arguments: &ReplayArguments,
 ) -> Result<(), Failure> {
     let data = std::path::absolute(arguments.run.join("replay").join(&arguments.node))?;
-    match fs::remove_dir_all(&data) {
+    match swelkie_record::store::remove_tree(&data) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
         _ => fs::create_dir_all(&data)?,
     }

@@ -175,9 +175,26 @@ fn judged(files: &Files) -> BTreeSet<usize> {
     let invoked = || files.lines.iter().filter(|line| line.kind == "invoke");
     let last_round = rounds(files).last().copied();
     let judged = invoked().filter(|line| !line.recovery || Some(line.time) >= last_round);
+    let retried: BTreeSet<usize> = retries(files).into_values().collect();
     judged
         .map(|line| line.op.expect("operations are numbered"))
+        .filter(|op| !retried.contains(op))
         .collect()
+}
+
+/// Maps each retry of a final read to the operation that returned an error.
+fn retries(files: &Files) -> BTreeMap<usize, usize> {
+    let (mut previous, mut retries) = (BTreeMap::new(), BTreeMap::new());
+    for line in files.lines.iter().filter(|line| line.recovery) {
+        if let Some(failed) = previous.insert(&line.node, line)
+            && let Some((error, _)) = &failed.error
+            && !["timeout", "node-down", "malformed-reply"].contains(&error.as_str())
+            && (&failed.f, &failed.value) == (&line.f, &line.value)
+        {
+            retries.extend(line.op.zip(failed.op));
+        }
+    }
+    retries
 }
 
 /// When rounds of final reads began. Polls only go on with one, and so do transactions that ask
@@ -188,7 +205,9 @@ fn rounds(files: &Files) -> BTreeSet<u64> {
     let first: Vec<_> = (asked().filter(|line| Some(line.time) == first))
         .map(|line| &line.value)
         .collect();
+    let retries = retries(files);
     let begins = |line: &&Line| match &*line.f {
+        _ if line.op.is_some_and(|op| retries.contains_key(&op)) => false,
         "poll" => false,
         "txn" => first.contains(&&line.value),
         _ => true,

@@ -157,6 +157,11 @@ impl Call {
         self.registers.argument(index)
     }
 
+    /// Returns whether the call writes to a standard stream. Such output is charged by the line.
+    pub(crate) fn is_output(&self) -> bool {
+        [SYS_write, SYS_writev].contains(&self.registers.call()) && self.number(0) <= STDERR_FILENO
+    }
+
     /// For people: `openat("/etc/hosts", 0x0)`
     pub(crate) fn told(&self, name: &str) -> String {
         let [first, second, third] = [0, 1, 2].map(|index| self.argument(index));

@@ -79,6 +79,18 @@ impl Circle {
     }
 }
 
+/// Single-steps a thread and returns whether it soon makes a system call that is not intercepted.
+/// Returns any other event of the thread as the error.
+pub(crate) fn makes_system_calls(tid: Tid) -> Result<bool, StopReason> {
+    for _ in 0..LONGEST {
+        if sys::registers(tid).call() >= 0 {
+            return Ok(true);
+        }
+        step(tid)?;
+    }
+    Ok(false)
+}
+
 fn step(tid: Tid) -> Result<(), StopReason> {
     sys::go_on(tid, Until::Step, 0);
     match sys::wait_only(tid) {

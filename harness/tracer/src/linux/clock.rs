@@ -124,6 +124,11 @@ impl Clock {
         self.free = Clock::FREE_LATER;
     }
 
+    /// Returns whether the node has written to stdout.
+    pub(crate) fn has_started(&self) -> bool {
+        self.free == Clock::FREE_LATER
+    }
+
     /// A client asked for something, here or elsewhere: what follows has an end.
     pub(crate) fn request(&mut self, bytes: usize) {
         let more = Clock::BYTE * bytes.saturating_sub(Clock::USUAL) as i64;

@@ -95,15 +95,20 @@ impl Disk {
         for (path, named) in &self.names {
             if let Named::File(identity, _) = named {
                 self.contents
-                    .insert(*identity, Content::read(&File::open(path)?)?);
+                    .insert(*identity, Content::read(&open(path)?)?);
             }
         }
         Ok(())
     }
 
     fn keep_names(&mut self) -> io::Result<()> {
-        self.names.clear();
-        let mut open = vec![self.directory.clone()];
+        let mut names = BTreeMap::new();
+        // The node may have deleted its directory, or replaced it.
+        let exists = self
+            .directory
+            .symlink_metadata()
+            .is_ok_and(|root| root.is_dir());
+        let mut open = Vec::from_iter(exists.then(|| self.directory.clone()));
         let mut files = FxHashSet::default();
         while let Some(directory) = open.pop() {
             for entry in fs::read_dir(directory)? {
@@ -120,24 +125,17 @@ impl Disk {
                 } else {
                     continue;
                 };
-                self.names.insert(path, named);
+                names.insert(path, named);
             }
         }
+        self.names = names;
         self.contents
             .retain(|identity, content| content.nameless || files.contains(identity));
         Ok(())
     }
 
-    /// The power fails: only what is safe is there.
-    pub(crate) fn lose_power(&mut self) -> io::Result<()> {
-        for entry in fs::read_dir(&self.directory)? {
-            let path = entry?.path();
-            if path.symlink_metadata()?.is_dir() {
-                fs::remove_dir_all(path)?
-            } else {
-                fs::remove_file(path)?
-            }
-        }
+    /// Writes the synced files to the directory, which must be empty.
+    pub(crate) fn restore(&mut self) -> io::Result<()> {
         let mut rebuilt: FxHashMap<Identity, &Path> = FxHashMap::default();
         // Directories stand before what is in them.
         for (path, named) in &self.names {
@@ -162,6 +160,20 @@ impl Disk {
     }
 }
 
+/// Opens a node's file for reading, even if the node has removed the read permission.
+pub(crate) fn open(path: &Path) -> io::Result<File> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            let permissions = path.metadata()?.permissions();
+            fs::set_permissions(path, fs::Permissions::from_mode(permissions.mode() | 0o400))?;
+            let file = File::open(path);
+            fs::set_permissions(path, permissions)?;
+            file
+        }
+        result => result,
+    }
+}
+
 fn identity(about: &Metadata) -> Identity {
     (about.ino(), about.created().ok())
 }
@@ -169,6 +181,12 @@ fn identity(about: &Metadata) -> Identity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn lose_power(disk: &mut Disk) {
+        fs::remove_dir_all(&disk.directory).unwrap();
+        fs::create_dir(&disk.directory).unwrap();
+        disk.restore().unwrap();
+    }
 
     #[test]
     fn after_a_power_failure_there_is_what_was_synced_and_nothing_later() {
@@ -185,7 +203,7 @@ mod tests {
         sync(&mut disk, "sub/log");
         fs::write(path("sub/log"), "one two").unwrap();
         fs::rename(path("b"), path("c")).unwrap();
-        disk.lose_power().unwrap();
+        lose_power(&mut disk);
         for name in ["sub/log", "twin", "current"] {
             assert_eq!(fs::read(path(name)).unwrap(), b"one", "{name}");
         }
@@ -195,14 +213,14 @@ mod tests {
         let huge = File::create(path("huge")).unwrap();
         huge.write_all_at(b"end", 1 << 40).unwrap();
         sync(&mut disk, "huge");
-        disk.lose_power().unwrap();
+        lose_power(&mut disk);
         let (huge, mut end) = (File::open(path("huge")).unwrap(), [1; 4]);
         huge.read_exact_at(&mut end, (1 << 40) - 1).unwrap();
         assert_eq!(&end, b"\0end");
         // It is as safe as it was.
         fs::rename(path("sub/log"), path("log")).unwrap();
         sync(&mut disk, "b");
-        disk.lose_power().unwrap();
+        lose_power(&mut disk);
         assert_eq!(fs::read(path("log")).unwrap(), b"one");
         assert!(!path("sub/log").exists());
     }

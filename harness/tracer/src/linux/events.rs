@@ -22,7 +22,6 @@ impl Tracer {
             self.make_ready(id, Resume::Event(StopReason::Call));
             return false;
         }
-        node.clock.work(1);
         let registers = sys::registers(thread.tid);
         let (tid, process, node) = (thread.tid, thread.process, thread.node);
         let call = Call {
@@ -32,6 +31,9 @@ impl Tracer {
             node,
             registers,
         };
+        if !call.is_output() {
+            self.nodes[node].clock.work(1);
+        }
         let Some(entry) = calls::entry(registers.call()) else {
             self.disturb("a program made system calls for 32-bit addresses");
             return self.go_on(id, Until::Event, 0);
@@ -202,6 +204,13 @@ impl Tracer {
 
     pub(super) fn signal(&mut self, id: ThreadId, signal: i32) -> bool {
         if signal == libc::SIGSEGV && self.emulate(id) {
+            // A loop around `rdtsc` must let time pass and other threads run.
+            let clock = &mut self.nodes[self.threads[&id].node].clock;
+            clock.work(1);
+            if clock.is_ahead() {
+                self.make_ready(id, Resume::Run);
+                return false;
+            }
             return self.go_on(id, Until::Event, 0);
         }
         let thread = &self.threads[&id];
@@ -285,10 +294,16 @@ impl Tracer {
         self.release(process);
         let state = &mut self.nodes[node];
         state.timers.forget(process);
-        state.signalled = true;
+        state.stopped.remove(&process);
         if state.main == process {
             state.exit = Some(exit);
         }
+        self.notify_parents(node);
+    }
+
+    /// Wakes the threads that wait for a child process, after one has exited or stopped.
+    pub(super) fn notify_parents(&mut self, node: usize) {
+        self.nodes[node].signalled = true;
         let parents = self.threads.iter().filter(|(_, thread)| {
             thread.node == node && matches!(thread.state, ThreadState::Waiting(Wait::Child, _))
         });

@@ -9,8 +9,10 @@ mod events;
 mod explore;
 mod filter;
 mod futexes;
+mod job_control;
 mod machine;
 mod node;
+mod output;
 mod proc;
 mod processor;
 mod schedule;
@@ -32,6 +34,7 @@ use disk::Disk;
 use futexes::Futexes;
 use node::VirtualHost;
 use rustc_hash::{FxHashMap, FxHashSet};
+use schedule::Stagnation;
 use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
 use thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 
@@ -61,6 +64,11 @@ pub struct Tracer {
     born: FxHashSet<Tid>,
     next_id: u64,
     disturbances: BTreeMap<String, u64>,
+    /// How often a thread that may have been busy-waiting was preempted.
+    busy_waits: u32,
+    /// How often the running thread was found asleep in the kernel.
+    native_waits: u32,
+    stagnation: Stagnation,
     /// The system does not let it look at the descriptors of others.
     blind: bool,
     hides_processor: bool,
@@ -84,6 +92,9 @@ impl Tracer {
             born: FxHashSet::default(),
             next_id: 0,
             disturbances: BTreeMap::new(),
+            busy_waits: 0,
+            native_waits: 0,
+            stagnation: Stagnation::default(),
             blind: false,
             hides_processor: processor::can_be_shown(),
             core: Core::take(),
@@ -242,17 +253,17 @@ impl Tracer {
         self.nodes[node].clock.set(now, ahead, gain);
     }
 
-    /// Kills a node as a power failure does: of its [directory](Start::disk) only what was synced is left.
+    /// Completes a power failure: writes what a killed node had synced to its [directory](Start::disk),
+    /// which the caller has emptied.
     ///
     /// # Errors
     /// If the directory cannot be rebuilt.
-    pub fn lose_power(&mut self, node: usize) -> io::Result<()> {
-        self.kill(node);
+    pub fn restore_synced(&mut self, node: usize) -> io::Result<()> {
         let disk = self.nodes[node]
             .disk
             .as_ref()
             .and_then(|path| self.disks.get_mut(path));
-        disk.map_or(Ok(()), Disk::lose_power)
+        disk.map_or(Ok(()), Disk::restore)
     }
 
     /// What happened that may be otherwise next time, and how often. Nothing: the same bytes come.
@@ -299,6 +310,7 @@ impl Tracer {
             written: 0,
             calls: 0,
             spun: 0,
+            cpu_time: 0,
             circle: None,
             circled: 0,
             computes: false,

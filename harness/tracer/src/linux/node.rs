@@ -1,6 +1,6 @@
 //! A node: its clock, its timers, its pipes, and which of its threads can run.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use crate::system::calls::Alarm;
 use crate::system::clock::Clock;
 use crate::system::explore::Explorer;
+use crate::system::output::OutputMeter;
 use crate::system::sys::Tid;
 use crate::system::thread::ThreadId;
 use crate::system::timers::Timers;
@@ -23,6 +24,10 @@ pub(crate) struct VirtualHost {
     pub(crate) ready: VecDeque<ThreadId>,
     /// Threads that wait for others to write something.
     pub(crate) circling: Vec<ThreadId>,
+    /// Stopped processes, each with the threads that can run once it is continued.
+    pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
+    pub(crate) stdout_meter: OutputMeter,
+    pub(crate) stderr_meter: OutputMeter,
     pub(crate) random: Random,
     pub(crate) disk: Option<PathBuf>,
     pub(crate) explorer: Option<Explorer>,
@@ -63,6 +68,9 @@ impl VirtualHost {
             timers: Timers::new(),
             ready: VecDeque::new(),
             circling: Vec::new(),
+            stopped: BTreeMap::new(),
+            stdout_meter: OutputMeter::default(),
+            stderr_meter: OutputMeter::default(),
             random: start.random,
             disk: start.disk,
             explorer: start.explore.map(Explorer::new),

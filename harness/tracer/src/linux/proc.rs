@@ -50,6 +50,8 @@ pub(crate) struct Signals {
     pub(crate) shared: u64,
     /// Those that its process has handlers for, sent or not.
     pub(crate) caught: u64,
+    /// Whether SIGCONT is pending.
+    pub(crate) continued: bool,
 }
 
 /// Signals end a process unless it catches them, but for these: CHLD, CONT, URG and WINCH.
@@ -66,6 +68,7 @@ pub(crate) fn signals(tid: Tid, also_allowed: Option<u64>) -> Signals {
     let heard = !blocked & !mask("SigIgn:") & (mask("SigCgt:") | !HARMLESS);
     Signals {
         caught: mask("SigCgt:"),
+        continued: (mask("SigPnd:") | mask("ShdPnd:")) & 1 << (libc::SIGCONT - 1) != 0,
         own: mask("SigPnd:") & heard,
         shared: mask("ShdPnd:") & heard,
     }

@@ -6,8 +6,10 @@
 //!        └──────────── nobody is ready: has a signal or a descriptor changed that? ◄────────────────┘
 //! ```
 
+use syscalls::Sysno;
+
 use crate::system::Tracer;
-use crate::system::circles::Circle;
+use crate::system::circles::{Circle, makes_system_calls};
 use crate::system::clock::{Clock, NEVER};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::proc;
@@ -28,6 +30,16 @@ const LONG: u64 = 1_000_000_000;
 /// program do so at the same time.
 const TOO_OFTEN: u32 = 2;
 const TOO_OFTEN_IN_ALL: u32 = 4;
+/// Number of preemptions of possible busy-waits that a run tolerates. Each takes [`LONG`].
+const MAX_BUSY_WAITS: u32 = 5;
+/// Number of waits inside the kernel that a run tolerates. Each takes up to [`PATIENCE`] ticks.
+const MAX_NATIVE_WAITS: u32 = 200;
+/// CPU time in nanoseconds that started nodes may use without progress: without any output, and
+/// without virtual time advancing by [`MIN_PROGRESS`].
+const MAX_STAGNATION: u64 = 4 * LONG;
+const MIN_PROGRESS: u64 = 100_000_000;
+/// The watchdog's period in nanoseconds.
+const TICK: u64 = 10_000_000;
 /// Who waits for others by going round in memory gets there no more often, in all and per second.
 const CIRCLES: u64 = 100;
 const CIRCLES_PER_SECOND: u64 = 30;
@@ -45,6 +57,8 @@ enum Interruption {
     Circling,
     /// It computes for long.
     Busy,
+    /// The thread makes system calls, but too rarely for virtual time to advance.
+    Polling,
     /// It has more memory than anybody needs.
     Greedy,
 }
@@ -55,7 +69,18 @@ struct Silence {
     ticks: u32,
     /// The processor time it had used when that was looked at first.
     since: Option<u64>,
+    /// Whether the thread was found asleep in the kernel.
+    slept: bool,
     why: Option<Interruption>,
+}
+
+/// A period in which the run has made no progress.
+#[derive(Default)]
+pub(super) struct Stagnation {
+    /// The start of the period, in virtual time.
+    since: u64,
+    /// The CPU time that nodes have used in the period, sampled by the watchdog.
+    cpu_time: u64,
 }
 
 impl Tracer {
@@ -72,9 +97,18 @@ impl Tracer {
         let _fast = Trapping::new();
         let waited = self.nodes[node].ready.is_empty();
         self.nodes[node].clock.reach(now, waited);
+        let mut preempted = !waited;
         let ran = loop {
-            self.nodes[node].feed();
+            // A parked spin loop may poll stdin with a call that is not intercepted.
+            if self.nodes[node].feed() {
+                self.look_again(node);
+            }
             self.expire(node);
+            // Threads that never wait must not starve those that wait for input or a signal.
+            if std::mem::take(&mut preempted) {
+                self.hear_signals(node);
+                self.look_at_files(node);
+            }
             if let Some(thread) = self.nodes[node].ready.pop_front() {
                 if self.nodes[node].clock.is_ahead() {
                     self.nodes[node].ready.push_front(thread);
@@ -82,14 +116,11 @@ impl Tracer {
                         Some(next) => now = next,
                         None => break Halt::Waits,
                     }
+                    preempted = true;
                     continue;
                 }
-                match self.turn(thread, watch) {
-                    None | Some(Interruption::Stuck) => {}
-                    Some(Interruption::Busy | Interruption::Circling) if !self.spins(thread) => {}
-                    Some(Interruption::Busy | Interruption::Circling) => break Halt::Spins,
-                    Some(Interruption::Greedy) => break Halt::Swells,
-                    Some(Interruption::Caller) => break Halt::Interrupted,
+                if let Some(halt) = self.turn(thread, watch) {
+                    break halt;
                 }
                 self.settle(node);
                 if !self.is_circling(thread) {
@@ -121,10 +152,15 @@ impl Tracer {
         Some(next)
     }
 
-    /// Lets a thread run until it waits or it is another one's turn. Tells if it was interrupted.
-    fn turn(&mut self, id: ThreadId, watch: &mut dyn FnMut() -> bool) -> Option<Interruption> {
+    /// Lets a thread run until it waits or it is another one's turn. Returns why the node cannot
+    /// continue, if it cannot.
+    fn turn(&mut self, id: ThreadId, watch: &mut dyn FnMut() -> bool) -> Option<Halt> {
         let thread = self.threads.get_mut(&id)?;
         if !matches!(thread.state, ThreadState::Ready(_)) {
+            return None;
+        }
+        if let Some(deferred) = self.nodes[thread.node].stopped.get_mut(&thread.process) {
+            deferred.push(id);
             return None;
         }
         thread.calls = 0;
@@ -158,8 +194,7 @@ impl Tracer {
                     if event == StopReason::Interrupted
                         && let Some(why) = silence.why
                     {
-                        self.interrupted(id, why);
-                        return Some(why);
+                        return self.interrupted(id, why);
                     }
                     silence = Silence::default();
                     let thread = self.threads.get_mut(&id).expect("it runs");
@@ -187,32 +222,39 @@ impl Tracer {
         None
     }
 
-    /// Nothing was heard for 10 ms.
+    /// Inspects the running thread every 10 ms of wall time, and interrupts it if necessary.
     fn tick(&mut self, id: ThreadId, silence: &mut Silence, watch: &mut dyn FnMut() -> bool) {
         let (tid, node) = (self.threads[&id].tid, self.threads[&id].node);
-        // It may wait for room in its pipes.
-        if self.nodes[node].drain() || self.nodes[node].feed() {
+        // The thread may be waiting for room in its pipes.
+        let transferred = self.nodes[node].drain() || self.nodes[node].feed();
+        if transferred {
             *silence = Silence::default();
         }
         silence.ticks += 1;
+        // Disk IO (state D) may take any time.
+        let asleep = !transferred && proc::state(tid) == 'S';
+        if asleep && !std::mem::replace(&mut silence.slept, true) {
+            self.native_waits += 1;
+        }
+        let used = proc::processor_time(tid);
+        let stagnates = self.stagnates(id, used);
+        let thread = &self.threads[&id];
         if !Trapping::lift(&mut *watch) {
             silence.why = Some(Interruption::Caller);
-        } else if silence.ticks >= PATIENCE || self.threads[&id].circled > 0 {
-            if proc::memory(tid) > MEMORY {
-                silence.why = Some(Interruption::Greedy);
-                return sys::interrupt(tid);
-            }
-            let used = proc::processor_time(tid);
-            let since = *silence.since.get_or_insert(used);
-            // Asleep, not in the middle of disk work: that may take as long as it likes.
-            let asleep = proc::state(tid) == 'S' && used == since;
-            let thread = &self.threads[&id];
-            let long = thread.circled > 0 || used - since >= LONG / 10;
-            let circles = || long && !thread.computes && self.threads_of(node).count() > 1;
-            silence.why = match asleep {
-                true => Some(Interruption::Stuck),
-                false if used - since > LONG => Some(Interruption::Busy),
-                false => circles().then_some(Interruption::Circling),
+        } else if asleep {
+            let stuck = silence.ticks >= PATIENCE || self.native_waits > MAX_NATIVE_WAITS;
+            silence.why = stuck.then_some(Interruption::Stuck);
+        } else if stagnates {
+            silence.why = Some(Interruption::Polling);
+        } else if silence.ticks >= PATIENCE || thread.circled > 0 {
+            let computed = used.saturating_sub(*silence.since.get_or_insert(used));
+            let may_circle = !thread.computes && (thread.circled > 0 || computed >= LONG / 10);
+            silence.why = if proc::memory(tid) > MEMORY {
+                Some(Interruption::Greedy)
+            } else if computed > LONG {
+                Some(Interruption::Busy)
+            } else {
+                (may_circle && self.has_concurrency(node)).then_some(Interruption::Circling)
             };
         }
         if silence.why.is_some() {
@@ -220,48 +262,115 @@ impl Tracer {
         }
     }
 
-    /// A thread that should have gone on by itself has been stopped.
-    fn interrupted(&mut self, id: ThreadId, why: Interruption) {
-        let thread = self.threads.get_mut(&id).expect("it ran");
-        let spun = thread.spun;
-        thread.spun += u32::from(why == Interruption::Busy);
-        let node = &mut self.nodes[thread.node];
-        match why {
-            Interruption::Caller | Interruption::Greedy => self.make_ready(id, Resume::Run),
-            Interruption::Circling => {
-                let resume = match Circle::find(thread.tid) {
-                    Ok(Some(circle)) => {
-                        thread.circled += 1;
-                        return self.circle(id, circle);
-                    }
-                    Ok(None) => {
-                        thread.computes = true;
-                        Resume::Run
-                    }
-                    Err(event) => Resume::Event(event),
-                };
-                // It is still its turn.
-                thread.state = ThreadState::Ready(resume);
-                node.ready.push_front(id);
-            }
-            Interruption::Busy => {
-                // It may wait for somebody who sleeps: for ever longer, but never longer than natively.
-                node.clock.spend(LONG.min((LONG / 8) << spun));
-                self.make_ready(id, Resume::Run);
-            }
-            Interruption::Stuck => {
-                let until = node.clock.after(RETRY);
-                let number = sys::registers(thread.tid).call();
-                // For room in a pipe everybody waits alike.
-                if ![libc::SYS_write, libc::SYS_writev].contains(&number) {
-                    self.disturb(&format!(
-                        "system call {number} waited for something unknown"
-                    ));
-                }
-                self.threads.get_mut(&id).expect("seen").state =
-                    ThreadState::Waiting(Wait::Retry(Resume::Run), until);
-            }
+    /// Samples the CPU time of the running thread. Returns whether [`MAX_STAGNATION`] is exceeded.
+    fn stagnates(&mut self, id: ThreadId, cpu_time: u64) -> bool {
+        let thread = self.threads.get_mut(&id).expect("it runs");
+        let previous = std::mem::replace(&mut thread.cpu_time, cpu_time);
+        let clock = &self.nodes[thread.node].clock;
+        let now = clock.run_time(clock.after(0));
+        if now >= self.stagnation.since + MIN_PROGRESS {
+            self.stagnation = Stagnation {
+                since: now,
+                cpu_time: 0,
+            };
+        } else if clock.has_started() {
+            self.stagnation.cpu_time += cpu_time.saturating_sub(previous).min(TICK);
         }
+        self.stagnation.cpu_time > MAX_STAGNATION
+    }
+
+    /// Handles a thread that the watchdog has stopped. Returns why the node cannot continue, if it cannot.
+    fn interrupted(&mut self, id: ThreadId, why: Interruption) -> Option<Halt> {
+        let halt = match why {
+            Interruption::Circling => return self.park_if_circling(id),
+            Interruption::Busy => return self.preempt(id),
+            Interruption::Stuck => return self.retry_later(id),
+            Interruption::Caller => Halt::Interrupted,
+            Interruption::Greedy => Halt::Swells,
+            Interruption::Polling => Halt::BusyWaits,
+        };
+        self.make_ready(id, Resume::Run);
+        Some(halt)
+    }
+
+    /// Parks a thread if it is in a spin loop without side effects. Otherwise its turn continues.
+    fn park_if_circling(&mut self, id: ThreadId) -> Option<Halt> {
+        let thread = self.threads.get_mut(&id).expect("it ran");
+        let node = &mut self.nodes[thread.node];
+        let resume = match Circle::find(thread.tid) {
+            Ok(Some(circle)) => {
+                // A runtime may preempt the loop again and again, and each detection takes wall time.
+                thread.circled += 1;
+                let seconds = (node.clock.now() - Clock::START) / 1_000_000_000;
+                let too_often = u64::from(thread.circled) > CIRCLES + CIRCLES_PER_SECOND * seconds;
+                self.circle(id, circle);
+                return too_often.then_some(Halt::BusyWaits);
+            }
+            Ok(None) => {
+                thread.computes = true;
+                Resume::Run
+            }
+            Err(event) => Resume::Event(event),
+        };
+        thread.state = ThreadState::Ready(resume);
+        node.ready.push_front(id);
+        None
+    }
+
+    /// Ends the turn of a thread that has computed for [`LONG`], and lets virtual time pass.
+    fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
+        let thread = self.threads.get_mut(&id).expect("it ran");
+        let (tid, node) = (thread.tid, thread.node);
+        // The thread may wait for one that sleeps. The step grows, but never exceeds the real time.
+        self.nodes[node]
+            .clock
+            .spend(LONG.min((LONG / 8) << thread.spun));
+        thread.spun += 1;
+        self.stagnation = Stagnation::default();
+        let handles_sigio = proc::signals(tid, None).caught & 1 << (libc::SIGIO - 1) != 0;
+        let releasable = if handles_sigio || self.has_concurrency(node) {
+            Ok(true)
+        } else {
+            makes_system_calls(tid)
+        };
+        self.read_clock(id);
+        self.make_ready(id, releasable.map_or_else(Resume::Event, |_| Resume::Run));
+        let in_all: u32 = self.threads.values().map(|thread| thread.spun).sum();
+        let endless = self.threads[&id].spun >= TOO_OFTEN && in_all >= TOO_OFTEN_IN_ALL;
+        if releasable == Ok(false) {
+            return endless.then_some(Halt::Spins);
+        }
+        self.busy_waits += 1;
+        (endless || self.busy_waits > MAX_BUSY_WAITS).then_some(Halt::BusyWaits)
+    }
+
+    /// Suspends a thread that was blocked in the kernel. Its system call restarts after [`RETRY`].
+    fn retry_later(&mut self, id: ThreadId) -> Option<Halt> {
+        /// Makes the kernel restart the call unless a signal handler runs.
+        const ERESTARTNOHAND: i64 = 514;
+        let tid = self.threads[&id].tid;
+        let mut registers = sys::registers(tid);
+        let call = usize::try_from(registers.call()).ok().and_then(Sysno::new);
+        // Some calls, such as `semop`, would report our interruption to the program.
+        if call.is_some() && registers.result() == -i64::from(libc::EINTR) {
+            registers.set_result(-ERESTARTNOHAND);
+            sys::set_registers(tid, &registers);
+        }
+        let name = call.map(|call| call.name());
+        // Waiting for room in a pipe is deterministic, and programs expect short writes.
+        let is_write = matches!(call, Some(Sysno::write | Sysno::writev));
+        if !is_write {
+            let name = name.unwrap_or("a system call");
+            self.disturb(&format!("{name} blocked in real time"));
+        }
+        self.hold(id, Resume::Run, RETRY);
+        // The interruption cut a transfer short, which it would not be in a live run.
+        let is_transfer = matches!(
+            call,
+            Some(Sysno::sendto | Sysno::sendmsg | Sysno::recvfrom | Sysno::recvmsg)
+        );
+        let truncated = is_transfer && registers.result() > 0;
+        (truncated || self.native_waits > MAX_NATIVE_WAITS).then_some(Halt::Blocked { call: name })
     }
 
     /// A thread goes round and round: it waits for another one.
@@ -292,16 +401,10 @@ impl Tracer {
             .filter(move |thread| thread.node == node)
     }
 
-    /// Whether a thread that computes for long does so for ever.
-    fn spins(&self, id: ThreadId) -> bool {
-        // A runtime may take it out of a loop over and over.
-        let thread = &self.threads[&id];
-        let seconds = (self.nodes[thread.node].clock.now() - Clock::START) / 1_000_000_000;
-        if u64::from(thread.circled) > CIRCLES + CIRCLES_PER_SECOND * seconds {
-            return true;
-        }
-        let in_all: u32 = self.threads.values().map(|thread| thread.spun).sum();
-        self.threads[&id].spun >= TOO_OFTEN && in_all >= TOO_OFTEN_IN_ALL
+    /// Returns whether a node has a second thread or an armed timer, which could end a spin loop.
+    fn has_concurrency(&self, node: usize) -> bool {
+        let host = &self.nodes[node];
+        self.threads_of(node).count() > 1 || host.timers.next(&host.clock).is_some()
     }
 
     pub(crate) fn disturb(&mut self, what: &str) {
@@ -318,6 +421,10 @@ impl Tracer {
             }
             StopReason::Exec => self.exec(id),
             StopReason::Signal(signal) => self.signal(id, signal),
+            StopReason::GroupStop => {
+                self.stop_process(id);
+                false
+            }
             StopReason::Released | StopReason::Interrupted => self.go_on(id, Until::Event, 0),
             StopReason::Ended(exit) => {
                 self.ended(id, exit);

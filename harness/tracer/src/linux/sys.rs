@@ -137,6 +137,8 @@ pub(crate) enum StopReason {
     Exec,
     /// It was interrupted, or has just been born.
     Interrupted,
+    /// A signal such as SIGSTOP has stopped its process.
+    GroupStop,
     /// A signal is about to be delivered.
     Signal(i32),
     /// It is no more.
@@ -158,6 +160,7 @@ fn decode(status: c_int) -> StopReason {
         (libc::PTRACE_EVENT_EXEC, _) => StopReason::Exec,
         (0, signal) if signal == libc::SIGTRAP | 0x80 => StopReason::Returned,
         (0, signal) => StopReason::Signal(signal),
+        (_, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => StopReason::GroupStop,
         _ => StopReason::Interrupted,
     }
 }

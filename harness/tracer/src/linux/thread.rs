@@ -36,6 +36,8 @@ pub(crate) struct Thread {
     pub(crate) trap: u64,
     /// How often it was interrupted because it computed for long, since it did anything else.
     pub(crate) spun: u32,
+    /// CPU time in nanoseconds at the watchdog's last sample.
+    pub(crate) cpu_time: u64,
     /// The [way round](Circle) that it was on last, and how often it got onto one.
     pub(crate) circle: Option<Circle>,
     pub(crate) circled: u32,

@@ -78,6 +78,7 @@ impl Tracer {
         if !std::mem::take(&mut self.nodes[node].signalled) {
             return false;
         }
+        let continued = self.wake_continued(node);
         // A signal to a process goes to one of its threads.
         let mut given: Vec<(Tid, u64)> = Vec::new();
         let mut hears = Vec::new();
@@ -93,7 +94,7 @@ impl Tracer {
                 // The kernel sees the signal, and does not wait.
                 _ => (None, Resume::Run),
             };
-            if thread.node != node {
+            if thread.node != node || self.nodes[node].stopped.contains_key(&thread.process) {
                 continue;
             }
             let signals = proc::signals(thread.tid, blocked);
@@ -104,7 +105,7 @@ impl Tracer {
                 hears.push((id, resume));
             }
         }
-        let heard = !hears.is_empty();
+        let heard = continued || !hears.is_empty();
         for (id, resume) in hears {
             self.futexes.forget(id);
             let thread = self.threads.get_mut(&id).expect("it waits");
@@ -134,7 +135,8 @@ impl Tracer {
             .iter()
             .filter_map(|(&id, thread)| match &thread.state {
                 ThreadState::Waiting(Wait::Files(files), _) if thread.node == node => {
-                    Some((id, thread.tid, files))
+                    let stopped = self.nodes[node].stopped.contains_key(&thread.process);
+                    (!stopped).then_some((id, thread.tid, files))
                 }
                 _ => None,
             });

@@ -106,6 +106,11 @@ fn item(page: &mut SummaryWriter, kind: &str, text: &str) {
     let first = lines.next().unwrap_or_default();
     page.prose(&format!("  {kind}: {first}"), 4);
     for line in lines {
+        // A command is not wrapped, so that it can be copied.
+        if line.starts_with("$ ") {
+            page.line(&format!("      {line}"));
+            continue;
+        }
         // A traceback keeps its own indentation.
         let line = line.strip_prefix("  ").unwrap_or(line);
         page.prose(&format!("      {line}"), 8);

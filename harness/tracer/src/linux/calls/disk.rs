@@ -1,9 +1,7 @@
 //! What is safe when the power fails. The real disk is not waited for: its power stays on.
 
-use std::fs::File;
-
 use super::*;
-use crate::system::disk::Disk;
+use crate::system::disk::{Disk, open};
 use crate::system::proc;
 use crate::system::thread::Continuation;
 
@@ -21,7 +19,7 @@ pub(crate) fn sync_file(tracer: &mut Tracer, call: &Call, fd: i32) -> bool {
     let on_disk = proc::file(call.tid, fd).is_some_and(|file| file.is_file() || file.is_dir());
     if on_disk {
         let path = proc::descriptor(call.tid, fd);
-        keep(tracer, call, |disk| disk.sync(File::open(path)?));
+        keep(tracer, call, |disk| disk.sync(open(&path)?));
     }
     on_disk
 }
@@ -38,7 +36,7 @@ pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> CallAction {
         keep(tracer, call, |disk| {
             let path = proc::mapped_file(call.tid, call.argument(0));
             let path = path.filter(|path| path.is_file());
-            path.map_or(Ok(()), |path| disk.sync(File::open(path)?))
+            path.map_or(Ok(()), |path| disk.sync(open(&path)?))
         });
     }
     CallAction::Native

@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use super::*;
 use crate::system::filter::SMALL;
 use crate::system::proc;
+use crate::system::schedule::Stagnation;
 use crate::system::sys::{StopReason, Until};
 use crate::system::thread::{Continuation, PolledFiles, ReadinessBuffers, Wait};
 use crate::system::vdso;
@@ -190,8 +191,8 @@ pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> CallAction {
 /// Lets the kernel write what fits, for those who would wait for more room.
 pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     let (fd, length) = (call.number(0), call.argument(2));
-    if fd <= STDERR_FILENO {
-        return spend(tracer, call, &[(call.argument(1), length)]);
+    if call.is_output() {
+        return charge_output(tracer, call, &[(call.argument(1), length)]);
     }
     let may_wait = length > SMALL.into() && proc::is_stream(call.process, fd);
     if !may_wait || proc::has_flag(call.process, fd, O_NONBLOCK) {
@@ -210,46 +211,47 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
     const SIZE: u64 = size_of::<iovec>() as u64;
-    if call.number(0) > STDERR_FILENO {
+    if !call.is_output() {
         return disk::write::<0>(tracer, call);
     }
     let word = |at| call.read(at).map_or(0, u64::from_le_bytes);
     let parts = (0..call.argument(2).min(1024)).map(|part| call.argument(1) + part * SIZE);
     let parts: Vec<_> = parts.map(|at| (word(at), word(at + 8))).collect();
-    spend(tracer, call, &parts)
+    charge_output(tracer, call, &parts)
 }
 
-/// Writing takes time, so that nodes that write without end do not stop the clock: a message as long as
-/// it takes to handle one, more or less. `parts` are addresses and lengths.
-fn spend(tracer: &mut Tracer, call: &Call, parts: &[(u64, u64)]) -> CallAction {
+/// Charges virtual time for output, so that a node that writes endlessly does not stop the clock.
+/// `parts` are the addresses and lengths of the buffers.
+fn charge_output(tracer: &mut Tracer, call: &Call, parts: &[(u64, u64)]) -> CallAction {
     const ROOM: u64 = 1 << 15;
-    const MESSAGE: u64 = 50_000;
-    const LOG: u64 = 1_000;
-    /// A message is so many pieces of work more than the call; a line to stderr is none, for a crash can have
-    /// many.
-    const PIECES: u64 = 5;
+    /// Linux transfers no more in one call.
+    const MAX_WRITE: u64 = 1 << 31;
+    const MESSAGE_NANOS: u64 = 50_000;
+    const MESSAGE_WORK: u64 = 6;
+    const LOG_NANOS: u64 = 1_000;
+    const KIBIBYTE_NANOS: u64 = 1_000;
     let node = &mut tracer.nodes[call.node];
-    let bytes = parts
-        .iter()
-        .fold(0, |sum: u64, part| sum.saturating_add(part.1));
-    let (messages, each, pieces) = match call.number(0) {
-        STDOUT_FILENO => (
-            parts
-                .iter()
-                .map(|&part| lines(call, part))
-                .sum::<u64>()
-                .max(1),
-            MESSAGE,
-            PIECES,
-        ),
-        _ => (1, LOG, 0),
-    };
-    if call.number(0) == STDOUT_FILENO {
+    let bytes: u64 = parts.iter().map(|part| part.1.min(MAX_WRITE)).sum();
+    let newlines: u64 = parts.iter().map(|&part| lines(call, part)).sum();
+    let (charge, nanos, work) = if call.number(0) == STDOUT_FILENO {
         node.clock.speak();
-    }
-    // A mebibyte takes a millisecond; a few bytes more in somebody's path must not shift all later times.
-    node.clock.spend(messages * each + (bytes >> 10) * 1_000);
-    node.clock.work(messages * pieces + (bytes >> 10));
+        tracer.stagnation = Stagnation::default();
+        (
+            node.stdout_meter.record(bytes, newlines),
+            MESSAGE_NANOS,
+            MESSAGE_WORK,
+        )
+    } else {
+        // A stack trace that is written at once counts as one line.
+        (
+            node.stderr_meter.record(bytes, newlines.min(1)),
+            LOG_NANOS,
+            1,
+        )
+    };
+    node.clock
+        .spend(charge.lines * nanos + charge.kibibytes * KIBIBYTE_NANOS);
+    node.clock.work(charge.lines * work + charge.kibibytes);
     // There is room for what it writes now, as far as the pipe can hold it.
     if node.unread > 0 && node.unread + bytes > ROOM {
         node.drain();

@@ -156,9 +156,8 @@ pub(crate) fn tell_host_name(call: &Call) {
     call.write(call.argument(0) + offset as u64, &name);
 }
 
-pub(super) fn sched_getaffinity(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let explores = tracer.nodes[call.node].explorer.is_some();
-    let processors = (1_u64 << crate::processors(explores)) - 1;
+pub(super) fn sched_getaffinity(_: &mut Tracer, call: &Call) -> CallAction {
+    let processors = (1_u64 << crate::PROCESSORS) - 1;
     call.write(call.argument(2), &processors.to_le_bytes());
     CallAction::Return(8)
 }

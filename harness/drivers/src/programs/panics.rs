@@ -1,0 +1,151 @@
+//! Finds the first panic or stack trace in a node's stderr.
+
+use std::sync::LazyLock;
+
+use memchr::{memrchr, memrchr_iter};
+use regex::bytes::Regex;
+use swelkie_text::uncoloured;
+
+use super::last_words::last_words;
+
+/// Number of bytes kept from the start of a panic.
+const MAX_TRACE: usize = 64 << 10;
+/// Number of bytes kept between chunks while searching.
+const MAX_CONTEXT: usize = 4 << 10;
+/// Maximum number of unindented lines before the first stack frame.
+const MAX_HEADER_LINES: usize = 4;
+const PYTHON_HEADER: &str = "Traceback (most recent call last)";
+
+/// A match starts in the first line of a panic.
+static PANIC: LazyLock<Regex> = LazyLock::new(|| {
+    let patterns = [
+        // Python
+        &regex::escape(PYTHON_HEADER),
+        // Python, Java
+        r"^Exception in thread ",
+        // Rust
+        r"thread '.*' (\(\d+\) )?panicked at ",
+        // Go, including a recovered panic that was logged
+        r"(^| )panic: |^fatal error: |runtime error: |\n+goroutine \d+ \[running\]",
+        // Ruby
+        r"terminated with exception|:\d+:in [`'].*': |\n\s*\S+:\d+:in [`'][^'\n]*'\n",
+        // Java, Node.js, .NET: the message precedes the first frame.
+        r"\n(\x1b\[\d+m)?[ \t]+at \S.*(\)|:\d+:\d+)",
+    ];
+    Regex::new(&format!("(?m-u){}", patterns.join("|"))).expect("the patterns are valid")
+});
+
+/// A streaming search in bounded memory.
+#[derive(Default)]
+pub(super) struct PanicFinder {
+    /// The last few lines, or the output from the start of the panic once it is found.
+    buffer: Vec<u8>,
+    found: bool,
+}
+
+impl PanicFinder {
+    /// Consumes the next chunk of stderr, which may end in the middle of a line.
+    pub(super) fn feed(&mut self, chunk: &[u8]) {
+        self.buffer.extend_from_slice(chunk);
+        if !self.found {
+            let panic = PANIC.find(&self.buffer);
+            self.found = panic.is_some();
+            let (newline, position) = match panic.map(|panic| panic.start()) {
+                Some(start) => (memrchr(b'\n', &self.buffer[..start]), start),
+                None => (memrchr_iter(b'\n', &self.buffer).nth(2), self.buffer.len()),
+            };
+            let start = newline.map_or(0, |index| index + 1);
+            self.buffer
+                .drain(..start.max(position.saturating_sub(MAX_CONTEXT)));
+        }
+        self.buffer.truncate(MAX_TRACE);
+    }
+
+    /// Returns the first panic, with a long stack trace abbreviated.
+    pub(super) fn excerpt(&self) -> Option<String> {
+        self.found.then(|| {
+            let text = String::from_utf8_lossy(&self.buffer);
+            let text = uncoloured(&text);
+            // Drops blank lines, and those that only underline source code.
+            let lines: Vec<&str> = text
+                .lines()
+                .filter(|line| !line.trim().trim_matches(['~', '^']).is_empty())
+                .collect();
+            last_words(&lines[..trace_length(&lines).min(lines.len())].join("\n"))
+        })
+    }
+}
+
+/// Returns the number of leading `lines` that belong to the panic.
+fn trace_length(lines: &[&str]) -> usize {
+    let is_frame = |index: usize| {
+        let line = lines.get(index).copied().unwrap_or_default();
+        // Go prints a function and its location on two lines.
+        let is_go = lines
+            .get(index + 1)
+            .is_some_and(|next| next.starts_with('\t') && next.contains(".go:"));
+        is_go
+            || line.starts_with([' ', '\t'])
+            || line.starts_with("Caused by")
+            || line.contains(":in ")
+    };
+    let Some(first_frame) = (1..=MAX_HEADER_LINES).find(|&index| is_frame(index)) else {
+        // Rust prints the message below the location.
+        return 1 + usize::from(lines.first().is_some_and(|line| line.ends_with(':')));
+    };
+    let frames = (first_frame..lines.len()).take_while(|&index| is_frame(index));
+    // Python prints the exception below the frames.
+    let is_python = lines[..first_frame]
+        .iter()
+        .any(|line| line.contains(PYTHON_HEADER));
+    first_frame + frames.count() + usize::from(is_python)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOG: &str = "received {\"type\":\"error\"}\n  at 12:00 no panic\nsent\n";
+
+    fn excerpt(stderr: &str, chunk_size: usize) -> Option<String> {
+        let mut finder = PanicFinder::default();
+        for chunk in stderr.as_bytes().chunks(chunk_size) {
+            finder.feed(chunk);
+        }
+        finder.excerpt()
+    }
+
+    #[test]
+    fn quotes_exactly_the_first_panic() {
+        for panic in [
+            "Exception in thread Thread-1:\nTraceback (most recent call last):\n  File \"a.py\", line 2, in f\n    d[1]\nKeyError: 1",
+            "Traceback (most recent call last):\n  File \"a.py\", line 2, in f\nKeyError: 1",
+            "thread 'worker' (7) panicked at src/main.rs:4:9:\nattempt to divide by zero",
+            "thread '<unnamed>' panicked at 'no leader', src/main.rs:4:9",
+            "panic: no leader\ngoroutine 6 [running]:\nmain.f()\n\t/a.go:4 +0x5e\ncreated by main.main\n\t/a.go:9 +0xc5",
+            "recovered: no leader\ngoroutine 6 [running]:\nmain.f()\n\t/a.go:4 +0x5e",
+            "Exception in thread \"worker\" java.lang.Error: a\n\tat A.f(A.java:1)\nCaused by: java.io.IOException: b\n\t... 1 more",
+            "java.lang.NullPointerException\n\tat A.f(A.java:1)",
+            "TypeError: f is not a function\n    at /a.js:2:62\n    at run (/a.js:3:1)",
+            "#<Thread:0x1 a.rb:1 run> terminated with exception (report_on_exception is true):\na.rb:1:in `/': divided by 0 (ZeroDivisionError)\n\tfrom a.rb:1:in `f'",
+            "a.rb:1:in 'Integer#/': divided by 0 (ZeroDivisionError)",
+        ] {
+            let stderr = format!("{LOG}{panic}\n{}panic: second\n", "sent\n".repeat(5));
+            for chunk_size in [1, 7, stderr.len()] {
+                assert_eq!(excerpt(&stderr, chunk_size).as_deref(), Some(panic));
+            }
+        }
+    }
+
+    #[test]
+    fn ignores_ordinary_logs() {
+        assert_eq!(excerpt(LOG, 5), None);
+    }
+
+    #[test]
+    fn finds_a_panic_inside_a_long_log() {
+        let log = "sent\n".repeat(MAX_TRACE);
+        let found = excerpt(&format!("{log}panic: no leader\n{log}"), 100_000);
+        assert_eq!(found.as_deref(), Some("panic: no leader"));
+    }
+}

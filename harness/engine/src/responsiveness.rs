@@ -1,0 +1,113 @@
+//! Detects whether a node that lets its clients time out still responds to its peers.
+//!
+//! A message is a response if its `in_reply_to` names a request that its destination sent.
+//! Many protocols omit that field, so responses are also inferred: type B responds to type A if
+//! most B's promptly follow an A from their destination, and either do so immediately or cover
+//! most A's.
+//! Messages that are sent on a timer do not show that pattern.
+
+use std::hash::BuildHasher as _;
+use std::time::Duration;
+
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
+use swelkie_nodes::{Body, Time};
+
+/// Longest delay of an inferred response.
+const MAX_DELAY: Duration = Duration::from_millis(50);
+/// Longest delay of an immediate response.
+const IMMEDIATE: Duration = Duration::from_millis(1);
+/// Number of exchanges below which a pattern may be a coincidence.
+const MIN_EXCHANGES: u64 = 3;
+
+/// The hash of a message's `type`.
+type Kind = u64;
+
+/// How often one message type was followed by another.
+#[derive(Default)]
+struct Exchanges {
+    prompt: u64,
+    immediate: u64,
+}
+
+/// The traffic between one node and its peers since a client of the node timed out.
+#[derive(Default)]
+pub(crate) struct PeerMonitor {
+    /// Sender and hashed `msg_id` of each unanswered request.
+    open_requests: FxHashSet<(usize, u64)>,
+    /// The latest request of each peer.
+    last_request: FxHashMap<usize, (Kind, Time)>,
+    /// When each type was last sent to each peer.
+    last_sent: FxHashMap<(usize, Kind), Time>,
+    received: FxHashMap<Kind, u64>,
+    sent: FxHashMap<Kind, u64>,
+    /// Keyed by request type and response type.
+    exchanges: FxHashMap<(Kind, Kind), Exchanges>,
+    has_responded: bool,
+    /// Arrival time of the first request after the latest response.
+    ignoring_since: Option<Time>,
+}
+
+impl PeerMonitor {
+    /// Records that a message from `peer` was delivered to the node.
+    pub(crate) fn on_receive(&mut self, now: Time, peer: usize, body: &Body) {
+        let Ok(header) = body.header() else { return };
+        // Typed languages often write 0 for an absent field.
+        if header.in_reply_to().is_some_and(|id| id != 0) {
+            return;
+        }
+        let kind = hash(&header.kind);
+        self.open_requests
+            .extend(header.msg_id.map(|id| (peer, hash(id.get()))));
+        self.last_request.insert(peer, (kind, now));
+        increment(self.received.entry(kind).or_default());
+        self.ignoring_since.get_or_insert(now);
+    }
+
+    /// Records that the node sent a message to `peer`.
+    pub(crate) fn on_send(&mut self, now: Time, peer: usize, body: &Body) {
+        let Ok(header) = body.header() else { return };
+        let request = header.in_reply_to.filter(|id| id.get() != "0");
+        let is_reply = request.is_some_and(|id| self.open_requests.remove(&(peer, hash(id.get()))));
+        if is_reply || self.infer_response(now, peer, hash(&header.kind)) {
+            self.has_responded = true;
+            self.ignoring_since = None;
+        }
+    }
+
+    fn infer_response(&mut self, now: Time, peer: usize, kind: Kind) -> bool {
+        let sent = increment(self.sent.entry(kind).or_default());
+        let previous = self.last_sent.insert((peer, kind), now);
+        let Some(&(request, arrived)) = self.last_request.get(&peer) else {
+            return false;
+        };
+        let delay = now - arrived;
+        // A message that is closer to the node's previous one may be the acknowledgement of a heartbeat.
+        let is_new = previous.is_none_or(|previous| previous + delay < arrived);
+        if request == kind || delay > MAX_DELAY || !is_new {
+            return false;
+        }
+        let exchanges = self.exchanges.entry((request, kind)).or_default();
+        exchanges.prompt += 1;
+        exchanges.immediate += u64::from(delay <= IMMEDIATE);
+        let is_most = |count: u64, total: u64| count >= MIN_EXCHANGES && 3 * count >= 2 * total;
+        is_most(exchanges.immediate, sent)
+            || is_most(exchanges.prompt, sent.max(self.received[&request]))
+    }
+
+    /// Returns whether the node has responded, and has not since ignored its peers for `timeout`.
+    pub(crate) fn is_responsive(&self, now: Time, timeout: Duration) -> bool {
+        self.has_responded
+            && self
+                .ignoring_since
+                .is_none_or(|since| now - since < timeout)
+    }
+}
+
+fn hash(text: &str) -> u64 {
+    FxBuildHasher.hash_one(text)
+}
+
+fn increment(count: &mut u64) -> u64 {
+    *count += 1;
+    *count
+}

@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+"""A single node for every workload with final reads. Three of four reads return the given error code."""
+import collections, json, sys
+
+values, lists, reads = [], collections.defaultdict(list), 0
+workload, code = sys.argv[1], int(sys.argv[2])
+
+
+def handle(body):
+    match body["type"]:
+        case "add" | "broadcast":
+            values.extend(body[field] for field in ("element", "delta", "message") if field in body)
+        case "read" if workload == "broadcast":
+            return {"messages": values}
+        case "read":
+            return {"value": values if workload == "g-set" else sum(values)}
+        case "send":
+            lists[body["key"]].append(body["msg"])
+            return {"offset": len(lists[body["key"]]) - 1}
+        case "poll":
+            return {"msgs": {key: list(enumerate(lists[key]))[at : at + 1] for key, at in body["offsets"].items()}}
+        case "list_committed_offsets":
+            return {"offsets": {}}
+        case "txn":
+            for step in body["txn"]:
+                if step[0] == "r":
+                    step[2] = list(lists[step[1]])
+                else:
+                    lists[step[1]].append(step[2])
+            return {"txn": body["txn"]}
+    return {}
+
+
+for message in map(json.loads, sys.stdin):
+    body = message["body"]
+    is_read = body["type"] in ("read", "poll", "txn") and all(step[0] == "r" for step in body.get("txn", []))
+    reads += is_read
+    reply = {"type": "error", "code": code} if is_read and reads % 4 else {"type": body["type"] + "_ok", **handle(body)}
+    reply["in_reply_to"] = body["msg_id"]
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)

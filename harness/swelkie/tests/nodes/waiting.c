@@ -1,0 +1,102 @@
+// An echo node that waits in an unusual way before its second reply. The argument selects the way.
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <x86intrin.h>
+
+#define MODE(name) (strcmp(mode, name) == 0)
+
+static const char *mode;
+static volatile sig_atomic_t released;
+static int channel[2];
+
+static void on_alarm(int signal) { released = 1; }
+
+static void *write_after_delay(void *unused) {
+    usleep(5000);
+    write(channel[1], "", 1);
+    return unused;
+}
+
+static void *release_on_input(void *unused) {
+    char byte;
+    released = read(channel[0], &byte, 1);
+    return unused;
+}
+
+// Sets `released` after a delay, from a thread that is blocked on a descriptor.
+static void release_later(void) {
+    pthread_t thread;
+    released = 0;
+    pipe(channel);
+    pthread_create(&thread, 0, release_on_input, 0);
+    pthread_create(&thread, 0, write_after_delay, 0);
+}
+
+static void wait_unusually(void) {
+    if MODE("rdtsc") for (release_later(); !released;) __rdtsc();
+    if MODE("syscall") for (release_later(); !released;) getrusage(RUSAGE_SELF, &(struct rusage){});
+    if MODE("alarm") for (signal(SIGALRM, on_alarm), alarm(3); !released;) {}
+    if MODE("counting") {
+        for (int round = 0; round < 20; round++) {
+            release_later();
+            for (volatile long spins = 0; !released;) spins++;
+        }
+    }
+    if MODE("backoff") {
+        for (release_later(); !released; sched_yield())
+            for (volatile long spins = 0; spins < 100000000; spins++) {}
+    }
+    if MODE("ioctl") for (int unread = 0; !unread;) ioctl(STDIN_FILENO, FIONREAD, &unread);
+    if MODE("fifo") {
+        mkfifo("fifo", 0600);
+        open("fifo", O_RDONLY);
+    }
+    if MODE("stop") raise(SIGSTOP);
+    if MODE("stop-child") {
+        pid_t child = fork();
+        if (child == 0) _exit(raise(SIGSTOP));
+        int status;
+        waitpid(child, &status, WUNTRACED);
+        if (!WIFSTOPPED(status)) _exit(1);
+        kill(child, SIGCONT);
+        waitpid(child, &status, 0);
+    }
+    if MODE("no-newline") for (;;) write(STDOUT_FILENO, ".", 1);
+    if MODE("second-cpu") {
+        cpu_set_t cpus;
+        sched_getaffinity(0, sizeof cpus, &cpus);
+        if (CPU_COUNT(&cpus) < 2) pause();
+    }
+}
+
+static void print_field(const char *format, const char *line, const char *prefix) {
+    const char *value = strstr(line, prefix);
+    if (!value) return;
+    value += strlen(prefix);
+    printf(format, (int)strcspn(value, "\",}"), value);
+}
+
+int main(int count, char **arguments) {
+    char line[4096];
+    mode = arguments[1];
+    for (int index = 0; fgets(line, sizeof line, stdin); index++) {
+        if (index == 2) wait_unusually();
+        print_field("{\"src\":\"%.*s\"", line, "\"dest\":\"");
+        print_field(",\"dest\":\"%.*s\"", line, "\"src\":\"");
+        print_field(",\"body\":{\"type\":\"%.*s_ok\"", line, "\"type\":\"");
+        print_field(",\"in_reply_to\":%.*s", line, "\"msg_id\":");
+        print_field(",\"echo\":\"%.*s\"", line, "\"echo\":\"");
+        puts("}}");
+        fflush(stdout);
+    }
+}

@@ -1,0 +1,134 @@
+//! A simulated run agrees with a live run, or says that it cannot be simulated.
+
+use std::os::unix::process::CommandExt as _;
+
+use swelkie_checkers::Validity;
+use swelkie_nodes::Seed;
+use swelkie_record::archive::Archive;
+use swelkie_record::report::Report;
+
+use crate::common::runtimes::prepare;
+use crate::common::{Run, command, story, swelkie};
+
+/// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
+fn expect(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
+    let directory = tempfile::tempdir().unwrap();
+    prepare("waiting.c", directory.path()).expect("a C compiler");
+    let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"2s\"\nfor = \"100ms\"\n";
+    std::fs::write(directory.path().join("pause.toml"), pause).unwrap();
+    let line = format!(
+        "test -w echo --sim --node-count 1 --time-limit 3 --seed 1 --no-report --bin ./node {arguments}"
+    );
+    swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+    let report = Archive::open(&directory.path().join("store/latest"))
+        .unwrap()
+        .report;
+    let found: Vec<&str> = report
+        .anomalies
+        .iter()
+        .map(|anomaly| &*anomaly.kind)
+        .collect();
+    assert_eq!(
+        (report.validity, &*found),
+        (validity, kinds),
+        "{}",
+        story(&report)
+    );
+    report
+}
+
+#[test]
+fn output_is_charged_per_line() {
+    let [bytewise, whole] = ["1", "4096"].map(|size| {
+        let run = Run::script("echo", "chunked.py", &[size])
+            .nodes(1)
+            .with(|options| (options.sim, options.seed) = (true, Seed(1)));
+        assert_eq!(run.report().validity, Validity::Valid);
+        run.bytes("messages.jsonl")
+    });
+    assert!(bytewise == whole);
+}
+
+#[test]
+fn endless_line_advances_time() {
+    expect("no-newline", Validity::Invalid, &["silent"]);
+}
+
+#[test]
+fn nodes_see_several_cpus() {
+    expect("second-cpu", Validity::Valid, &[]);
+}
+
+#[test]
+fn spin_loops_are_released() {
+    for mode in ["rdtsc", "syscall", "alarm"] {
+        expect(mode, Validity::Valid, &[]);
+    }
+}
+
+#[test]
+fn opaque_busy_wait_is_unknown() {
+    for mode in ["counting", "ioctl", "backoff"] {
+        expect(mode, Validity::Unknown, &["simulator-limit"]);
+    }
+}
+
+#[test]
+fn unmodelled_call_is_unknown() {
+    let report = expect(
+        "--nemesis clock fifo",
+        Validity::Unknown,
+        &["simulator-limit"],
+    );
+    let (cause, live) = report.anomalies[0].text.split_once("\n$ ").unwrap();
+    assert!(cause.contains("`openat`"), "{cause}");
+    assert!(
+        live.contains("--bin ./node") && !live.contains("--sim") && !live.contains("clock"),
+        "{live}"
+    );
+}
+
+#[test]
+fn sigstop_lasts_until_sigcont() {
+    expect("stop", Validity::Invalid, &["silent"]);
+    expect("--faults pause.toml stop", Validity::Valid, &[]);
+    expect("stop-child", Validity::Valid, &[]);
+}
+
+#[test]
+fn node_may_damage_its_data_directory() {
+    const CAP_DAC_OVERRIDE: libc::c_ulong = 1;
+    const CAP_DAC_READ_SEARCH: libc::c_ulong = 2;
+    let build = tempfile::tempdir().unwrap();
+    let node = prepare("waiting.c", build.path()).expect("a C compiler");
+    for damage in [
+        r#"rmdir "$PWD""#,
+        r#"rmdir "$PWD"; touch "$PWD""#,
+        "mkdir d; touch d/x; chmod 0 d/x; chmod 500 d . ..",
+        "touch x; chmod 0 .",
+    ] {
+        for fault in ["power", "kill"] {
+            let directory = tempfile::tempdir().unwrap();
+            let schedule = format!(
+                "[[fault]]\nkind = \"{fault}\"\ntargets = \"all\"\nat = \"1s\"\nfor = \"100ms\"\n"
+            );
+            std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
+            let line = "test -w echo --sim --node-count 1 --time-limit 3 --seed 1 --keep none --faults faults.toml --bin sh -- -c";
+            let mut command = command(directory.path(), &line.split(' ').collect::<Vec<_>>());
+            command
+                .arg(format!(r#"{damage}; sync; exec "$0" plain"#))
+                .arg(&node[0]);
+            // Makes permissions apply to root too. The calls fail harmlessly for other users.
+            // SAFETY: prctl(2) is async-signal-safe and takes only integers here.
+            unsafe {
+                command.pre_exec(|| {
+                    libc::prctl(libc::PR_CAPBSET_DROP, CAP_DAC_OVERRIDE);
+                    libc::prctl(libc::PR_CAPBSET_DROP, CAP_DAC_READ_SEARCH);
+                    Ok(())
+                });
+            }
+            let output = command.output().unwrap();
+            assert!(output.status.success(), "{damage}, {fault}: {output:?}");
+        }
+    }
+}

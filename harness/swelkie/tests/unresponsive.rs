@@ -1,0 +1,113 @@
+//! Recovery, and the verdict on nodes that do not answer.
+
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+use swelkie_nodes::Seed;
+use swelkie_record::report::Report;
+
+use crate::common::{Run, story, text};
+
+fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
+    Run::script(workload, script, arguments).with(|options| {
+        options.sim = true;
+        options.seed = Seed(1);
+        options.rate = Rate::PerSecond(40.0);
+        options.rpc_timeout = Some(Duration::from_millis(500));
+        options.recovery.bound = Duration::from_secs(10);
+    })
+}
+
+fn unresponsive(arguments: &[&str]) -> Run {
+    simulated("echo", "unresponsive.py", arguments).nodes(2)
+}
+
+fn expect(run: &Run, validity: Validity, causes: &[&str]) -> Report {
+    let report = run.report();
+    let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
+    assert_eq!(
+        (report.validity, &*keys),
+        (validity, causes),
+        "{}",
+        story(&report)
+    );
+    report
+}
+
+#[test]
+fn node_is_asked_until_recovery_ends() {
+    expect(&unresponsive(&["recovers"]), Validity::Valid, &[]);
+}
+
+#[test]
+fn reply_from_another_node_counts() {
+    expect(&unresponsive(&["forwards"]), Validity::Valid, &[]);
+}
+
+#[test]
+fn node_that_responds_to_peers_is_unavailable() {
+    for pongs in ["tagged", "untagged", "sparse"] {
+        expect(
+            &unresponsive(&["responds", pongs]),
+            Validity::Unknown,
+            &["unavailable"],
+        );
+    }
+}
+
+#[test]
+fn node_that_only_sends_on_a_timer_is_silent() {
+    for mode in ["ignores", "stops"] {
+        for pongs in ["tagged", "untagged"] {
+            expect(
+                &unresponsive(&[mode, pongs]),
+                Validity::Invalid,
+                &["silent"],
+            );
+        }
+    }
+}
+
+#[test]
+fn traceback_of_a_silent_node_is_quoted() {
+    for sim in [true, false] {
+        let run = unresponsive(&["panics"]).with(|options| {
+            options.sim = sim;
+            options.time_limit = Duration::from_secs(2);
+            options.recovery.bound = Duration::from_secs(1);
+        });
+        let report = expect(&run, Validity::Invalid, &["silent"]);
+        let text = &report.anomalies[0].text;
+        assert!(
+            text.contains("ValueError: worker") && !text.contains('\x07'),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn failed_final_reads_are_retried() {
+    for workload in [
+        "broadcast",
+        "g-set",
+        "pn-counter",
+        "kafka",
+        "txn-list-append",
+    ] {
+        // Error 11 is definite; error 13 is not.
+        for (code, fixed) in [("11", true), ("13", true), ("13", false)] {
+            let run = simulated(workload, "flaky_reads.py", &[workload, code])
+                .nodes(1)
+                .with(|options| options.recovery.fixed = fixed);
+            expect(&run, Validity::Valid, &[]);
+            let history = text(&run.bytes("history.jsonl"));
+            let last: serde_json::Value =
+                serde_json::from_str(history.lines().last().unwrap()).unwrap();
+            assert_eq!(
+                last["type"], "ok",
+                "{workload}, error {code}, fixed: {fixed}"
+            );
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Processes that a signal such as SIGSTOP has stopped. None of their threads runs until SIGCONT.
+
+use crate::system::thread::{Resume, ThreadId};
+use crate::system::{Tracer, proc, sys};
+
+impl Tracer {
+    /// Sends SIGCONT to the stopped processes of a node, as the end of a live pause does.
+    /// Returns whether the node had any.
+    pub fn continue_stopped(&mut self, node: usize) -> bool {
+        let host = &mut self.nodes[node];
+        for &process in host.stopped.keys() {
+            sys::signal(process, None, libc::SIGCONT);
+            host.signalled = true;
+        }
+        !host.stopped.is_empty()
+    }
+
+    /// Marks the process of the running thread as stopped and notifies its parent.
+    pub(super) fn stop_process(&mut self, id: ThreadId) {
+        let (node, process) = (self.threads[&id].node, self.threads[&id].process);
+        self.nodes[node].stopped.entry(process).or_default();
+        self.make_ready(id, Resume::Run);
+        self.notify_parents(node);
+    }
+
+    /// Schedules the stopped processes that were sent SIGCONT. Returns whether there were any.
+    pub(super) fn wake_continued(&mut self, node: usize) -> bool {
+        let host = &mut self.nodes[node];
+        let before = host.stopped.len();
+        host.stopped.retain(|&process, deferred| {
+            let continued = proc::signals(process, None).continued;
+            if continued {
+                host.ready.extend(deferred.iter());
+            }
+            !continued
+        });
+        host.stopped.len() < before
+    }
+}
