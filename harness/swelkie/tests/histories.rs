@@ -11,6 +11,7 @@ use proptest::prelude::*;
 use serde_json::Value;
 use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_checkers::Verdict;
+use swelkie_checkers::transactions::Model;
 use swelkie_engine::Rate;
 use swelkie_record::histories::{self, Error};
 use swelkie_workloads::registry::{self, Options, WORKLOADS};
@@ -435,5 +436,31 @@ proptest! {
                 prop_assert!(verdict.anomalies.iter().all(|one| one.kind != "unreadable"));
             }
         }
+    }
+}
+
+#[test]
+fn warns_if_no_transaction_read_anothers_write() {
+    let (registers, lists) = ("txn-rw-register", "txn-list-append");
+    #[rustfmt::skip]
+    let cases = [
+        (true, registers, "[[:w 1 1] [:r 1 1]] | [[:r 1 nil]]"),
+        (true, registers, "[[:w 1 1]] | [[:r 1 0]]"),
+        (false, registers, "[[:w 1 0]] | [[:r 1 0]]"),
+        (false, registers, "[[:r 1 1]] | [[:w 1 1]]"),
+        (true, lists, "[[:append 1 1] [:r 1 [1]]] | [[:r 1 []]]"),
+        (false, lists, "[[:append 1 1]] | [[:append 1 2] [:r 1 [1 2]]]"),
+    ];
+    let mut options = Options::default();
+    options.transactions.models = vec![Model::named("read-committed").unwrap()];
+    for (warns, workload, transactions) in cases {
+        let history: String = (transactions.split(" | "))
+            .map(|steps| edn(&format!("txn {steps} -> ok {steps}")))
+            .collect();
+        let workload = registry::build(workload, &options).unwrap();
+        let verdict = histories::check(&mut history.as_bytes(), &*workload).unwrap();
+        assert_eq!(verdict.validity, Valid, "{transactions}");
+        let kinds: Vec<_> = verdict.warnings.iter().map(|one| one.kind).collect();
+        assert_eq!(kinds == ["no-read-dependencies"], warns, "{transactions}");
     }
 }
