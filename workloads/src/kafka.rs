@@ -24,11 +24,11 @@ use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 use swelkie_checkers::catalogue::Catalogue;
-use swelkie_checkers::coverage::Role;
+use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
 use swelkie_checkers::logs::{self, Shown};
 use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
 use swelkie_nodes::Body;
-use swelkie_text::short;
+use swelkie_text::{counted, short};
 
 use crate::keys::{KeyRange, Keys};
 use crate::recorded::Schema;
@@ -55,6 +55,11 @@ const COMMITTED: Form = Form {
     kind: "list_committed_offsets_ok",
     field: Some("offsets"),
     phrase: "a `list_committed_offsets_ok` with `offsets`, an object of integers",
+};
+const COMMIT_ACKNOWLEDGED: Form = Form {
+    kind: "commit_offsets_ok",
+    field: None,
+    phrase: "a `commit_offsets_ok`",
 };
 
 /// By key: the offset a client reads next, or the highest that it read.
@@ -149,6 +154,22 @@ fn shown(output: &Value) -> Vec<(String, Vec<i64>)> {
         .collect()
 }
 
+/// Describes the first failure if `commit_offsets` was sent and never succeeded.
+///
+/// A commit is part of its poll, which is `ok` either way and records the commit's failure as its
+/// cause. Coverage by kind of operation therefore does not see it.
+fn failed_commits(history: &History) -> Option<String> {
+    let polls = history.operations.iter().filter(|poll| poll.f == "poll");
+    let commits = polls.filter(|poll| !shown(&poll.output).is_empty());
+    let failures: Option<Vec<_>> = commits.map(|poll| poll.cause.as_deref()).collect();
+    let failures = failures?;
+    Some(format!(
+        "commit_offsets was tried {} and never succeeded; the first attempt ended with {}",
+        counted(failures.len() as u64, "time", "times"),
+        short(&failures.first()?.kind),
+    ))
+}
+
 impl Workload for Kafka {
     fn name(&self) -> &'static str {
         "kafka"
@@ -227,6 +248,10 @@ impl Workload for Kafka {
         }
         (!shown.is_empty())
             .then(|| Body::encode(&json!({"type": "commit_offsets", "offsets": offsets})))
+    }
+
+    fn validate_follow_up(&self, body: &ReplyFields) -> Result<(), Malformed> {
+        COMMIT_ACKNOWLEDGED.acknowledgement(body).map(drop)
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
@@ -391,7 +416,11 @@ impl Workload for Kafka {
     }
 
     fn check(&self, history: &History) -> Verdict {
-        logs::check(history)
+        let mut verdict = logs::check(history);
+        if let Some(text) = failed_commits(history) {
+            verdict.warn(NEVER_SUCCEEDED, text);
+        }
+        verdict
     }
 
     fn figures(&self, catalogue: &mut Catalogue) {

@@ -146,6 +146,15 @@ pub trait Workload: Send {
         None
     }
 
+    /// Validates the reply to a [follow-up request](Workload::follow_up).
+    ///
+    /// # Errors
+    /// Returns an error if the reply has the wrong type.
+    fn validate_follow_up(&self, body: &crate::ReplyFields) -> Result<(), Malformed> {
+        let _ = body;
+        Ok(())
+    }
+
     /// Reads a reply. Extra fields are ignored, null is an empty list.
     ///
     /// # Errors

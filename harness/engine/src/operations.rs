@@ -185,6 +185,9 @@ impl Engine {
         let flight = state.flight.as_ref().expect("a reply is awaited");
         let op = flight.op;
         if flight.answer.is_some() {
+            if let Err(malformed) = self.config.workload.validate_follow_up(fields) {
+                return self.malformed(now, slot, packet, &malformed.to_string());
+            }
             self.complete(now, slot, Outcome::Ok, None);
             self.compare(now, packet, fields, None);
             return;

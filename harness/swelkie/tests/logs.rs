@@ -100,3 +100,21 @@ fn uncommitted_offset_is_a_protocol_violation() {
         assert_eq!(report.anomalies[0].kind, "inconsistent-reply");
     }
 }
+
+#[test]
+fn warns_if_no_commit_succeeds() {
+    for (behavior, warnings) in [("none", 0), ("never-commits", 1), ("misnames-commit", 1)] {
+        let report = run(behavior, false).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+        let expected = |text: &&String| text.starts_with("never-succeeded: commit_offsets");
+        let found = report.warnings.iter().filter(expected).count();
+        assert_eq!(found, warnings, "{behavior}");
+    }
+}
+
+#[test]
+fn malformed_commit_reply_fails_strict() {
+    let report = run("misnames-commit", true).report();
+    assert_eq!(report.validity, Validity::Invalid);
+    assert_eq!(report.anomalies[0].kind, "malformed-reply");
+}

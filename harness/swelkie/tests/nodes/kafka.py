@@ -44,7 +44,7 @@ def answer(body):
         committed.update(body["offsets"])
         if flaw == "commits-unacknowledged":
             return {"type": "error", "code": 13}
-        return {"type": "commit_offsets_ok"}
+        return {"type": "commit_ok" if flaw == "misnames-commit" else "commit_offsets_ok"}
     if kind == "list_committed_offsets":
         listings += 1
         if flaw == "never-lists" or (flaw == "rarely-lists" and listings % 3):
