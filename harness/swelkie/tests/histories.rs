@@ -464,3 +464,19 @@ fn warns_if_no_transaction_read_anothers_write() {
         assert_eq!(kinds == ["no-read-dependencies"], warns, "{transactions}");
     }
 }
+
+#[test]
+fn linearizable_is_accepted_only_with_lin_kv() {
+    let directory = tempfile::tempdir().unwrap();
+    let stale = edn("write 1 -> ok 1; read nil -> ok nil");
+    std::fs::write(directory.path().join("h"), stale).unwrap();
+    for (expected, command) in [
+        (1, "check -w lin-kv h"),
+        (0, "test -w lin-kv --builtin lin-kv-proxy --sim --seed 1"),
+        (254, "test -w txn-rw-register --builtin txn --sim"),
+    ] {
+        let line = format!("{command} --consistency-models linearizable");
+        let output = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        assert_eq!(output.status.code(), Some(expected), "{line}");
+    }
+}

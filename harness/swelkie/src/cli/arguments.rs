@@ -251,7 +251,7 @@ pub struct VerdictFlags {
     pub duplicates: DuplicateRule,
     /// What transactions promise: serializable, snapshot-isolation, read-committed, …
     #[arg(long, value_name = "MODELS", value_delimiter = ',', default_value = Model::STRICT_SERIALIZABLE.name(), value_parser = values::model)]
-    pub consistency_models: Vec<Model>,
+    pub consistency_models: Vec<values::ModelName>,
     /// How long the nodes may take to recover after faults; ten times the latency at least
     #[arg(long, value_name = "TIME", default_value = default(|options| exact_duration(options.recovery.bound)), allow_negative_numbers = true, value_parser = values::seconds)]
     pub recovery: Duration,

@@ -38,7 +38,7 @@ pub struct CheckArguments {
     /// What transactions promise: serializable, snapshot-isolation, read-committed, …
     /// [default: a stored run's own, or strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = values::model)]
-    consistency_models: Vec<Model>,
+    consistency_models: Vec<values::ModelName>,
     /// Forbid or allow reads that list an element twice [default: a stored run's own, or forbid]
     #[arg(long, value_name = "RULE")]
     duplicates: Option<DuplicateRule>,
@@ -59,10 +59,10 @@ impl CheckArguments {
     }
 
     /// Returns the workload's options. Flags take precedence over a stored run's options.
-    fn options(&self) -> Options {
+    fn options(&self) -> Result<Options, String> {
         let stored = self.stored_options().unwrap_or_default();
         let mut options = Options::default();
-        let mut models = self.consistency_models.clone();
+        let mut models = values::isolation_levels(&self.consistency_models, &self.workload)?;
         if models.is_empty() {
             models.extend(
                 stored
@@ -80,13 +80,13 @@ impl CheckArguments {
         {
             options.duplicates = Duplicates::Allow;
         }
-        options
+        Ok(options)
     }
 }
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
 pub fn run(arguments: &CheckArguments) -> Result<u8, Failure> {
-    let options = arguments.options();
+    let options = arguments.options().map_err(Failure::Usage)?;
     let workload = registry::build(&arguments.workload, &options);
     let workload = workload.map_err(|error| Failure::Usage(error.to_string()))?;
     let name = screen::name(&arguments.file.to_string_lossy());

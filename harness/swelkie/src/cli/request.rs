@@ -13,7 +13,7 @@ use swelkie_workloads::KeyRange;
 use swelkie_workloads::registry::TransactionOptions;
 
 use super::arguments::{DuplicateRule, NetworkArguments, TestArguments, TraceRule};
-use super::{Failure, lists};
+use super::{Failure, lists, values};
 
 impl TestArguments {
     /// The options of a run with this seed; `command` is what runs it again.
@@ -44,7 +44,8 @@ impl TestArguments {
             },
             transactions: TransactionOptions {
                 length: self.operations.max_txn_length,
-                models: self.judging.consistency_models.clone(),
+                models: values::isolation_levels(&self.judging.consistency_models, &workload)
+                    .map_err(Failure::Usage)?,
             },
             unique_values: self.operations.unique_values,
             nemesis: self.faults.nemesis.clone(),

@@ -118,8 +118,36 @@ pub fn sensitivity(text: &str) -> Result<Sensitivity, String> {
 }
 
 /// A consistency model of transactions.
-pub fn model(text: &str) -> Result<Model, Unknown> {
-    Model::named(text.trim())
+pub fn model(text: &str) -> Result<ModelName, Unknown> {
+    match text.trim() {
+        "linearizable" => Ok(ModelName::Linearizable),
+        name => Model::named(name).map(ModelName::Transactional),
+    }
+}
+
+/// An entry of `--consistency-models`.
+#[derive(Clone, Copy, Debug)]
+pub enum ModelName {
+    /// The model that `lin-kv` always checks.
+    Linearizable,
+    /// An isolation level.
+    Transactional(Model),
+}
+
+/// Returns the isolation levels among `names`.
+///
+/// # Errors
+/// Returns an error if `linearizable` is requested of a workload that does not check it.
+pub fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model>, String> {
+    let level = |name: &ModelName| match *name {
+        ModelName::Transactional(model) => Some(Ok(model)),
+        ModelName::Linearizable if workload == "lin-kv" => None,
+        ModelName::Linearizable => Some(Err(format!(
+            "--consistency-models linearizable applies to lin-kv, not to {workload}\n\
+             help: the equivalent for transactions is strict-serializable"
+        ))),
+    };
+    names.iter().filter_map(level).collect()
 }
 
 /// A seed.
