@@ -51,6 +51,15 @@ impl Schema {
         }
     }
 
+    /// Returns whether the data are registers, which can have an initial value.
+    #[must_use]
+    pub fn has_registers(self) -> bool {
+        matches!(
+            self,
+            Schema::Registers | Schema::Transactions(Data::Registers)
+        )
+    }
+
     /// Returns whether an operation tries to change the data.
     #[must_use]
     pub fn is_write(self, operation: &Operation) -> bool {
@@ -113,6 +122,8 @@ impl KeyLayout {
 /// Decoder for the events of one history, in order.
 pub struct Decoder {
     schema: Schema,
+    /// The initial value of the registers of transactions, unless it is null.
+    initial: Option<CompactString>,
     views: Views,
     layout: Option<KeyLayout>,
     /// The key and message of every kafka `send` so far.
@@ -120,11 +131,13 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// Creates a decoder.
+    /// Creates a decoder. A transaction's read of a register that returns `initial` is decoded
+    /// as a read of null.
     #[must_use]
-    pub fn new(schema: Schema) -> Decoder {
+    pub fn new(schema: Schema, initial: Option<&str>) -> Decoder {
         Decoder {
             schema,
+            initial: initial.filter(|_| schema.has_registers()).map(Into::into),
             views: Views::default(),
             layout: None,
             sent: FxHashSet::default(),
@@ -172,6 +185,13 @@ impl Decoder {
             (Schema::Transactions(data), _) => {
                 let steps = null_as_empty(fields.required()?);
                 transactions::validate_request(data, steps)?;
+                if let Some(initial) = &self.initial
+                    && transactions::writes_value(steps, initial)
+                {
+                    return Err(fields.expected(
+                        "no write of the initial value: a read must identify its writer",
+                    ));
+                }
                 Ok(json(steps))
             }
         }
@@ -255,7 +275,10 @@ impl Decoder {
                 transactions::validate_reply(data, argument(operation), steps).map_err(|found| {
                     format!("{found}; expected the steps of its invocation, with the result of each read")
                 })?;
-                Ok(json(steps))
+                Ok(match &self.initial {
+                    Some(initial) => json(&transactions::replace_with_null(steps, initial)),
+                    None => json(steps),
+                })
             }
         }
     }
@@ -298,6 +321,16 @@ impl Decoder {
         }
         Ok(json(fields.optional()))
     }
+}
+
+/// Returns the key of a decoded `lin-kv` operation, and `[key, value]`.
+///
+/// # Panics
+/// Panics if the operation was not decoded with [`Schema::Registers`].
+#[must_use]
+pub fn with_value<'a>(operation: &'a Operation, value: &str) -> (&'a str, Value) {
+    let [key, _] = tuple(argument(operation)).expect("decoded as a pair");
+    (key, pair(key, value))
 }
 
 fn json(text: &str) -> Value {

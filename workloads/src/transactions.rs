@@ -126,11 +126,22 @@ fn requested_step(step: &str) -> Option<[&str; 3]> {
 
 /// Returns whether a transaction, as canonical JSON, has a write step.
 pub(crate) fn writes(steps: &str) -> bool {
-    let mut steps = items(steps)
-        .into_iter()
-        .flatten()
-        .filter_map(requested_step);
-    steps.any(|[name, ..]| name != READ)
+    parse_steps(steps).any(|[name, ..]| name != READ)
+}
+
+/// Returns whether a transaction, as canonical JSON, writes `value` to any key.
+pub(crate) fn writes_value(steps: &str, value: &str) -> bool {
+    parse_steps(steps).any(|[name, _, written]| name != READ && written == value)
+}
+
+/// Returns a transaction, as canonical JSON, with null in every step that has `value`.
+pub(crate) fn replace_with_null(steps: &str, value: &str) -> String {
+    let replace = |[name, key, found]: [&str; 3]| {
+        let found = if found == value { "null" } else { found };
+        format!("[{name},{key},{found}]")
+    };
+    let steps: Vec<String> = parse_steps(steps).map(replace).collect();
+    format!("[{}]", steps.join(","))
 }
 
 /// Returns whether some transaction read a value that another transaction wrote.
@@ -141,11 +152,11 @@ fn has_read_dependency(history: &History, data: Data) -> bool {
     // an ordinary history stop after a few transactions.
     let (mut written, mut read) = (FxHashSet::default(), FxHashSet::default());
     for operation in &history.operations {
-        let own: FxHashSet<_> = parse_steps(&operation.input)
+        let own: FxHashSet<_> = steps_of(&operation.input)
             .filter(|&[name, ..]| name != READ)
             .map(|[_, key, value]| (key, value))
             .collect();
-        for [_, key, result] in parse_steps(&operation.output).filter(|&[name, ..]| name == READ) {
+        for [_, key, result] in steps_of(&operation.output).filter(|&[name, ..]| name == READ) {
             let values = match data {
                 Data::Lists => items(result).into_iter().flatten().collect(),
                 Data::Registers => vec![result],
@@ -166,13 +177,20 @@ fn has_read_dependency(history: &History, data: Data) -> bool {
     false
 }
 
-/// Returns the name, key and value of each step of a request or result.
-fn parse_steps(value: &Value) -> impl Iterator<Item = [&str; 3]> {
-    let steps = match value {
-        Value::Json(text) => items(text),
-        _ => None,
-    };
-    steps.into_iter().flatten().filter_map(requested_step)
+/// Returns the name, key and value of each step of a transaction, as canonical JSON.
+fn parse_steps(steps: &str) -> impl Iterator<Item = [&str; 3]> {
+    items(steps)
+        .into_iter()
+        .flatten()
+        .filter_map(requested_step)
+}
+
+/// Returns the steps of a request or result. A transaction that is not `ok` has no result.
+fn steps_of(value: &Value) -> impl Iterator<Item = [&str; 3]> {
+    parse_steps(match value {
+        Value::Json(steps) => steps,
+        _ => "[]",
+    })
 }
 
 /// Checks that canonical JSON is a list of reads and writes.

@@ -11,6 +11,7 @@
 
 mod edn;
 mod event;
+mod initial;
 mod source;
 mod verdict;
 
@@ -23,8 +24,9 @@ use swelkie_workloads::Workload;
 use swelkie_workloads::recorded::{Decoder, Schema};
 
 use event::{Event, flag, name};
+pub use initial::InitialValue;
 use source::Source;
-pub use verdict::check;
+pub use verdict::{check, check_from};
 
 /// The time between two events that have no timestamps.
 const TICK: Nanos = 1_000_000;
@@ -58,7 +60,7 @@ pub enum Error {
 /// # Errors
 /// Returns an error for the first event that is malformed or does not fit the earlier ones.
 pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Error> {
-    Reader::read(input, workload).map(|reader| reader.history)
+    Reader::read(input, workload, None).map(|reader| reader.history)
 }
 
 struct Reader<'a> {
@@ -86,11 +88,15 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn read(input: &mut dyn Read, workload: &'a dyn Workload) -> Result<Reader<'a>, Error> {
+    fn read(
+        input: &mut dyn Read,
+        workload: &'a dyn Workload,
+        initial: Option<&InitialValue>,
+    ) -> Result<Reader<'a>, Error> {
         let mut reader = Reader {
             workload,
             operations: workload.schema().operations(),
-            decoder: Decoder::new(workload.schema()),
+            decoder: Decoder::new(workload.schema(), initial.map(|value| &*value.0)),
             history: History::default(),
             nodes: FxHashMap::default(),
             stand_ins: FxHashMap::default(),

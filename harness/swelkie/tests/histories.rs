@@ -480,3 +480,62 @@ fn linearizable_is_accepted_only_with_lin_kv() {
         assert_eq!(output.status.code(), Some(expected), "{line}");
     }
 }
+
+#[test]
+fn registers_start_with_the_initial_value() {
+    let (kv, txn) = ("lin-kv", "txn-rw-register");
+    let (write, read) = (
+        "txn [[:w 1 1]] -> ok [[:w 1 1]]",
+        "txn [[:r 1 nil]] -> ok [[:r 1 -1]]",
+    );
+    #[rustfmt::skip]
+    let cases = [
+        (0, kv, "0", "read nil -> ok 0; write 1 -> ok 1; write 0 -> ok 0; read nil -> ok 0"),
+        (0, kv, "0", "cas [7 [0 1]] -> ok nil; read [8 nil] -> ok [8 0]"),
+        (0, kv, r#""""#, r#"read nil :key :a -> ok """#),
+        (0, kv, r#"{"a": [1]}"#, "read nil -> ok {:a [1]}"),
+        (0, kv, ":empty", "read nil -> ok :empty"),
+        (0, kv, "nil", "read nil -> ok nil"),
+        (1, kv, "0", "read nil -> ok nil"),
+        (1, kv, "0", "write 1 -> ok 1; read nil -> ok 0"),
+        (1, kv, "0", "cas [0 1] -> fail nil :error :precondition-failed"),
+        (2, kv, "0", "write 1 -> fail 1; read nil -> ok 0"),
+        (0, txn, "-1", &format!("{read}; {write}")),
+        (1, txn, "-1", &format!("{write}; {read}")),
+        (254, txn, "1", write),
+        (254, kv, "1 2", "read nil -> ok 1"),
+        (254, "g-counter", "1", "read nil -> ok 1"),
+    ];
+    let directory = tempfile::tempdir().unwrap();
+    for (expected, workload, initial, operations) in cases {
+        std::fs::write(directory.path().join("h"), edn(operations)).unwrap();
+        let arguments = ["check", "-w", workload, "--initial-value", initial, "h"];
+        let output = swelkie(directory.path(), &arguments);
+        assert_eq!(output.status.code(), Some(expected), "{operations}");
+    }
+}
+
+#[test]
+fn initial_value_is_not_an_operation() {
+    let history = edn("write 1 -> ok 1; read nil -> ok 0");
+    let workload = registry::build("lin-kv", &Options::default()).unwrap();
+    let initial = "0".parse().unwrap();
+    let verdict =
+        histories::check_from(&mut history.as_bytes(), &*workload, Some(&initial)).unwrap();
+    let mut cited = verdict.anomalies[0].operations.clone();
+    cited.sort_unstable();
+    assert_eq!(cited, [0, 1]);
+    assert_eq!(verdict.figures.get("ops.count").unwrap().as_f64(), 2.0);
+}
+
+#[test]
+fn initial_value_precedes_every_session() {
+    let other = edn("read nil -> ok 0").replace(":process 0", ":process 1");
+    let history = other + &edn("write 1 -> ok 1; read nil -> ok 0");
+    let workload = registry::build("lin-kv", &Options::default()).unwrap();
+    let initial = "0".parse().unwrap();
+    let verdict =
+        histories::check_from(&mut history.as_bytes(), &*workload, Some(&initial)).unwrap();
+    let text = &verdict.anomalies[0].text;
+    assert!(!text.contains("sequential consistency holds"), "{text}");
+}

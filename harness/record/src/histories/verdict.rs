@@ -13,22 +13,38 @@ use swelkie_text::list;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
 
-use super::{Error, Reader};
+use super::initial::check_registers;
+use super::{Error, InitialValue, Reader};
 
 /// Reads and checks a history of `workload`.
 ///
 /// # Errors
 /// Returns an error for the first event that is malformed or does not fit the earlier ones.
 pub fn check(input: &mut dyn Read, workload: &dyn Workload) -> Result<Verdict, Error> {
-    let mut reader = match Reader::read(input, workload) {
+    check_from(input, workload, None)
+}
+
+/// Like [`check`], but registers start with `initial`. Workloads without
+/// [registers](Schema::has_registers) ignore it.
+///
+/// # Errors
+/// Returns an error for the first event that is malformed or does not fit the earlier ones.
+pub fn check_from(
+    input: &mut dyn Read,
+    workload: &dyn Workload,
+    initial: Option<&InitialValue>,
+) -> Result<Verdict, Error> {
+    let initial = initial.filter(|value| value.0 != "null");
+    let mut reader = match Reader::read(input, workload, initial) {
         Err(error @ Error::ValueOmitted { .. }) => {
             return Ok(unknown("value-omitted", error.to_string()));
         }
         other => other?,
     };
-    let mut verdict = match workload.schema() {
-        Schema::Set(rules) => reader.check_set(&rules),
-        Schema::Counter => reader.check_counter(),
+    let mut verdict = match (workload.schema(), initial) {
+        (Schema::Set(rules), _) => reader.check_set(&rules),
+        (Schema::Counter, _) => reader.check_counter(),
+        (Schema::Registers, Some(initial)) => check_registers(workload, &reader.history, initial),
         _ => workload.check(&reader.history),
     };
     if verdict.validity != Validity::Invalid {

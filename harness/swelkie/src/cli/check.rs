@@ -9,7 +9,7 @@ use swelkie_checkers::Validity;
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
 use swelkie_record::archive::Archive;
-use swelkie_record::histories;
+use swelkie_record::histories::{self, InitialValue};
 use swelkie_record::report::CheckerOptions;
 use swelkie_views::summary;
 use swelkie_workloads::registry::{self, Options};
@@ -42,6 +42,9 @@ pub struct CheckArguments {
     /// Forbid or allow reads that list an element twice [default: a stored run's own, or forbid]
     #[arg(long, value_name = "RULE")]
     duplicates: Option<DuplicateRule>,
+    /// Start every register with this JSON or EDN value (lin-kv, txn-rw-register) [default: null]
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
+    initial_value: Option<InitialValue>,
     /// Prints the verdict as JSON
     #[arg(long)]
     json: bool,
@@ -89,14 +92,21 @@ pub fn run(arguments: &CheckArguments) -> Result<u8, Failure> {
     let options = arguments.options().map_err(Failure::Usage)?;
     let workload = registry::build(&arguments.workload, &options);
     let workload = workload.map_err(|error| Failure::Usage(error.to_string()))?;
+    let initial = arguments.initial_value.as_ref();
+    if initial.is_some() && !workload.schema().has_registers() {
+        return Err(Failure::Usage(format!(
+            "--initial-value applies to lin-kv and txn-rw-register, not to {}",
+            workload.name()
+        )));
+    }
     let name = screen::name(&arguments.file.to_string_lossy());
     let wrong = |error: String| Failure::Usage(format!("{name}: error: {error}"));
     let mut input: Box<dyn Read> = match arguments.file.to_str() {
         Some("-") => Box::new(io::stdin().lock()),
         _ => Box::new(File::open(&arguments.file).map_err(|error| wrong(error.to_string()))?),
     };
-    let verdict =
-        histories::check(&mut *input, &*workload).map_err(|error| wrong(error.to_string()))?;
+    let verdict = histories::check_from(&mut *input, &*workload, initial)
+        .map_err(|error| wrong(error.to_string()))?;
     let text = match arguments.json {
         true => serde_json::to_string_pretty(&verdict).expect("a verdict is JSON") + "\n",
         false => {
