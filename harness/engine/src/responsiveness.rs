@@ -5,6 +5,10 @@
 //! most B's promptly follow an A from their destination, and either do so immediately or cover
 //! most A's.
 //! Messages that are sent on a timer do not show that pattern.
+//!
+//! A node that wraps a consensus library may use one type for requests and responses alike. Gossip
+//! on synchronized timers looks the same, so such a message counts only if it is both immediate
+//! and off the node's own rhythm.
 
 use std::hash::BuildHasher as _;
 use std::time::Duration;
@@ -16,6 +20,8 @@ use swelkie_nodes::{Body, Time};
 const MAX_DELAY: Duration = Duration::from_millis(50);
 /// Longest delay of an immediate response.
 const IMMEDIATE: Duration = Duration::from_millis(1);
+/// Largest difference between two intervals of one timer.
+const TIMER_JITTER: Duration = Duration::from_millis(5);
 /// Number of exchanges below which a pattern may be a coincidence.
 const MIN_EXCHANGES: u64 = 3;
 
@@ -29,6 +35,25 @@ struct Exchanges {
     immediate: u64,
 }
 
+/// The intervals at which a node sends one type, to whichever peers.
+#[derive(Default)]
+struct Rhythm {
+    last: Option<Time>,
+    interval: Option<Duration>,
+}
+
+impl Rhythm {
+    /// Records a message and returns whether it breaks the rhythm. A burst counts as one message.
+    fn record(&mut self, now: Time) -> bool {
+        let interval = self.last.replace(now).map(|last| now - last);
+        let Some(interval) = interval.filter(|&interval| interval > IMMEDIATE) else {
+            return false;
+        };
+        let previous = self.interval.replace(interval);
+        previous.is_some_and(|previous| previous.abs_diff(interval) > TIMER_JITTER)
+    }
+}
+
 /// The traffic between one node and its peers since a client of the node timed out.
 #[derive(Default)]
 pub(crate) struct PeerMonitor {
@@ -38,6 +63,7 @@ pub(crate) struct PeerMonitor {
     last_request: FxHashMap<usize, (Kind, Time)>,
     /// When each type was last sent to each peer.
     last_sent: FxHashMap<(usize, Kind), Time>,
+    rhythms: FxHashMap<Kind, Rhythm>,
     received: FxHashMap<Kind, u64>,
     sent: FxHashMap<Kind, u64>,
     /// Keyed by request type and response type.
@@ -77,16 +103,23 @@ impl PeerMonitor {
     fn infer_response(&mut self, now: Time, peer: usize, kind: Kind) -> bool {
         let sent = increment(self.sent.entry(kind).or_default());
         let previous = self.last_sent.insert((peer, kind), now);
+        let is_irregular = self.rhythms.entry(kind).or_default().record(now);
         let Some(&(request, arrived)) = self.last_request.get(&peer) else {
             return false;
         };
         let delay = now - arrived;
         // A message that is closer to the node's previous one may be the acknowledgement of a heartbeat.
         let is_new = previous.is_none_or(|previous| previous + delay < arrived);
-        if request == kind || delay > MAX_DELAY || !is_new {
+        if delay > MAX_DELAY || !is_new {
             return false;
         }
         let exchanges = self.exchanges.entry((request, kind)).or_default();
+        if request == kind {
+            // `sent` includes the node's own requests, so responses need not be the majority.
+            return delay <= IMMEDIATE
+                && is_irregular
+                && increment(&mut exchanges.immediate) >= MIN_EXCHANGES.max(sent / 4);
+        }
         exchanges.prompt += 1;
         exchanges.immediate += u64::from(delay <= IMMEDIATE);
         let is_most = |count: u64, total: u64| count >= MIN_EXCHANGES && 3 * count >= 2 * total;
@@ -110,4 +143,30 @@ fn hash(text: &str) -> u64 {
 fn increment(count: &mut u64) -> u64 {
     *count += 1;
     *count
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns whether a node is responsive if it sends to a peer right after receiving the same
+    /// type from that peer, at these times in milliseconds.
+    fn is_responsive(exchanges: [(u64, usize); 8]) -> bool {
+        let body = Body::concat(&[r#"{"type":"peer"}"#]);
+        let (mut monitor, mut now) = (PeerMonitor::default(), Time(0));
+        for (millis, peer) in exchanges {
+            now = Time(millis * 1_000_000);
+            monitor.on_receive(now, peer, &body);
+            monitor.on_send(now, peer, &body);
+        }
+        monitor.is_responsive(now, Duration::from_secs(1))
+    }
+
+    #[test]
+    fn synchronized_gossip_to_random_peers_is_not_a_response() {
+        let peers = [1, 2, 2, 1, 1, 2, 1, 1];
+        let at = |times: [u64; 8]| std::array::from_fn(|index| (times[index], peers[index]));
+        assert!(!is_responsive(at([0, 100, 200, 300, 400, 500, 600, 700])));
+        assert!(is_responsive(at([0, 130, 200, 340, 400, 570, 600, 720])));
+    }
 }

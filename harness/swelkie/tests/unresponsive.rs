@@ -47,7 +47,7 @@ fn reply_from_another_node_counts() {
 
 #[test]
 fn node_that_responds_to_peers_is_unavailable() {
-    for pongs in ["tagged", "untagged", "sparse"] {
+    for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
         expect(
             &unresponsive(&["responds", pongs]),
             Validity::Unknown,
@@ -59,7 +59,7 @@ fn node_that_responds_to_peers_is_unavailable() {
 #[test]
 fn node_that_only_sends_on_a_timer_is_silent() {
     for mode in ["ignores", "stops"] {
-        for pongs in ["tagged", "untagged"] {
+        for pongs in ["tagged", "untagged", "wrapped"] {
             expect(
                 &unresponsive(&[mode, pongs]),
                 Validity::Invalid,

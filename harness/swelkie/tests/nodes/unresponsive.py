@@ -6,14 +6,17 @@ The first argument says what n0 does then:
   ignores   discards its input         stops     answers pings for 2 s, then stops reading
   panics    loses its worker thread    forwards  drops one request and has n1 answer the others
 With the second argument `untagged`, pongs have no `in_reply_to`; with `sparse`, most are also omitted.
+With `wrapped`, pings and pongs are untagged and share one type, as when a node wraps a Raft library.
 """
 import itertools, json, sys, threading, time
 
-mode, tagged = sys.argv[1], not {"untagged", "sparse"} & set(sys.argv)
+mode, tagged = sys.argv[1], not {"untagged", "sparse", "wrapped"} & set(sys.argv)
 lock, ids, started = threading.Lock(), itertools.count(1), time.monotonic()
 
 
 def send(dest, **body):
+    if "wrapped" in sys.argv and body["type"] in ("ping", "pong"):
+        body = {"type": "peer", "payload": body}
     with lock:
         print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
 
@@ -22,6 +25,7 @@ def work():
     requests = 0
     for message in map(json.loads, sys.stdin):
         src, body, age = message["src"], message["body"], time.monotonic() - started
+        body = body.get("payload", body)
         requests += body["type"] == "echo"
         failing = me == "n0" and requests > 3 and not (mode == "recovers" and age > 8)
         if me == "n0" and body["type"] == "echo":
