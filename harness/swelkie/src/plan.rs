@@ -444,16 +444,19 @@ impl Options {
     }
 }
 
-/// A warning of several lines for an editor, in one line for a report.
+/// Joins a multi-line diagnostic into one line, without its severity and source excerpt.
 fn one_line(warning: &str) -> String {
-    let lines = warning
-        .lines()
-        .map(|line| line.trim().trim_start_matches("= "));
-    let text = lines
+    let lines = warning.lines().map(str::trim);
+    let is_source = |line: &&str| {
+        let gutter = line.split_once(" | ");
+        gutter.is_some_and(|(number, _)| number.parse::<usize>().is_ok())
+    };
+    let parts: Vec<&str> = lines
+        .filter(|line| !is_source(line))
+        .map(|line| line.trim_start_matches(['|', '^', '=', ' ']))
         .filter(|line| !line.is_empty())
-        .collect::<Vec<_>>()
-        .join("; ");
-    text.trim_start_matches("warning: ").to_owned()
+        .collect();
+    parts.join("; ").replacen("warning: ", "", 1)
 }
 
 /// Names become parts of file names, JSON and TOML, and must not look like a

@@ -97,3 +97,12 @@ fn empty_schedule_warns() {
         assert_eq!(plan.unwrap().warnings.len(), warnings, "{schedule}");
     }
 }
+
+#[test]
+fn schedule_warning_has_no_source_excerpt() {
+    let run =
+        Run::sim("echo", "echo").schedule("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1h'");
+    let warning = &run.options.plan().unwrap().warnings[0];
+    let expected = ":4:6: `kill-1` would begin when operations have ended; the time limit is ";
+    assert!(warning.contains(expected), "{warning}");
+}
