@@ -11,13 +11,10 @@
 //! ```
 
 use rand::RngExt;
-use rustc_hash::FxHashSet;
 use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::transactions::{self, Data, Model};
-use swelkie_checkers::{
-    Elements, History, Operation, Outcome, Phase, Validity, Value, Verdict, stats,
-};
+use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
 use swelkie_nodes::Body;
 use swelkie_text::short;
 
@@ -144,53 +141,12 @@ pub(crate) fn replace_with_null(steps: &str, value: &str) -> String {
     format!("[{}]", steps.join(","))
 }
 
-/// Returns whether some transaction read a value that another transaction wrote.
-///
-/// A store that discards every write satisfies the models without session or real-time order.
-fn has_read_dependency(history: &History, data: Data) -> bool {
-    // A read may be invoked before the write that it observes. Collecting both in one pass lets
-    // an ordinary history stop after a few transactions.
-    let (mut written, mut read) = (FxHashSet::default(), FxHashSet::default());
-    for operation in &history.operations {
-        let own: FxHashSet<_> = steps_of(&operation.input)
-            .filter(|&[name, ..]| name != READ)
-            .map(|[_, key, value]| (key, value))
-            .collect();
-        for [_, key, result] in steps_of(&operation.output).filter(|&[name, ..]| name == READ) {
-            let values = match data {
-                Data::Lists => items(result).into_iter().flatten().collect(),
-                Data::Registers => vec![result],
-            };
-            let versions = values.into_iter().map(|value| (key, value));
-            for version in versions.filter(|version| !own.contains(version)) {
-                if written.contains(&version) {
-                    return true;
-                }
-                read.insert(version);
-            }
-        }
-        if !own.is_disjoint(&read) {
-            return true;
-        }
-        written.extend(own);
-    }
-    false
-}
-
 /// Returns the name, key and value of each step of a transaction, as canonical JSON.
 fn parse_steps(steps: &str) -> impl Iterator<Item = [&str; 3]> {
     items(steps)
         .into_iter()
         .flatten()
         .filter_map(requested_step)
-}
-
-/// Returns the steps of a request or result. A transaction that is not `ok` has no result.
-fn steps_of(value: &Value) -> impl Iterator<Item = [&str; 3]> {
-    parse_steps(match value {
-        Value::Json(steps) => steps,
-        _ => "[]",
-    })
 }
 
 /// Checks that canonical JSON is a list of reads and writes.
@@ -312,15 +268,7 @@ impl Workload for Transactions {
     }
 
     fn check(&self, history: &History) -> Verdict {
-        let mut verdict = transactions::check(history, self.data, &self.models);
-        if verdict.validity == Validity::Valid && !has_read_dependency(history, self.data) {
-            verdict.warn(
-                "no-read-dependencies",
-                "no transaction read another's write, so isolation was hardly tested; \
-                 check that nodes store writes, or raise --time-limit or --rate",
-            );
-        }
-        verdict
+        transactions::check(history, self.data, &self.models)
     }
 
     fn figures(&self, catalogue: &mut Catalogue) {

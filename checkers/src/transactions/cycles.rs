@@ -68,14 +68,6 @@ pub(super) struct Cycles {
     pub count: usize,
 }
 
-/// What the graph holds.
-#[derive(Default)]
-pub(super) struct Findings {
-    pub cycles: Vec<Cycles>,
-    /// Whether there may be a G-single-item that the search did not get to.
-    pub undecided: bool,
-}
-
 /// The places of a level's cycles.
 struct Level {
     /// Each a set of places that lead to one another.
@@ -85,7 +77,7 @@ struct Level {
 }
 
 /// Finds out which kinds of cycles there are, with examples of at most [`EVIDENCE`] each.
-pub(super) fn find(graph: &Graph) -> Findings {
+pub(super) fn find(graph: &Graph) -> Vec<Cycles> {
     let mut levels: [[Option<Level>; RELATIONS]; ORDERS] = Default::default();
     // From the one that allows most: what is in no cycle there is in none elsewhere.
     for order in (0..ORDERS).rev() {
@@ -103,7 +95,7 @@ pub(super) fn find(graph: &Graph) -> Findings {
             };
         }
     }
-    let mut findings = Findings::default();
+    let mut findings = Vec::new();
     let mut search = None;
     for order in 0..ORDERS {
         for relation in 0..RELATIONS {
@@ -204,7 +196,7 @@ fn examples(
     own: &[&Vec<Visit>],
     order: usize,
     relation: usize,
-    findings: &mut Findings,
+    findings: &mut Vec<Cycles>,
 ) {
     let of_kind = |name| Cycles {
         name,
@@ -212,7 +204,6 @@ fn examples(
         count: 0,
     };
     let (mut cycles, mut single) = (of_kind(NAMES[order][relation]), of_kind(SINGLE[order]));
-    let mut undecided = false;
     let mut parts = vec![0; search.graph.nodes as usize];
     for (number, component) in (1..).zip(own) {
         // A transaction may be in two components, by how it is reached: now it belongs to this one.
@@ -228,12 +219,10 @@ fn examples(
         };
         let mut found = None;
         if relation == APART {
-            let all;
-            (found, all) = search.shortest(walks(Rule::One), component);
-            undecided |= found.is_none() && !all;
+            found = search.shortest(walks(Rule::One), component);
         }
         if found.is_none() && (relation == APART || cycles.examples.len() < EVIDENCE) {
-            (found, _) = search.shortest(walks(rule(relation)), component);
+            found = search.shortest(walks(rule(relation)), component);
         }
         // What only follows from an order stands for an anti-dependency that nobody saw.
         let anti = |cycle: &Cycle| {
@@ -252,8 +241,7 @@ fn examples(
             break;
         }
     }
-    findings.undecided |= order == 0 && undecided && single.count == 0;
-    findings.cycles.extend(
+    findings.extend(
         [single, cycles]
             .into_iter()
             .filter(|cycles| cycles.count > 0),
@@ -280,7 +268,7 @@ mod tests {
             kind,
             why: 0,
         });
-        let found = find(&Graph::new(3, 3, edges.into())).cycles;
+        let found = find(&Graph::new(3, 3, edges.into()));
         let found: Vec<_> = found
             .iter()
             .map(|one| (one.name, one.examples.len()))

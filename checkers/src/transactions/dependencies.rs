@@ -169,9 +169,16 @@ impl Builder<'_> {
             .map(|(transaction, index)| (transaction.process, index))
             .collect();
         order.sort_unstable();
-        for pair in order.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-            if self.log.transactions[pair[0].1 as usize].completed != NEVER {
-                self.add(pair[0].1, pair[1].1, kind::PROCESS, UNKNOWN);
+        for session in order.chunk_by(|a, b| a.0 == b.0) {
+            // An indeterminate transaction may take effect later, so it precedes nothing.
+            let mut last_ok = None;
+            for &(_, transaction) in session {
+                if let Some(previous) = last_ok {
+                    self.add(previous, transaction, kind::PROCESS, UNKNOWN);
+                }
+                if self.log.transactions[transaction as usize].completed != NEVER {
+                    last_ok = Some(transaction);
+                }
             }
         }
     }

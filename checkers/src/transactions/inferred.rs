@@ -157,7 +157,8 @@ impl Builder<'_> {
                     }
                     _ => {}
                 }
-                if writes {
+                // An indeterminate write may take effect after later operations of its process.
+                if writes && self.ended(version) != NEVER {
                     last = Some(version);
                 }
             }

@@ -14,14 +14,11 @@ use crate::history::Outcome;
 
 use super::evidence::{Anomalies, Evidence};
 use super::log::TransactionLog;
-use super::versions::{Id, UNKNOWN, Versions};
+use super::versions::{Id, UNKNOWN, UNSEEN, Versions};
 use super::visibility::aborted_read;
 
 /// No read of this key.
 const NO_STEP: u32 = u32::MAX;
-
-/// Not in the longest list.
-const UNSEEN: u32 = u32::MAX;
 
 /// What the longest read of a key shows.
 #[derive(Clone, Default)]
@@ -63,6 +60,7 @@ pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut A
     for step in 0..log.steps.len() {
         within(log, versions, step, &places, found);
     }
+    versions.indices = places;
 }
 
 /// Per key: the first of its longest reads.
@@ -278,9 +276,6 @@ fn within(
     places: &[u32],
     found: &mut Anomalies,
 ) {
-    let Some(earlier) = versions.earlier[step].map(|step| step as usize) else {
-        return;
-    };
     let key = log.steps[step].key;
     let tell = |told: String| {
         let transaction = log.transaction_of(step);
@@ -292,12 +287,14 @@ fn within(
     };
     if log.steps[step].writes {
         let version = versions.seen[step];
-        let ahead = version != UNKNOWN
-            && !log.steps[earlier].writes
-            && (places[version as usize] as usize) < log.values(earlier).len();
-        if ahead {
+        let shows_it = |&read: &usize| {
+            !log.steps[read].writes && (places[version as usize] as usize) < log.values(read).len()
+        };
+        if version != UNKNOWN
+            && let Some(read) = versions.steps_before(step).find(shows_it)
+        {
             found.add("future-read", || {
-                let (shown, value) = (log.shown(earlier), log.text(log.values(step)[0]));
+                let (shown, value) = (log.shown(read), log.text(log.values(step)[0]));
                 let key = log.text(key);
                 tell(format!(
                     "read key {key} as {shown} before it appended {value} itself"
@@ -306,26 +303,29 @@ fn within(
         }
         return;
     }
-    let (mut rest, mut before) = (log.values(step), Some(earlier));
-    let fits = loop {
-        match before {
-            None => break true,
-            Some(step) if !log.steps[step].writes => break log.values(step) == rest,
-            Some(step) => match rest.split_last() {
-                Some((last, others)) if *last == log.values(step)[0] => {
-                    rest = others;
-                    before = versions.earlier[step].map(|step| step as usize);
-                }
-                _ => break false,
-            },
+    // The read must end with the transaction's own appends, and otherwise repeat its last read.
+    let (mut rest, mut changed) = (log.values(step), None);
+    for earlier in versions.steps_before(step) {
+        if !log.steps[earlier].writes {
+            if log.values(earlier) == rest {
+                break;
+            }
+            changed.get_or_insert(earlier);
+        } else if let Some(others) = rest.strip_suffix(log.values(earlier)) {
+            rest = others;
+        } else {
+            return found.add("internal", || {
+                let (key, shown) = (log.text(key), log.shown(step));
+                tell(format!(
+                    "read key {key} as {shown}, which does not end with its own appends"
+                ))
+            });
         }
-    };
-    if !fits {
-        found.add("internal", || {
-            let (key, shown) = (log.text(key), log.shown(step));
-            tell(format!(
-                "read key {key} as {shown}, which does not fit what it had read and appended there itself"
-            ))
+    }
+    if let Some(earlier) = changed {
+        found.add("non-repeatable-read", || {
+            let (key, then, now) = (log.text(key), log.shown(earlier), log.shown(step));
+            tell(format!("read key {key} as {then} and then as {now}"))
         });
     }
 }

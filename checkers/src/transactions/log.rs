@@ -144,23 +144,6 @@ impl TransactionLog {
         &self.values[self.steps[step].values as usize..end]
     }
 
-    /// The same, but for what one step read.
-    #[cfg(test)]
-    pub fn with(&self, changed: usize, values: &[Element]) -> TransactionLog {
-        let mut log = TransactionLog::new(self.data);
-        log.elements.clone_from(&self.elements);
-        log.transactions.clone_from(&self.transactions);
-        for (step, &Step { key, writes, .. }) in self.steps.iter().enumerate() {
-            let values = if step == changed {
-                values
-            } else {
-                self.values(step)
-            };
-            log.step(key, writes, values.iter().copied());
-        }
-        log
-    }
-
     /// The transaction that a step belongs to.
     pub fn transaction_of(&self, step: usize) -> u32 {
         let after = (self.transactions).partition_point(|one| one.steps as usize <= step);

@@ -1,79 +1,114 @@
-//! Consistency models: which imply which, and what each forbids.
+//! Consistency models: their implications, the anomalies they forbid, and how each is checked.
 //!
-//! A row forbids what it names, and whatever the models it implies forbid. Facts from Adya
-//! ("Weak Consistency"), Bailis et al. ("Highly Available Transactions"), Cerone et al. ("A
-//! Framework for Transactional Consistency Models with Atomic Visibility") and Daudjee and
-//! Salem ("Lazy Database Replication with Snapshot Isolation"), as the reference reads them.
-//! Strong-session models also keep the order of each process, strong ones real time.
+//! The definitions are those of Adya ("Weak Consistency", 1999), Bailis et al. ("Highly Available
+//! Transactions", 2013), Cerone et al. ("A Framework for Transactional Consistency Models with
+//! Atomic Visibility", 2015) and Daudjee and Salem ("Lazy Database Replication with Snapshot
+//! Isolation", 2006). The names are Elle's. `causal` and the `strong-session-*` models also
+//! respect the order of each process, and the other `strong-*` models respect real time.
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::LazyLock;
 
 use swelkie_text::{hint, short};
 
-/// A consistency model that transactions may promise.
+use super::graph::kind::{PROCESS, REALTIME};
+use super::polygraph::Isolation::{self, Prefix, Serializable, Snapshot};
+use super::saturation::Visibility::{self, AllReads, Causal, EarlierReads};
+
+use Method::{Adya, Bracket, Polygraph, Saturation};
+
+/// A transactional consistency model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Model(usize);
 
+/// The procedure that decides a model when none of its forbidden anomalies is evident.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Method {
+    /// The model is defined by the absence of those anomalies.
+    Adya,
+    Saturation(Visibility),
+    /// An isolation level, and the kind of edge for the order that it must respect, or 0.
+    Polygraph(Isolation, u16),
+    /// There is no exact check. The model holds if a stronger one does, and fails if a weaker
+    /// one does.
+    Bracket,
+}
+
 struct ModelSpec {
     name: &'static str,
+    method: Method,
     /// Weaker models that hold wherever this one does.
     implies: &'static [&'static str],
+    /// Anomalies that this model forbids, in addition to those that the weaker models forbid.
     forbids: &'static [&'static str],
 }
 
 const fn row(
     name: &'static str,
+    method: Method,
     implies: &'static [&'static str],
     forbids: &'static [&'static str],
 ) -> ModelSpec {
     ModelSpec {
         name,
+        method,
         implies,
         forbids,
     }
 }
 
-/// Weakest first: a model implies only what stands above it.
+/// Weakest first: a model only implies models above it.
 #[rustfmt::skip]
-const MODELS: [ModelSpec; 25] = [
-    row("read-uncommitted", &[], &["G0", "duplicate-elements", "cyclic-versions", "phantom"]),
-    row("read-committed", &["read-uncommitted"], &["G1a", "G1b", "G1c"]),
-    row("monotonic-atomic-view", &["read-committed"], &[]),
-    row("read-atomic", &["monotonic-atomic-view"], &["internal", "future-read"]),
-    row("update-atomic", &["read-atomic"], &["lost-update"]),
-    row("causal-cerone", &["read-atomic"], &[]),
-    row("prefix", &["causal-cerone"], &[]),
-    row("parallel-snapshot-isolation", &["causal-cerone", "update-atomic"], &[]),
-    row("monotonic-snapshot-read", &["read-committed"], &[]),
-    row("monotonic-view", &["read-committed"], &[]),
-    row("cursor-stability", &["read-committed"], &["lost-update"]),
-    row("consistent-view", &["cursor-stability", "monotonic-view"], &["G-single-item"]),
-    row("forward-consistent-view", &["consistent-view"], &[]),
-    row("update-serializable", &["forward-consistent-view"], &[]),
-    row("repeatable-read", &["cursor-stability", "monotonic-atomic-view"], &["G2-item"]),
-    row("snapshot-isolation",
-        &["forward-consistent-view", "monotonic-snapshot-read", "parallel-snapshot-isolation", "prefix"],
-        &["G-nonadjacent-item"]),
-    row("serializable", &["repeatable-read", "update-serializable", "snapshot-isolation"], &[]),
-    row("strong-session-read-uncommitted", &["read-uncommitted"], &["G0-process"]),
-    row("strong-session-read-committed",
+const MODELS: [ModelSpec; 26] = [
+    row("read-uncommitted", Adya, &[], &["G0", "duplicate-elements", "cyclic-versions", "phantom"]),
+    row("read-committed", Adya, &["read-uncommitted"], &["G1a", "G1b", "G1c"]),
+    row("strong-session-read-uncommitted", Adya, &["read-uncommitted"], &["G0-process"]),
+    row("strong-session-read-committed", Adya,
         &["read-committed", "strong-session-read-uncommitted"], &["G1c-process"]),
-    row("strong-session-snapshot-isolation",
-        &["snapshot-isolation", "strong-session-read-committed"], &["G-nonadjacent-item-process"]),
-    row("strong-session-serializable",
-        &["serializable", "strong-session-snapshot-isolation"], &["G2-item-process"]),
-    row("strong-read-uncommitted", &["strong-session-read-uncommitted"], &["G0-realtime"]),
-    row("strong-read-committed",
+    row("strong-read-uncommitted", Adya, &["strong-session-read-uncommitted"], &["G0-realtime"]),
+    row("strong-read-committed", Adya,
         &["strong-session-read-committed", "strong-read-uncommitted"], &["G1c-realtime"]),
-    row("strong-snapshot-isolation",
+
+    row("monotonic-atomic-view", Saturation(EarlierReads),
+        &["read-committed"], &["internal", "non-monotonic-view"]),
+    row("read-atomic", Saturation(AllReads),
+        &["monotonic-atomic-view"], &["non-repeatable-read", "fractured-read"]),
+    row("causal-cerone", Saturation(Causal { sessions: false }),
+        &["read-atomic"], &["causality-violation"]),
+    row("causal", Saturation(Causal { sessions: true }),
+        &["causal-cerone", "strong-session-read-committed"], &["causality-violation-process"]),
+
+    row("update-atomic", Bracket, &["read-atomic"], &["lost-update"]),
+    row("parallel-snapshot-isolation", Bracket, &["causal-cerone", "update-atomic"], &["G-single-item"]),
+    row("monotonic-snapshot-read", Bracket, &["read-committed"], &[]),
+    row("monotonic-view", Bracket, &["read-committed"], &[]),
+    row("cursor-stability", Bracket, &["read-committed"], &["lost-update"]),
+    // Adya's PL-2+ is equivalent to parallel snapshot isolation (Crooks et al. 2017).
+    row("consistent-view", Bracket,
+        &["cursor-stability", "monotonic-view", "parallel-snapshot-isolation"], &[]),
+    row("forward-consistent-view", Bracket, &["consistent-view"], &[]),
+    row("update-serializable", Bracket, &["forward-consistent-view"], &[]),
+
+    row("prefix", Polygraph(Prefix, 0), &["causal-cerone"], &["long-fork"]),
+    row("snapshot-isolation", Polygraph(Snapshot, 0),
+        &["forward-consistent-view", "monotonic-snapshot-read", "prefix"], &["G-nonadjacent-item"]),
+    // Repeatable read differs from serializability only for predicate reads, and there are none.
+    row("repeatable-read", Polygraph(Serializable, 0),
+        &["update-serializable", "snapshot-isolation"], &["G2-item"]),
+    row("serializable", Polygraph(Serializable, 0), &["repeatable-read"], &[]),
+    row("strong-session-snapshot-isolation", Polygraph(Snapshot, PROCESS),
+        &["snapshot-isolation", "causal"], &["G-nonadjacent-item-process"]),
+    row("strong-session-serializable", Polygraph(Serializable, PROCESS),
+        &["serializable", "strong-session-snapshot-isolation"], &["G2-item-process"]),
+    row("strong-snapshot-isolation", Polygraph(Snapshot, REALTIME),
         &["strong-session-snapshot-isolation", "strong-read-committed"], &["G-nonadjacent-item-realtime"]),
-    row("strict-serializable",
+    row("strict-serializable", Polygraph(Serializable, REALTIME),
         &["strong-session-serializable", "strong-snapshot-isolation"], &["G2-item-realtime"]),
 ];
 
-/// What is also there wherever an anomaly is. Every kind of cycle is, moreover, one that
-/// may use the order of processes, and every such one may use real time.
+/// Anomalies that imply others. In addition, every kind of cycle implies its `-process` variant,
+/// which implies its `-realtime` variant.
 const IMPLIED: [(&str, &str); 7] = [
     ("G0", "G1c"),
     ("G-single-item", "G-nonadjacent-item"),
@@ -86,27 +121,27 @@ const IMPLIED: [(&str, &str); 7] = [
     ("future-read", "G1c"),
 ];
 
-const PROCESS: &str = "-process";
-const REALTIME: &str = "-realtime";
+const PROCESS_SUFFIX: &str = "-process";
+const REALTIME_SUFFIX: &str = "-realtime";
 
-/// The anomalies, and all that they imply.
+/// Returns the anomalies and all that they imply.
 fn with_implied(anomalies: impl IntoIterator<Item = String>) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     let mut next: Vec<String> = anomalies.into_iter().collect();
     while let Some(anomaly) = next.pop() {
         let (kind, order) = match (
-            anomaly.strip_suffix(PROCESS),
-            anomaly.strip_suffix(REALTIME),
+            anomaly.strip_suffix(PROCESS_SUFFIX),
+            anomaly.strip_suffix(REALTIME_SUFFIX),
         ) {
-            (Some(kind), _) => (kind, PROCESS),
-            (_, Some(kind)) => (kind, REALTIME),
+            (Some(kind), _) => (kind, PROCESS_SUFFIX),
+            (_, Some(kind)) => (kind, REALTIME_SUFFIX),
             _ => (&*anomaly, ""),
         };
         let implied = IMPLIED.iter().filter(|(one, _)| *one == kind);
         next.extend(implied.map(|(_, other)| format!("{other}{order}")));
         match order {
-            "" if kind.starts_with('G') => next.push(format!("{kind}{PROCESS}")),
-            PROCESS => next.push(format!("{kind}{REALTIME}")),
+            "" if kind.starts_with('G') => next.push(format!("{kind}{PROCESS_SUFFIX}")),
+            PROCESS_SUFFIX => next.push(format!("{kind}{REALTIME_SUFFIX}")),
             _ => {}
         }
         all.insert(anomaly);
@@ -115,18 +150,19 @@ fn with_implied(anomalies: impl IntoIterator<Item = String>) -> BTreeSet<String>
 }
 
 impl Model {
-    /// What is promised unless something else is asked for.
+    /// The default model.
     pub const STRICT_SERIALIZABLE: Model = Model(MODELS.len() - 1);
 
-    /// Every model, weakest first.
+    /// Returns every model. No model precedes one that it implies.
     pub fn all() -> impl Iterator<Item = Model> {
         (0..MODELS.len()).map(Model)
     }
 
-    /// The model of this name.
+    /// Returns the model with this name. `strong-serializable` is an alias of
+    /// `strict-serializable`.
     ///
     /// # Errors
-    /// If there is none; the message lists those there are.
+    /// Returns an error that lists the known names if there is no such model.
     pub fn named(name: &str) -> Result<Model, Unknown> {
         if name == "strong-serializable" {
             return Ok(Model::STRICT_SERIALIZABLE);
@@ -135,22 +171,39 @@ impl Model {
         found.ok_or_else(|| Unknown(name.to_owned()))
     }
 
-    /// Its name on the command line.
+    /// Returns the model's name on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
         MODELS[self.0].name
     }
 
-    /// Whether whatever keeps this model keeps the other one too.
+    /// Returns whether every history that satisfies this model also satisfies `other`.
     #[must_use]
     pub fn implies(self, other: Model) -> bool {
-        let weaker = MODELS[self.0].implies.iter().copied();
-        let mut weaker = weaker.filter_map(|name| Model::named(name).ok());
-        self == other || weaker.any(|model| model.implies(other))
+        // For each model, one bit per model that it implies.
+        static IMPLIED_MODELS: LazyLock<Vec<u32>> = LazyLock::new(|| {
+            let mut implied: Vec<u32> = Vec::new();
+            for (index, spec) in MODELS.iter().enumerate() {
+                let weaker = spec.implies.iter().flat_map(|name| Model::named(name));
+                implied.push(weaker.fold(1 << index, |bits, model| bits | implied[model.0]));
+            }
+            implied
+        });
+        IMPLIED_MODELS[self.0] >> other.0 & 1 == 1
+    }
+
+    pub(super) fn method(self) -> Method {
+        MODELS[self.0].method
+    }
+
+    /// Returns the weakest model with an exact check that implies this one.
+    pub(super) fn checked_as(self) -> Model {
+        let checked = Model::all().find(|model| model.method() != Bracket && model.implies(self));
+        checked.expect("strict serializability implies every model")
     }
 }
 
-/// The models that a history with these anomalies does not keep, weakest first.
+/// Returns the models that a history with these anomalies violates, weakest first.
 pub(super) fn ruled_out<'a>(anomalies: impl IntoIterator<Item = &'a str>) -> Vec<Model> {
     let anomalies = with_implied(anomalies.into_iter().map(str::to_owned));
     let broken = |model: &Model| {
@@ -162,12 +215,11 @@ pub(super) fn ruled_out<'a>(anomalies: impl IntoIterator<Item = &'a str>) -> Vec
     Model::all().filter(out).collect()
 }
 
-/// The models among these that no other one among them implies.
-pub(super) fn strongest(models: &[Model]) -> Vec<Model> {
-    let covered = |one: Model| (models.iter()).any(|&other| other != one && other.implies(one));
-    (models.iter().copied())
-        .filter(|&model| !covered(model))
-        .collect()
+/// Returns the models that imply no other of `models`.
+pub(super) fn weakest(models: &[Model]) -> Vec<Model> {
+    let minimal =
+        |&model: &Model| (models.iter()).all(|&other| other == model || !model.implies(other));
+    models.iter().copied().filter(minimal).collect()
 }
 
 /// There is no model of this name.

@@ -70,19 +70,23 @@ fn read(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut 
     if let Some(version) = version.filter(|&version| versions.aborted(log, version)) {
         found.add("G1a", || aborted_read(log, versions, step, version));
     }
-    let Some(earlier) = versions.earlier[step].map(|step| step as usize) else {
+    let own_write = versions.own_write_before(log, step);
+    let Some(earlier) = own_write.or(versions.steps_before(step).next()) else {
         return;
     };
     let expected = versions.seen[earlier];
     if expected != UNKNOWN && versions.seen[step] != expected {
-        found.add("internal", || {
-            let what = match log.steps[earlier].writes {
-                true => "written",
-                false => "read",
-            };
+        let (kind, did) = match own_write {
+            Some(_) => ("internal", "written"),
+            None => ("non-repeatable-read", "read"),
+        };
+        found.add(kind, || {
             let (key, now, then) = (log.text(key), shown(log, step), shown(log, earlier));
-            let told = format!("read key {key} as {now} right after it had {what} {then}");
-            tell(log, step, &told)
+            tell(
+                log,
+                step,
+                &format!("read key {key} as {now} after it had {did} {then}"),
+            )
         });
     }
 }
@@ -94,8 +98,11 @@ fn follow(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mu
     if version == UNKNOWN || versions.aborted(log, version) {
         return;
     }
-    let seen = |step: u32| versions.seen[step as usize];
-    if versions.earlier[step].map(seen) == Some(version) {
+    let seen = |step: usize| versions.seen[step];
+    if versions
+        .steps_before(step)
+        .any(|step| seen(step) == version)
+    {
         found.add("future-read", || {
             let (key, value) = (log.text(key), shown(log, step));
             tell(
@@ -108,12 +115,8 @@ fn follow(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mu
     if versions.list[version as usize].intermediate {
         return;
     }
-    let steps = std::iter::successors(versions.earlier[step], |&step| {
-        versions.earlier[step as usize]
-    });
-    let first = steps
-        .last()
-        .filter(|&step| !log.steps[step as usize].writes);
+    let first = versions.steps_before(step).last();
+    let first = first.filter(|&step| !log.steps[step].writes);
     let known = first
         .map(seen)
         .filter(|&known| known != version && known != UNKNOWN && !versions.aborted(log, known));

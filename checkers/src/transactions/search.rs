@@ -55,8 +55,8 @@ impl<'a> CycleSearch<'a> {
         self.spent >= BUDGET
     }
 
-    /// The shortest cycle found among these places, and whether all of them were tried.
-    pub fn shortest(&mut self, walks: Walks, places: &[Visit]) -> (Option<Cycle>, bool) {
+    /// Returns the shortest cycle among these nodes that the budget allows to find.
+    pub fn shortest(&mut self, walks: Walks, places: &[Visit]) -> Option<Cycle> {
         let mut best: Option<Cycle> = None;
         let transactions = self.transactions;
         let starts = places
@@ -71,11 +71,11 @@ impl<'a> CycleSearch<'a> {
                 break;
             }
             if self.is_spent() && (best.is_some() || walks.rule == Rule::One) {
-                return (best, false);
+                break;
             }
             best = self.from(walks, start, most).or(best);
         }
-        (best, true)
+        best
     }
 
     /// The shortest cycle through a place of at most so many transactions.

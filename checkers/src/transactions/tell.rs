@@ -1,13 +1,78 @@
 //! Cycles in plain words, and drawn.
 
+use itertools::Itertools as _;
+
 use super::evidence::Evidence;
 use super::graph::kind;
 use super::log::TransactionLog;
+use super::proof::{Case, Proof};
 use super::search::{Cycle, CycleStep};
-use super::versions::{UNKNOWN, Versions};
+use super::versions::{Id, UNKNOWN, Versions};
 
 /// How many links of a long cycle are told.
 const TOLD: usize = 12;
+
+/// The number of cases of a proof that are shown.
+const CASES: usize = 12;
+
+/// Explains why every order of the writes leads to a forbidden cycle.
+///
+/// ```text
+/// every order of the writes to key 3 leads to a forbidden cycle:
+/// if T0 wrote key 3 before T1: T1 ─rw(2)→ T0 ─ww(3)→ T1
+/// if T1 wrote key 3 before T0: T0 ─rw(1)→ T1 ─ww(3)→ T0
+/// ```
+pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) -> Evidence {
+    if let [case] = &proof[..] {
+        return cycle(log, versions, &case.cycle);
+    }
+    let key = |version: Id| versions.list[version as usize].key;
+    let describe = |case: &Case| {
+        let assumptions = case.assumptions.iter().take(TOLD).map(|&(earlier, later)| {
+            let [first, second] = [earlier, later].map(|id| log.name(versions.writer(id)));
+            format!("{first} wrote key {} before {second}", log.text(key(later)))
+        });
+        let mut line = format!("if {}: ", assumptions.format(" and "));
+        line += &log.name(case.cycle[0].from);
+        for step in case.cycle.iter().take(TOLD) {
+            let on_key = match step.why {
+                UNKNOWN => String::new(),
+                version => format!("({})", log.text(key(version))),
+            };
+            line += &format!(" ─{}{on_key}→ {}", short_name(step.kind), log.name(step.to));
+        }
+        if case.cycle.len() > TOLD {
+            line += &format!(" and {} more steps", case.cycle.len() - TOLD);
+        }
+        line
+    };
+    let assumptions = proof.iter().flat_map(|case| &case.assumptions);
+    let keys: Vec<_> = assumptions
+        .clone()
+        .map(|&(id, _)| key(id))
+        .unique()
+        .collect();
+    let names: Vec<String> = keys.iter().map(|&key| log.text(key)).collect();
+    let mut text = format!(
+        "every order of the writes to {} {} leads to a forbidden cycle:\n{}",
+        if keys.len() == 1 { "key" } else { "keys" },
+        swelkie_text::list(&names, 6),
+        proof.iter().take(CASES).map(describe).format("\n")
+    );
+    if proof.len() > CASES {
+        text += &format!("\nand {} more cases", proof.len() - CASES);
+    }
+    let in_cycles = proof
+        .iter()
+        .flat_map(|case| &case.cycle)
+        .map(|step| step.from);
+    let writers = assumptions.flat_map(|&(a, b)| [a, b].map(|id| versions.writer(id)));
+    Evidence {
+        text,
+        key: keys.first().copied(),
+        transactions: in_cycles.chain(writers).sorted().dedup().collect(),
+    }
+}
 
 /// Why no order of the transactions explains what they saw.
 ///

@@ -1,28 +1,29 @@
-//! Oracles: stores whose isolation is known, all small histories against every order, and
-//! examples from the literature.
+//! Tests against a brute-force oracle, stores of known isolation, and published examples.
 
-mod orders;
+mod exactness;
+mod oracle;
 mod published;
 mod simulated;
-mod snapshots;
+mod verdicts;
 
 use std::collections::BTreeSet;
 
+use super::Analysis;
+use super::decide::{BUDGET, Decider, Status};
 use super::log::{Data, TransactionLog};
 use super::models::Model;
-use super::{Analysis, analyse};
 
 fn model(name: &str) -> Model {
     Model::named(name).unwrap()
 }
 
-fn rules_out(analysis: &Analysis, name: &str) -> bool {
-    analysis.ruled_out.contains(&model(name))
+fn status(log: &TransactionLog, model: Model) -> Status {
+    Decider::new(&mut Analysis::new(log)).decide(model, BUDGET)
 }
 
-/// The kinds of anomalies that a log shows.
+/// Returns the kinds of anomalies that the first stage finds.
 fn kinds(log: &TransactionLog) -> BTreeSet<&'static str> {
-    analyse(log).found.0.into_keys().collect()
+    Analysis::new(log).found.0.into_keys().collect()
 }
 
 /// A log as text, for messages.

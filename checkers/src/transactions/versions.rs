@@ -26,6 +26,9 @@ pub(super) const UNKNOWN: Id = Id::MAX;
 /// Who wrote an initial version.
 pub(super) const NOBODY: u32 = u32::MAX;
 
+/// The index of an appended value that is not in the key's longest read.
+pub(super) const UNSEEN: u32 = u32::MAX;
+
 /// One value that a key had.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
@@ -52,6 +55,9 @@ pub(super) struct Versions {
     pub seen: Vec<Id>,
     /// Per step: the one before it in its transaction that concerns the same key.
     pub earlier: Vec<Option<u32>>,
+    /// For each version of a list, its index in the key's longest read, or [`UNSEEN`].
+    /// Empty for registers.
+    pub indices: Vec<u32>,
     /// Keys to which one value was written twice: what was read of them tells nothing.
     pub ambiguous: Vec<Element>,
     /// Per key (an element): where its versions begin.
@@ -104,6 +110,7 @@ impl Versions {
             seen: vec![UNKNOWN; log.steps.len()],
             list,
             earlier,
+            indices: Vec::new(),
             ambiguous,
             first,
         };
@@ -129,11 +136,23 @@ impl Versions {
 
     /// The step that last wrote the same key in the same transaction before this one.
     pub fn own_write_before(&self, log: &TransactionLog, step: usize) -> Option<usize> {
-        let mut earlier = self.earlier[step].map(|step| step as usize);
-        while let Some(step) = earlier.filter(|&step| !log.steps[step].writes) {
-            earlier = self.earlier[step].map(|step| step as usize);
-        }
-        earlier
+        self.steps_before(step).find(|&step| log.steps[step].writes)
+    }
+
+    /// Returns the earlier steps of a step's transaction that have the same key, latest first.
+    pub fn steps_before(&self, step: usize) -> impl Iterator<Item = usize> {
+        let earlier = |&step: &usize| self.earlier[step].map(|step| step as usize);
+        std::iter::successors(earlier(&step), earlier)
+    }
+
+    /// Returns the transaction that wrote a version, or [`NOBODY`].
+    pub fn writer(&self, version: Id) -> u32 {
+        self.list[version as usize].writer
+    }
+
+    /// Returns the index of an appended value in its list, if a read showed it.
+    pub fn index(&self, version: Id) -> Option<u32> {
+        (self.indices.get(version as usize).copied()).filter(|&index| index != UNSEEN)
     }
 
     /// The initial version of a key.

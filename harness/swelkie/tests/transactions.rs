@@ -74,10 +74,7 @@ fn a_store_keeps_the_models_that_it_claims_under_faults_and_no_stronger_one() {
                 Some(i32::from(!valid)),
                 "{workload} {node}: {verdict}"
             );
-            assert!(
-                verdict.contains("transactions do not rule out"),
-                "{verdict}"
-            );
+            assert_eq!(verdict.contains("(complete check)"), valid, "{verdict}");
         }
     }
 }

@@ -2,9 +2,8 @@
 
 use crate::history::Outcome;
 use crate::transactions::log::{Data, TransactionLog};
-use crate::transactions::models::{Model, ruled_out, strongest};
 
-use super::kinds;
+use super::{Status, kinds, model, status};
 
 /// Transactions that all overlap, parted by `|`: `x+1` writes 1 to x, `x=1,2` reads it.
 /// One that begins with `!` failed.
@@ -28,13 +27,6 @@ fn log(data: Data, story: &str) -> TransactionLog {
     log
 }
 
-/// The strongest models that these anomalies leave.
-fn left(log: &TransactionLog) -> Vec<&'static str> {
-    let out = ruled_out(kinds(log));
-    let left: Vec<Model> = Model::all().filter(|model| !out.contains(model)).collect();
-    strongest(&left).into_iter().map(Model::name).collect()
-}
-
 #[test]
 fn published_anomalies_get_their_published_names() {
     let lists = [
@@ -54,6 +46,7 @@ fn published_anomalies_get_their_published_names() {
         ),
         // Elle's example from FaunaDB: a transaction does not see its own append.
         ("x+6 x=", "internal"),
+        ("x= x=1 | x+1", "non-repeatable-read"),
         // Sovran et al.: a long fork, which parallel snapshot isolation allows.
         ("x+1 | y+1 | x=1 y= | x= y=1", "G-nonadjacent-item"),
         ("! x+1 | x=1", "G1a"),
@@ -72,11 +65,13 @@ fn published_anomalies_get_their_published_names() {
         ("x+1 | y+1 | x=1 y= | x= y=1", "G-nonadjacent-item"),
         // Berenson et al.: both withdraw from the same balance.
         ("x+1 | x=1 x+2 | x=1 x+3", "lost-update"),
-        ("x= x=1 | x+1", "internal"),
+        ("x= x=1 | x+1", "non-repeatable-read"),
+        ("x+2 x=1 | x+1", "internal"),
         ("! x+1 | x=1", "G1a"),
         ("x+1 x+2 | x=1", "G1b"),
         ("x=2 x+1 | x=1 x+2", "cyclic-versions"),
         ("x=1 x+1", "future-read"),
+        ("x=2 x+1 x+2", "future-read"),
         ("x=7", "phantom"),
     ];
     for (data, stories) in [(Data::Lists, &lists[..]), (Data::Registers, &registers[..])] {
@@ -88,21 +83,27 @@ fn published_anomalies_get_their_published_names() {
 }
 
 #[test]
-fn what_is_left_is_what_the_literature_leaves() {
-    let skew = "x= y= x+1 | x= y= y+1";
-    let fork = "x+1 | y+1 | x=1 y= | x= y=1";
+fn published_anomalies_separate_their_models() {
+    #[rustfmt::skip]
+    let anomalies = [
+        // Bailis et al.: an observed transaction vanishes.
+        ("x+1 y+1 | x=1 y=", "strong-read-committed", "monotonic-atomic-view"),
+        // Cerone et al., figure 3: fractured reads, causality violation, lost update, long fork
+        // and write skew.
+        ("x+1 y+1 | y= x=1", "monotonic-atomic-view", "read-atomic"),
+        ("x+1 | x=1 y+1 | y=1 x=", "read-atomic", "causal-cerone"),
+        ("x= x+1 | x= x+2", "prefix", "update-atomic"),
+        ("x+1 | y+1 | x=1 y= | x= y=1", "causal", "prefix"),
+        ("x= y= x+1 | x= y= y+1", "strong-snapshot-isolation", "serializable"),
+        // Nobody reads z, but both transactions write it, so they cannot be concurrent.
+        ("x= y+1 z+1 | y= x+1 z+2", "prefix", "snapshot-isolation"),
+    ];
     for data in super::BOTH {
-        assert_eq!(
-            left(&log(data, "x+1 y+1 | x=1 y=1")),
-            ["strict-serializable"]
-        );
-        assert_eq!(
-            left(&log(data, skew)),
-            ["update-serializable", "strong-snapshot-isolation"]
-        );
-        let left = left(&log(data, fork));
-        assert!(left.contains(&"parallel-snapshot-isolation"), "{left:?}");
-        assert!(!left.contains(&"snapshot-isolation"), "{left:?}");
+        for (history, holds, violated) in anomalies {
+            let log = log(data, history);
+            assert_eq!(status(&log, model(holds)), Status::Holds, "{history}");
+            assert_eq!(status(&log, model(violated)), Status::Violated, "{history}");
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use crate::elements::Element;
 use crate::history::Outcome;
 use crate::transactions::log::{Data, TransactionLog};
 
-use super::{BOTH, analyse, rules_out, text};
+use super::{BOTH, Model, Status, model, status, text};
 
 /// How the store isolates transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -300,19 +300,40 @@ fn a_store_is_never_said_to_break_what_it_keeps_and_soon_caught_at_what_it_break
             let mut caught = 0;
             for seed in 0..400 {
                 let log = history(isolation, data, SIZE, seed);
-                let analysis = analyse(&log);
-                if !kept.is_empty() && rules_out(&analysis, kept) {
-                    let told = analysis.found.0.values().flat_map(|found| &found.first);
-                    let told: Vec<&str> = told.map(|one| &*one.text).collect();
-                    panic!("{isolation:?} {data:?} {seed}: {told:#?}\n{}", text(&log));
-                }
-                caught += usize::from(broken.is_some_and(|model| rules_out(&analysis, model)));
+                assert!(
+                    kept.is_empty() || status(&log, model(kept)) == Status::Holds,
+                    "{isolation:?} {data:?} {seed}:\n{}",
+                    text(&log)
+                );
+                let violates = |name| status(&log, model(name)) == Status::Violated;
+                caught += usize::from(broken.is_some_and(violates));
             }
             println!("{isolation:?} {data:?}: {caught} of 400");
             assert!(
                 broken.is_none() || caught > 40,
                 "{isolation:?} {data:?}: {caught}"
             );
+        }
+    }
+}
+
+#[test]
+fn long_histories_are_checked_completely() {
+    const LONG: Size = Size {
+        clients: 12,
+        transactions: 2_000,
+        keys: 8,
+        steps: 4,
+    };
+    for (isolation, strongest) in [
+        (Isolation::Strict, "strict-serializable"),
+        (Isolation::StaleReads, "serializable"),
+        (Isolation::Snapshot, "strong-snapshot-isolation"),
+    ] {
+        let log = history(isolation, Data::Registers, LONG, 1);
+        for weaker in Model::all().filter(|&other| model(strongest).implies(other)) {
+            let name = weaker.name();
+            assert_eq!(status(&log, weaker), Status::Holds, "{isolation:?} {name}");
         }
     }
 }

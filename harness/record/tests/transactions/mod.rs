@@ -19,10 +19,14 @@ struct Recorded {
     also_not: Vec<String>,
 }
 
-/// What is ruled out here and was not there, on its merits. In `txn-stale` T1 appends 2 to
-/// key 9, and T9 of the same process does not see it. Elle looked at real time only, which
-/// does not rule out models that promise no more than the order of processes.
-const STRICTER: [(&str, &str); 1] = [("txn-stale.jsonl", "strong-session-snapshot-isolation")];
+/// Models that a history violates although Elle does not say so, with every stronger model.
+const STRICTER: [(&str, &str); 2] = [
+    // A long fork that exists in both orders of two writes to key 89.
+    ("hat-snapshot.jsonl", "prefix"),
+    // T1 appends 2 to key 9, and T9 of the same process does not see it. Elle only looked at
+    // real time.
+    ("txn-stale.jsonl", "causal"),
+];
 
 fn compare(workload: &str, data: Data) {
     let verdicts = super::folder(workload).join("verdicts.jsonl");
@@ -42,12 +46,11 @@ fn compare(workload: &str, data: Data) {
             transactions::check(&history, data, &[model]).validity == Validity::Invalid
         });
         let stricter = STRICTER.iter().filter(|(of, _)| *of == file);
-        let expected = (recorded
-            .not
-            .iter()
-            .chain(&recorded.also_not)
-            .map(|name| named(name)))
-        .chain(stricter.map(|(_, model)| named(model)));
+        let known: Vec<Model> = (recorded.not.iter().chain(&recorded.also_not))
+            .map(|name| named(name))
+            .chain(stricter.map(|(_, model)| named(model)))
+            .collect();
+        let expected = Model::all().filter(|model| known.iter().any(|&other| model.implies(other)));
         let names = |models: BTreeSet<Model>| -> Vec<&str> {
             models.into_iter().map(Model::name).collect()
         };

@@ -1,0 +1,34 @@
+//! A deterministic limit on the work and memory of a check.
+
+/// The cost of following an edge or looking up a key, which may miss the cache.
+pub(super) const EDGE: usize = 8;
+
+/// The cost of keeping an edge or a similar record, about one step per byte.
+///
+/// Allocations are charged to the same budget as work, so the budget also bounds memory.
+pub(super) const RECORD: usize = 40;
+
+/// A number of remaining steps. One step is about one sequential memory access.
+#[derive(Debug)]
+pub(super) struct Budget(pub usize);
+
+/// The budget ran out.
+#[derive(Debug)]
+pub(super) struct Exhausted;
+
+impl Budget {
+    pub fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
+        let remaining = self.0.checked_sub(steps);
+        self.0 = remaining.unwrap_or(0);
+        remaining.map(drop).ok_or(Exhausted)
+    }
+
+    /// Runs `task` with at most `limit` of the remaining steps.
+    pub fn limited<T>(&mut self, limit: usize, task: impl FnOnce(&mut Budget) -> T) -> T {
+        let limit = limit.min(self.0);
+        let mut part = Budget(limit);
+        let result = task(&mut part);
+        self.0 -= limit - part.0;
+        result
+    }
+}

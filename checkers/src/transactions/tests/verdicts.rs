@@ -1,0 +1,121 @@
+//! The verdicts, metrics, warnings and evidence of whole checks.
+
+use itertools::Itertools as _;
+
+use crate::history::{History, Value};
+use crate::testing::{Story, ok};
+use crate::transactions::{Data, check, check_within};
+use crate::verdict::{Figure, Validity, Verdict};
+
+use super::model;
+
+/// Builds a history of concurrent register transactions, separated by `|`.
+/// `x+1` writes 1 to x, `x=1` reads it, and `x=null` reads the initial value.
+fn history(transactions: &str) -> History {
+    let mut story = Story::new(1);
+    for transaction in transactions.split('|') {
+        let steps = transaction.split_whitespace().map(|step| {
+            let (key, value) = step.split_once(['+', '=']).unwrap();
+            let name = if step.contains('+') { "w" } else { "r" };
+            format!(r#"["{name}","{key}",{value}]"#)
+        });
+        let steps = Value::Json(format!("[{}]", steps.format(",")).into());
+        story.operation(0, "txn", steps.clone(), ok(0, 1), steps);
+    }
+    story.history()
+}
+
+fn verdict(transactions: &str, name: &str) -> Verdict {
+    check(&history(transactions), Data::Registers, &[model(name)])
+}
+
+fn is_complete(verdict: &Verdict) -> bool {
+    verdict.figures.get("txn.complete") == Some(Figure::Count(1))
+}
+
+fn warnings(verdict: &Verdict) -> Vec<&str> {
+    verdict
+        .warnings
+        .iter()
+        .map(|warning| warning.kind)
+        .collect()
+}
+
+const WRITE_SKEW: &str = "x+1 y+1 | x=1 y+2 | y=1 x+2";
+
+#[test]
+fn evidence_covers_every_write_order() {
+    let verdict = verdict(WRITE_SKEW, "serializable");
+    assert_eq!(verdict.validity, Validity::Invalid);
+    assert_eq!(verdict.anomalies[0].kind, "G2-item");
+    assert_eq!(verdict.anomalies[0].operations, [0, 1, 2]);
+    assert_eq!(
+        verdict.anomalies[0].text.lines().take(4).collect_vec(),
+        [
+            r#"every order of the writes to keys "x" and "y" leads to a forbidden cycle:"#,
+            r#"if T2 wrote key "x" before T0: T0 ─wr("y")→ T2 ─ww("x")→ T0"#,
+            r#"if T1 wrote key "y" before T0: T0 ─wr("x")→ T1 ─ww("y")→ T0"#,
+            r#"if T0 wrote key "x" before T2 and T0 wrote key "y" before T1: T1 ─rw("x")→ T2 ─rw("y")→ T1"#,
+        ]
+    );
+}
+
+#[test]
+fn reports_the_weakest_violated_model() {
+    let fractured = "x+1 y+1 | x+2 y+2 | x=1 y=2";
+    for name in ["read-atomic", "causal", "consistent-view", "serializable"] {
+        let verdict = verdict(fractured, name);
+        let kinds = verdict.anomalies.iter().map(|anomaly| &anomaly.kind);
+        assert_eq!(kinds.collect_vec(), ["fractured-read"], "{name}");
+    }
+}
+
+#[test]
+fn exhausted_budget_is_valid_but_incomplete() {
+    for name in ["serializable", "update-serializable", "causal"] {
+        let verdict = check_within(&history(WRITE_SKEW), Data::Registers, &[model(name)], 0);
+        assert_eq!(verdict.validity, Validity::Valid, "{name}");
+        assert_eq!(warnings(&verdict), ["incomplete-check"]);
+        assert!(!is_complete(&verdict));
+    }
+    let verdict = verdict(WRITE_SKEW, "snapshot-isolation");
+    assert_eq!(verdict.validity, Validity::Valid);
+    assert!(is_complete(&verdict) && verdict.warnings.is_empty());
+}
+
+#[test]
+fn models_without_an_exact_check_are_bracketed() {
+    for (transactions, expected) in [
+        (WRITE_SKEW, Validity::Valid),
+        ("x+1 | y+1 | x=1 y=null | x=null y=1", Validity::Unknown),
+        ("x+1 | x=1 x+2 y+1 | y=1 z+1 | z=1 x=1", Validity::Invalid),
+    ] {
+        let verdict = verdict(transactions, "parallel-snapshot-isolation");
+        assert_eq!(verdict.validity, expected, "{transactions}");
+        assert_eq!(is_complete(&verdict), expected != Validity::Unknown);
+    }
+}
+
+#[test]
+fn warns_if_no_transaction_reads_from_another() {
+    let forgetful = verdict("x+1 x=1 | x=null | x=0", "read-committed");
+    assert_eq!(warnings(&forgetful), ["no-read-dependencies"]);
+    assert!(verdict("x+1 | x=1", "read-committed").warnings.is_empty());
+}
+
+#[test]
+fn finds_violations_between_distant_transactions() {
+    // Each part is further from the next than the first window reaches.
+    let padding = |key: char| (1..=3_000).map(|value| format!("{key}+{value}")).join("|");
+    let [p, q, r] = ['p', 'q', 'r'].map(padding);
+    let causality = format!("x+1 y+1 |{p}| y=1 x+2 z+1 |{q}| z=1 w+1 |{r}| w=1 x=1");
+    let skew = format!("x+1 y+1 |{p}| x=1 y+2 |{q}| y=1 x+2");
+    for (transactions, holds, violated) in [
+        (causality, "read-atomic", "causal-cerone"),
+        (skew, "snapshot-isolation", "serializable"),
+    ] {
+        let valid = verdict(&transactions, holds);
+        assert!(valid.validity == Validity::Valid && is_complete(&valid));
+        assert_eq!(verdict(&transactions, violated).validity, Validity::Invalid);
+    }
+}
