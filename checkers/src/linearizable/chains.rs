@@ -19,7 +19,7 @@
 //!
 //! A refused cas says that the value was another one. Nearly all of them fit into the order that the zones
 //! give, or into one that differs from it around them, where an unanswered write that nothing else needs may
-//! help. What remains is left to the [search](super::search()), with all that it has to know.
+//! help. What remains is left to the searches.
 
 mod refusals;
 mod sessions;
@@ -29,29 +29,15 @@ pub use sessions::Promise;
 use super::models::{Access, Value};
 use super::{Call, Position};
 
-/// What the zones say.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The result of comparing the zones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// There is an order.
+    /// The history is linearizable.
     Linearizable,
-    /// There is none, whatever refused cas say.
+    /// The history is not linearizable.
     Not,
-    /// There is one without this refused cas, and none with it.
-    Refused(usize),
-    /// There is one without refused cas. Whether there is one with them is the answer to these
-    /// calls.
-    Open(Remaining),
-}
-
-/// Calls for which it takes a search.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Remaining {
-    /// The calls that matter.
-    pub calls: Vec<Call<Access>>,
-    /// Which ones they are among all, as indices.
-    pub among: Vec<u32>,
-    /// Whether an answer of no settles it: nothing that could help was left out.
-    pub complete: bool,
+    /// The history is linearizable without its refusals. Checking the refusals takes a search.
+    Open,
 }
 
 /// The value that a register has at first.
@@ -132,22 +118,40 @@ impl<'a> Chains<'a> {
         })
     }
 
-    /// Decides.
+    /// Checks the history. The local searches around refusals subtract their steps from `budget`.
     #[must_use]
-    pub fn judge(mut self) -> Finding {
-        match self.join().and_then(|()| self.place()) {
-            None => Finding::Not,
-            Some(()) => self.refusals(),
+    pub fn check(mut self, budget: &mut u64) -> Finding {
+        if self.has_conflict() {
+            Finding::Not
+        } else if self.refusals_fit(budget) {
+            Finding::Linearizable
+        } else {
+            Finding::Open
         }
     }
 
-    /// The calls that count without refused cas, to find out where there is no order.
-    #[must_use]
-    pub fn without_refusals(calls: &[Call<Access>], values: usize) -> Remaining {
-        let mut chains = Chains::new(calls, values).expect("asked before");
-        // What is wrong may be found here; then what is needed is known all the same.
-        let _ = chains.join();
-        chains.remaining(false)
+    /// Returns the end of a short prefix that is not linearizable, by bisection. The finding for
+    /// `calls` must be [`Finding::Not`].
+    pub(super) fn locate_conflict(calls: &[Call<Access>], values: usize) -> Position {
+        let mut ends: Vec<Position> = calls.iter().filter_map(|call| call.end).collect();
+        ends.sort_unstable();
+        let mut prefix = Vec::new();
+        let first = ends.partition_point(|&at| {
+            let invoked = calls.iter().take_while(|call| call.begin < at);
+            prefix.clear();
+            prefix.extend(invoked.map(|call| Call {
+                end: call.end.filter(|&end| end <= at),
+                ..*call
+            }));
+            let mut chains = Chains::new(&prefix, values).expect("values are unique");
+            !chains.has_conflict()
+        });
+        ends[first]
+    }
+
+    /// Computes the zones, and returns whether they rule out every order.
+    fn has_conflict(&mut self) -> bool {
+        self.join().and_then(|()| self.place()).is_none() || self.has_impossible_refusal()
     }
 
     /// Finds out which values are needed and joins them by cas; none if that cannot be.
@@ -297,41 +301,5 @@ impl<'a> Chains<'a> {
             from: first_end,
             to: last_begin,
         })
-    }
-
-    /// When an unanswered operation has happened, as the first one that needs it ended.
-    fn deadline(&self, operation: Access) -> Option<Position> {
-        let (Access::Write(value) | Access::Cas(_, value)) = operation else {
-            return None;
-        };
-        let known = &self.values[value as usize];
-        let next = self.values.get(known.next as usize);
-        let next = next.and_then(|next| self.calls[next.writer as usize].end);
-        let end = known.first_end.min(next.unwrap_or(Position::MAX));
-        (end < Position::MAX).then_some(end)
-    }
-
-    /// The calls that count, with refused cas or without.
-    fn remaining(&self, refusals: bool) -> Remaining {
-        let mut remaining = Remaining {
-            complete: true,
-            ..Remaining::default()
-        };
-        for (index, call) in (0..).zip(self.calls) {
-            if matches!(call.operation, Access::Not(_)) && (!refusals || call.end.is_none()) {
-                continue;
-            }
-            if !self.counts(call) {
-                remaining.complete &= !refusals;
-                continue;
-            }
-            let mut call = call.clone();
-            if call.end.is_none() {
-                call.end = self.deadline(call.operation);
-            }
-            remaining.calls.push(call);
-            remaining.among.push(index);
-        }
-        remaining
     }
 }

@@ -1,15 +1,15 @@
-//! The story of a key whose operations have no order: what cannot be placed, what the value could
-//! be by then, and who wrote it.
+//! Explains why the history of a key is not linearizable, and draws the counterexample.
 
 use std::fmt::Write as _;
 
 use swelkie_text::units::moment;
-use swelkie_text::{Arrange as _, counted, either, short};
+use swelkie_text::{counted, either, short};
 
 use super::Position;
 use super::accesses::{Accesses, KeyAccess, NO_KEY};
 use super::chains::{INITIAL, Promise};
-use super::keys::Broken;
+use super::excerpt::Excerpt;
+use super::keys::{Refusals, Violation};
 use super::models::{Access, Value};
 use crate::elements::Element;
 use crate::history::{History, Operation};
@@ -23,61 +23,70 @@ const REFUSAL: &str = "wrongly-refused";
 /// Values and operations that are named.
 const NAMED: usize = 4;
 /// Operations that are drawn, and how wide one event is.
-const DRAWN: usize = 8;
+const DRAWN: usize = 16;
 const STEP: usize = 3;
 
-pub(super) fn broken(history: &History, accesses: &Accesses, broken: &Broken) -> Anomaly {
-    let name = accesses.keys.text(broken.key);
+/// Returns the anomaly for a violation. Its operations are a counterexample on their own, and the
+/// first one is the operation that the text blames.
+pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Violation) -> Anomaly {
     let story = Counterexample {
         history,
         accesses,
-        entries: of_key(accesses, broken.key),
+        entries: of_key(accesses, violation.key),
     };
-    let kind = if broken.by_refusal { REFUSAL } else { KIND };
-    let Some(found) = &broken.contradiction else {
-        let text = format!(
-            "the answers about key {} contradict each other, but to say which would take too long",
-            short(name)
-        );
-        return Anomaly::new(kind, text).of(name);
+    let relevant = |entry: &&KeyAccess| {
+        let ignored = entry.refused && violation.refusals == Refusals::Irrelevant;
+        entry.call.begin < violation.at && !ignored
     };
-    let failing = story.entry(found.call);
-    let operation = &history.operations[found.call];
+    let entries: Vec<&KeyAccess> = story.entries.iter().filter(relevant).collect();
+    let calls: Vec<_> = entries.iter().map(|entry| entry.call.clone()).collect();
+    let excerpt = Excerpt::new(&calls, violation.at);
+    let shown: Vec<&KeyAccess> = excerpt.calls.iter().map(|&index| entries[index]).collect();
+    let failing = entries[excerpt.blamed];
     let mut text = story.said(failing);
-    let values: Vec<String> = found
-        .states
-        .iter()
-        .map(|&value| story.value(value))
-        .collect();
-    let values: Vec<&str> = values.iter().map(String::as_str).take(NAMED).collect();
-    let _ = write!(
-        text,
-        ", but the value could only be {} by then",
-        either(values, "")
-    );
-    if found.states.len() > NAMED {
-        let _ = write!(text, ", or one of {} more", found.states.len() - NAMED);
+    if excerpt.possible.is_empty() {
+        text.push_str(", but no valid order allows that");
+    } else {
+        let named = excerpt.possible.iter().take(NAMED);
+        let named: Vec<String> = named.map(|&value| story.value(value)).collect();
+        let named = either(named.iter().map(String::as_str), "");
+        let _ = write!(text, ", but the value could only be {named} by then");
+        if excerpt.possible.len() > NAMED {
+            let _ = write!(text, ", or one of {} more", excerpt.possible.len() - NAMED);
+        }
     }
-    if let Some(wanted) = wanted(failing.call.operation)
-        && wanted != INITIAL
-        && story.writer(wanted, failing).is_none()
+    text.push_str(if excerpt.any_initial_value {
+        ", given the operations below and any initial value"
+    } else {
+        ", given the operations below and the initial value null"
+    });
+    if let Some(expected) = failing.call.operation.expected()
+        && expected != INITIAL
+        && !story.has_writer(expected, failing)
     {
-        let _ = write!(text, "; nobody had written {}", story.value(wanted));
+        let _ = write!(text, "; nobody had written {}", story.value(expected));
     }
-    if broken.by_refusal {
+    let by_refusal = violation.refusals == Refusals::Essential;
+    if by_refusal {
         text.push_str(". Maelstrom would accept this history: it does not judge refusals");
     } else if let Some(kept) = story.kept() {
         text.push_str(". ");
         text.push_str(&kept);
     }
-    let shown = story.shown(failing, &found.states);
-    text.push_str(&story.drawn(&shown));
+    let hidden = shown.len().saturating_sub(DRAWN);
+    if hidden > 0 {
+        let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
+        let _ = write!(text, "\n  ({hidden} not drawn; the JSON results list all)");
+    }
+    text.push_str(&story.drawn(&shown[hidden..]));
+    let blamed = failing.operation as usize;
     let others = shown.iter().map(|entry| entry.operation as usize);
-    Anomaly::new(kind, text)
-        .of(name)
+    let operation = story.operation(failing);
+    Anomaly::new(if by_refusal { REFUSAL } else { KIND }, text)
+        .of(accesses.keys.text(violation.key))
         .on(history, operation.node)
         .when(operation.completed.unwrap_or(operation.invoked))
-        .shown_by(std::iter::once(found.call).chain(others.filter(|&one| one != found.call)))
+        .shown_by(std::iter::once(blamed).chain(others.filter(|&index| index != blamed)))
 }
 
 /// A key whose search was given up.
@@ -114,22 +123,6 @@ fn of_key(accesses: &Accesses, key: Element) -> &[KeyAccess] {
     &entries[begin..end]
 }
 
-/// The value that an operation says was there.
-fn wanted(access: Access) -> Option<Value> {
-    match access {
-        Access::Read(value) | Access::Cas(value, _) => Some(value),
-        Access::Write(_) | Access::Not(_) => None,
-    }
-}
-
-/// The value that an operation leaves behind.
-fn written(access: Access) -> Option<Value> {
-    match access {
-        Access::Write(value) | Access::Cas(_, value) => Some(value),
-        Access::Read(_) | Access::Not(_) => None,
-    }
-}
-
 struct Counterexample<'a> {
     history: &'a History,
     accesses: &'a Accesses,
@@ -140,11 +133,6 @@ struct Counterexample<'a> {
 impl<'a> Counterexample<'a> {
     fn operation(&self, entry: &KeyAccess) -> &'a Operation {
         &self.history.operations[entry.operation as usize]
-    }
-
-    fn entry(&self, operation: usize) -> &'a KeyAccess {
-        let place = (self.entries).partition_point(|entry| (entry.operation as usize) < operation);
-        &self.entries[place]
     }
 
     fn value(&self, value: Value) -> String {
@@ -215,43 +203,13 @@ impl<'a> Counterexample<'a> {
         )
     }
 
-    /// Who may have written a value last, before an operation ended.
-    fn writer(&self, value: Value, before: &KeyAccess) -> Option<&'a KeyAccess> {
-        let begun =
-            (self.entries).partition_point(|entry| Some(entry.call.begin) < before.call.end);
-        let writes = |entry: &&KeyAccess| written(entry.call.operation) == Some(value);
-        let mut writers = self.entries[..begun].iter().rev().filter(writes);
-        writers.find(|entry| entry.operation != before.operation)
-    }
-
-    /// What shows that an operation fits nowhere: who wrote what it saw and what there was, who
-    /// saw that last.
-    fn shown(&self, failing: &'a KeyAccess, states: &[Value]) -> Vec<&'a KeyAccess> {
-        let mut shown = vec![failing];
-        let mut add = |entry: &'a KeyAccess| {
-            let new = shown.iter().all(|one| one.operation != entry.operation);
-            if new && shown.len() < DRAWN {
-                shown.push(entry);
-            }
-        };
-        let wanted = wanted(failing.call.operation);
-        let values = wanted.iter().chain(states.iter().take(NAMED));
-        values
-            .filter_map(|&value| self.writer(value, failing))
-            .for_each(&mut add);
-        let begun = (self.entries).partition_point(|entry| entry.call.begin < failing.call.begin);
-        let informs = |entry: &&KeyAccess| {
-            let ended = entry.call.end.is_some_and(|end| end < failing.call.begin);
-            ended && !matches!(entry.call.operation, Access::Not(_))
-        };
-        self.entries[..begun]
-            .iter()
-            .rev()
-            .filter(informs)
-            .take(3)
-            .for_each(&mut add);
-        shown.arrange_by_key(|entry| entry.operation);
-        shown
+    /// Returns whether another operation that writes `value` was invoked before `reader` completed.
+    fn has_writer(&self, value: Value, reader: &KeyAccess) -> bool {
+        self.entries.iter().any(|entry| {
+            entry.call.operation.written() == Some(value)
+                && Some(entry.call.begin) < reader.call.end
+                && entry.operation != reader.operation
+        })
     }
 
     /// Operations as tracks of their clients: a column for each beginning and each end, in order.

@@ -12,35 +12,55 @@
 use swelkie_text::counted;
 
 use super::accesses::{Accesses, KeyAccess};
-use super::chains::{Chains, Finding, INITIAL, Remaining};
-use super::models::{Access, Register, Value};
-use super::{Answer, Call, Contradiction, Position, evidence, search};
+use super::chains::{Chains, Finding, INITIAL};
+use super::models::{Access, Value};
+use super::search::{search_register, with_limit};
+use super::{Answer, Call, Position, evidence, excerpt, stale};
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::History;
 use crate::silence;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
-/// How many steps searches may take in all, some ten seconds. A key with a thousand operations
-/// and twenty unanswered ones takes about a thousandth of it.
-const BUDGET: u64 = 100_000_000;
+/// The search steps available to a history of any length: a few seconds.
+const BUDGET: u64 = 1_000_000_000;
+/// Additional steps per operation, so that length alone does not exhaust the budget.
+const BUDGET_PER_OPERATION: u64 = 1_000;
 
-const REGISTER: Register = Register { initial: INITIAL };
-
-/// Why a key has no order.
-pub(super) struct Broken {
-    /// The key.
+/// A key whose history is not linearizable.
+pub(super) struct Violation {
     pub key: Element,
-    /// Where no order goes on, as an index into the operations of the history; none if it
-    /// takes too long to say where.
-    pub contradiction: Option<Contradiction<Value>>,
-    /// Whether there is an order if refusals say nothing.
-    pub by_refusal: bool,
+    /// The end of a prefix that is not linearizable.
+    pub at: Position,
+    pub refusals: Refusals,
 }
 
-/// Judges `read`, `write` and `cas`.
+/// The part that refused operations have in a violation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Refusals {
+    /// The prefix is not linearizable even without them.
+    Irrelevant,
+    /// The history is linearizable without them.
+    Essential,
+    /// The check without them exhausted the budget.
+    Undecided,
+}
+
+/// Checks that the history of each key is linearizable.
+///
+/// Indeterminate operations may take effect at any point after their invocation, or never. The
+/// searches share a deterministic budget. A key that exhausts its part of the budget makes the
+/// verdict [`Validity::Unknown`], as does an operation that is not a `read`, `write` or `cas`.
+///
+/// The operations of each reported violation are not linearizable on their own.
 #[must_use]
 pub fn check(history: &History) -> Verdict {
+    let operations = history.operations.len() as u64;
+    check_within(history, BUDGET + BUDGET_PER_OPERATION * operations)
+}
+
+/// Like [`check`], with a budget of `budget` search steps.
+pub(super) fn check_within(history: &History, mut budget: u64) -> Verdict {
     let mut accesses = Accesses::of(history);
     let mut local = ValueNumbers::new(accesses.values.len());
     let mut broken = Findings::default();
@@ -51,34 +71,26 @@ pub fn check(history: &History) -> Verdict {
     if !sorted {
         accesses.entries.sort_by_key(|entry| entry.key);
     }
-    let mut budget = BUDGET;
-    let sure = BUDGET / 2 / accesses.keys.len().max(1) as u64;
+    let reserved = budget / 2 / accesses.keys.len().max(1) as u64;
     for of_key in accesses.entries.chunk_by(|one, next| one.key == next.key) {
         let key = of_key[0].key;
-        // Few keys are hard: beside what each is sure of, it may have half of what is to spare.
+        // Few keys are hard, so each may use its reserved steps and half of the unreserved ones.
         let later = (accesses.keys.len() - keys - 1) as u64;
-        let spare = budget.saturating_sub(sure * (later + 1));
-        let share = sure + if later == 0 { spare } else { spare / 2 };
-        let mut left = share;
+        let spare = budget.saturating_sub(reserved * (later + 1));
+        let limit = reserved + if later == 0 { spare } else { spare / 2 };
         keys += 1;
-        let decision = local.judge(of_key, &mut left);
-        budget -= share - left;
-        match decision {
-            Decision::Linearizable => {}
-            Decision::Not {
-                contradiction,
-                by_refusal,
-            } => broken.push(Broken {
-                key,
-                contradiction,
-                by_refusal,
-            }),
-            Decision::Unknown(place) => undecided.push((key, place)),
+        match with_limit(&mut budget, limit, |steps| local.check(of_key, steps)) {
+            (Answer::Linearizable, _) => {}
+            (Answer::Not { at }, refusals) => broken.push(Violation { key, at, refusals }),
+            (Answer::Unknown { before }, _) => undecided.push((key, before)),
         }
     }
     let mut verdict = Verdict::valid();
     for one in &broken.first {
-        verdict.blame(Validity::Invalid, evidence::broken(history, &accesses, one));
+        verdict.blame(
+            Validity::Invalid,
+            evidence::violation(history, &accesses, one),
+        );
     }
     let name = "lin-kv.invalid-key-count";
     verdict.blame_more(Validity::Invalid, evidence::KIND, broken.more(), name);
@@ -110,91 +122,36 @@ pub fn names(catalogue: &mut Catalogue) {
     catalogue.add_all(Quantity::Count, "lin-kv", &counts);
 }
 
-enum Decision {
-    Linearizable,
-    Not {
-        /// Where no order goes on; none if it takes too long to say where.
-        contradiction: Option<Contradiction<Value>>,
-        by_refusal: bool,
-    },
-    /// What had ended before this place can be ordered.
-    Unknown(Position),
-}
-
-impl Decision {
-    fn not(contradiction: Option<Contradiction<Value>>) -> Decision {
-        Decision::Not {
-            contradiction,
-            by_refusal: false,
-        }
-    }
-
-    /// The decision about calls that are those with these indices among more.
-    fn of(mut self, among: impl Fn(usize) -> usize) -> Decision {
-        if let Decision::Not {
-            contradiction: Some(found),
-            ..
-        } = &mut self
-        {
-            found.call = among(found.call);
-        }
-        self
-    }
-
-    fn is_by_refusal(&mut self) {
-        if let Decision::Not { by_refusal, .. } = self {
-            *by_refusal = true;
+/// Checks one register. `calls` are in invocation order, and their values are below `values`.
+pub(super) fn decide(calls: &[Call<Access>], values: usize, budget: &mut u64) -> Answer {
+    let finding = Chains::new(calls, values)
+        .map(|chains| with_limit(budget, *budget / 2, |steps| chains.check(steps)));
+    if finding == Some(Finding::Linearizable) {
+        Answer::Linearizable
+    } else if let Some(at) = stale::first_stale_read(calls, values) {
+        Answer::Not { at }
+    } else if finding == Some(Finding::Not) {
+        let at = Chains::locate_conflict(calls, values);
+        Answer::Not { at }
+    } else {
+        // A short attempt comes first, so that a local contradiction is found early.
+        match with_limit(budget, *budget / 64, |steps| search(calls, steps)) {
+            Answer::Unknown { .. } => search(calls, budget),
+            definite => definite,
         }
     }
 }
 
-impl From<Answer<Value>> for Decision {
-    fn from(answer: Answer<Value>) -> Decision {
-        match answer {
-            Answer::Linearizable => Decision::Linearizable,
-            Answer::Not(found) => Decision::not(Some(found)),
-            Answer::Unknown { before } => Decision::Unknown(before),
-        }
-    }
-}
-
-/// Whether there is an order: by zones if all values are different, with a search for what they
-/// leave open, and to say where there is none.
-fn decide(calls: &[Call<Access>], values: usize, budget: &mut u64) -> Decision {
-    let searched = |rest: &Remaining, budget: &mut u64| {
-        let decision = Decision::from(search(&REGISTER, &rest.calls, budget));
-        decision.of(|call| rest.among[call] as usize)
+/// Searches the whole history, and then the calls around the point where that search got stuck.
+fn search(calls: &[Call<Access>], budget: &mut u64) -> Answer {
+    let limit = *budget - *budget / 4;
+    let answer = with_limit(budget, limit, |steps| {
+        search_register(INITIAL, calls, steps)
+    });
+    let Answer::Unknown { before } = answer else {
+        return answer;
     };
-    let mut settled = 0;
-    match Chains::new(calls, values).map(Chains::judge) {
-        Some(Finding::Linearizable) => return Decision::Linearizable,
-        Some(Finding::Not) => {
-            return match searched(&Chains::without_refusals(calls, values), budget) {
-                Decision::Unknown(_) => Decision::not(None),
-                found => found,
-            };
-        }
-        Some(Finding::Refused(call)) => {
-            let Access::Not(value) = calls[call].operation else {
-                unreachable!("a refusal");
-            };
-            let states = vec![value];
-            return Decision::not(Some(Contradiction { call, states }));
-        }
-        Some(Finding::Open(rest)) => match searched(&rest, budget) {
-            // What was left out could help, but up to there all is well.
-            Decision::Not {
-                contradiction: Some(found),
-                ..
-            } if !rest.complete => settled = calls[found.call].end.unwrap_or(0),
-            found => return found,
-        },
-        None => {}
-    }
-    match search(&REGISTER, calls, budget) {
-        Answer::Unknown { before } => Decision::Unknown(before.max(settled)),
-        answer => answer.into(),
-    }
+    excerpt::refute_locally(calls, before, budget).map_or(answer, |at| Answer::Not { at })
 }
 
 /// Numbers the values of one key after the other from [`INITIAL`], so that what is known of them
@@ -221,7 +178,7 @@ impl ValueNumbers {
         *number
     }
 
-    fn judge(&mut self, entries: &[KeyAccess], budget: &mut u64) -> Decision {
+    fn check(&mut self, entries: &[KeyAccess], budget: &mut u64) -> (Answer, Refusals) {
         self.number(INITIAL);
         let number = |entry: &KeyAccess| {
             let mut call = entry.call.clone();
@@ -235,32 +192,24 @@ impl ValueNumbers {
         };
         let calls: Vec<Call<Access>> = entries.iter().map(number).collect();
         let values = self.values.len();
-        let mut decision = decide(&calls, values, budget).of(|call| call);
-        let refused = entries.iter().any(|entry| entry.refused);
-        if refused && !matches!(decision, Decision::Linearizable) {
-            // What is wrong without refusals is wrong for everybody.
-            let answered = (0..entries.len()).filter(|&call| !entries[call].refused);
-            let answered: Vec<usize> = answered.collect();
-            let heard: Vec<_> = answered.iter().map(|&call| calls[call].clone()).collect();
-            match decide(&heard, values, budget).of(|call| answered[call]) {
-                Decision::Linearizable => decision.is_by_refusal(),
-                wrong @ Decision::Not { .. } => decision = wrong,
-                Decision::Unknown(_) => {}
-            }
-        }
-        if let Decision::Not {
-            contradiction: Some(found),
-            ..
-        } = &mut decision
-        {
-            found.call = entries[found.call].operation as usize;
-            for state in &mut found.states {
-                *state = self.values[*state as usize];
+        let has_refusals = entries.iter().any(|entry| entry.refused);
+        // Keep some steps for the second check, which can succeed where the first one does not.
+        let limit = *budget - if has_refusals { *budget / 4 } else { 0 };
+        let mut answer = with_limit(budget, limit, |steps| decide(&calls, values, steps));
+        let mut refusals = Refusals::Irrelevant;
+        if has_refusals && answer != Answer::Linearizable {
+            // Prefer a violation that Maelstrom, which ignores refusals, would also report.
+            let accepted = calls.into_iter().zip(entries);
+            let accepted = accepted.filter_map(|(call, entry)| (!entry.refused).then_some(call));
+            match decide(&accepted.collect::<Vec<_>>(), values, budget) {
+                Answer::Linearizable => refusals = Refusals::Essential,
+                violation @ Answer::Not { .. } => answer = violation,
+                Answer::Unknown { .. } => refusals = Refusals::Undecided,
             }
         }
         for value in self.values.drain(..) {
             self.of_value[value as usize] = Value::MAX;
         }
-        decision
+        (answer, refusals)
     }
 }

@@ -8,24 +8,35 @@
 //!   c4                              |-read 1-|    does not fit: 1 was gone when it was asked
 //! ```
 //!
-//! What an object does is a [`Model`]. [`search()`] decides for any of them, in a time that grows
-//! with how much happens at once. For a register whose values are all different [`chains`] does
-//! it in n log n, whatever happens at once. [`keys`] judges the history of a map of registers.
+//! A [`Model`] specifies an object, and [`search()`] checks a history against any model. [`keys`]
+//! checks the history of a map of registers. For each key it uses, in this order:
+//!
+//! 1. [`chains`], which takes O(n log n) time if no value is written twice;
+//! 2. a scan for reads of values that were never written, or were certainly overwritten;
+//! 3. a depth-first and a breadth-first search, interleaved, until one has an answer;
+//! 4. if both are stuck, a search of only the calls around that point.
+//!
+//! The problem is NP-complete, so the searches share a budget of steps and have memory limits.
 //!
 //! A [`Call`] knows its place among all events of the history, not its time: two events can have
 //! the same time, and then it matters which came first.
 
 mod accesses;
+mod breadth_first;
 pub mod chains;
+mod depth_first;
 mod evidence;
+mod excerpt;
 pub mod keys;
 pub mod models;
 mod search;
+mod slots;
+mod stale;
 
 #[cfg(test)]
 mod tests;
 
-pub use search::{Answer, Contradiction, search};
+pub use search::{Answer, search};
 
 /// A place among the events of a history.
 pub type Position = u32;

@@ -20,6 +20,37 @@ pub enum Access {
     Not(Value),
 }
 
+impl Access {
+    /// Returns the value that the register must have held before the operation.
+    pub(super) fn expected(self) -> Option<Value> {
+        match self {
+            Access::Read(value) | Access::Cas(value, _) => Some(value),
+            Access::Write(_) | Access::Not(_) => None,
+        }
+    }
+
+    /// Returns the value that the operation stores.
+    pub(super) fn written(self) -> Option<Value> {
+        match self {
+            Access::Write(value) | Access::Cas(_, value) => Some(value),
+            Access::Read(_) | Access::Not(_) => None,
+        }
+    }
+
+    /// Returns the value that the register must have held after the operation.
+    pub(super) fn result(self) -> Option<Value> {
+        self.written().or(self.expected())
+    }
+
+    /// Returns the value that a failed cas rules out.
+    pub(super) fn excluded(self) -> Option<Value> {
+        match self {
+            Access::Not(value) => Some(value),
+            _ => None,
+        }
+    }
+}
+
 /// A register: read, write, compare and set.
 #[derive(Clone, Copy, Debug)]
 pub struct Register {

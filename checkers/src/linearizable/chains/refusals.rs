@@ -13,16 +13,14 @@
 use std::iter;
 use std::ops::Range;
 
-use super::{Access, Call, Chains, Finding, INITIAL, NONE, Position, Value, Zone};
-use crate::linearizable::models::Register;
-use crate::linearizable::search::{Answer, search};
+use super::{Access, Call, Chains, INITIAL, NONE, Position, Value, Zone};
+use crate::linearizable::search::{Answer, search_register, with_limit};
 
 /// How many calls before and after a refusal may change places, at first and at last. Tests have few.
 const AROUND: u32 = if cfg!(test) { 1 } else { 16 };
 const MOST_AROUND: u32 = 1_024;
-/// How many steps the search in one place may take, and all together.
-const STEPS: u64 = 50_000;
-const STEPS_IN_ALL: u64 = 5_000_000;
+/// The maximum number of search steps for one part.
+const STEPS: u64 = 1_000_000;
 
 /// An order of the calls that count. A gap in it has the number of calls before it.
 struct Linearization<'a> {
@@ -57,30 +55,32 @@ struct Help {
 }
 
 impl Chains<'_> {
-    /// Judges refused cas, now that there is an order without them.
-    pub(super) fn refusals(&self) -> Finding {
-        let mut refusals = (self.calls.iter().enumerate())
-            .filter_map(|(index, call)| Some((index, call.refused()?, call.begin, call.end?)))
-            .peekable();
-        if refusals.peek().is_none() {
-            return Finding::Linearizable;
-        }
-        let wrong = refusals.find(|&(_, value, begin, end)| {
+    /// Returns whether a cas was refused while the register certainly held the expected value.
+    pub(super) fn has_impossible_refusal(&self) -> bool {
+        self.calls.iter().any(|call| {
+            let (Access::Not(value), Some(end)) = (call.operation, call.end) else {
+                return false;
+            };
             let zone = self.zones[value as usize];
-            zone.from < begin && end < zone.to
-        });
-        if let Some((index, ..)) = wrong {
-            return Finding::Refused(index);
+            zone.from < call.begin && end < zone.to
+        })
+    }
+
+    /// Returns whether the refusals fit into the order that the zones give, or into a local
+    /// variation of it. `false` is inconclusive.
+    pub(super) fn refusals_fit(&self, budget: &mut u64) -> bool {
+        let is_refusal = |call: &Call<Access>| call.operation.excluded().is_some();
+        if !self.calls.iter().any(is_refusal) {
+            return true;
         }
         let mut line = Linearization::new(self);
         let mut misfits = line.add_refusals();
-        let mut steps = STEPS_IN_ALL;
         while misfits.iter().all(|one| one.around <= MOST_AROUND) {
-            if line.mend(&mut misfits, &mut steps) {
-                return Finding::Linearizable;
+            if line.mend(&mut misfits, budget) {
+                return true;
             }
         }
-        Finding::Open(self.remaining(true))
+        false
     }
 
     /// The values that are there, in an order that is possible.
@@ -112,30 +112,12 @@ impl Chains<'_> {
     }
 }
 
-impl Call<Access> {
-    /// The value afterwards, if it says so.
-    fn value(&self) -> Option<Value> {
-        match self.operation {
-            Access::Read(value) | Access::Write(value) | Access::Cas(_, value) => Some(value),
-            Access::Not(_) => None,
-        }
-    }
-
-    /// The value that was not there.
-    fn refused(&self) -> Option<Value> {
-        match self.operation {
-            Access::Not(value) => Some(value),
-            _ => None,
-        }
-    }
-}
-
 impl<'a> Linearization<'a> {
     fn new(chains: &'a Chains<'a>) -> Linearization<'a> {
         let counted = || {
             let calls = (0..).zip(chains.calls);
             let calls = calls.filter(|(_, call)| chains.counts(call));
-            calls.filter_map(|(index, call)| Some((index, call, call.value()?)))
+            calls.filter_map(|(index, call)| Some((index, call, call.operation.result()?)))
         };
         let mut until = vec![0; chains.values.len()];
         for (_, _, value) in counted() {
@@ -170,7 +152,7 @@ impl<'a> Linearization<'a> {
     /// The value in a gap.
     fn value(&self, gap: u32) -> Value {
         let before = gap.checked_sub(1).map(|last| self.order[last as usize]);
-        let value = before.and_then(|call| self.chains.calls[call as usize].value());
+        let value = before.and_then(|call| self.chains.calls[call as usize].operation.result());
         value.unwrap_or(INITIAL)
     }
 
@@ -191,7 +173,7 @@ impl<'a> Linearization<'a> {
         }
         let (mut first, mut misfits) = (0, Vec::new());
         for (refusal, call) in (0..).zip(calls) {
-            let (Some(value), Some(end)) = (call.refused(), call.end) else {
+            let (Some(value), Some(end)) = (call.operation.excluded(), call.end) else {
                 continue;
             };
             while let Some((_, ended)) = ends.next_if(|&(end, _)| end < call.begin) {
@@ -223,7 +205,8 @@ impl<'a> Linearization<'a> {
         let mut mended = true;
         let calls = self.chains.calls;
         let refusals = (0..).zip(calls);
-        let refusals = refusals.filter(|(_, call)| call.refused().is_some() && call.end.is_some());
+        let refusals =
+            refusals.filter(|(_, call)| call.operation.excluded().is_some() && call.end.is_some());
         let mut refusals: Vec<(u32, u32)> = refusals
             .map(|(index, _)| (self.gaps[index as usize], index))
             .collect();
@@ -250,10 +233,9 @@ impl<'a> Linearization<'a> {
                 });
             }
             let initial = self.value(part.from);
-            let share = STEPS.min(*steps);
-            let mut left = share;
-            let answer = search(&Register { initial }, &within, &mut left);
-            *steps -= share - left;
+            let answer = with_limit(steps, STEPS, |steps| {
+                search_register(initial, &within, steps)
+            });
             if answer != Answer::Linearizable {
                 mended = false;
                 for one in misfits {
@@ -313,7 +295,10 @@ impl Help {
             let begun = |&one: &u32| Some(calls[one as usize].begin) < refused.end;
             let count = self.writes.partition_point(begun);
             helping.extend(count.checked_sub(1).map(|last| self.writes.remove(last)));
-            let cas = refused.refused().map(|value| &mut self.cas[value as usize]);
+            let cas = refused
+                .operation
+                .excluded()
+                .map(|value| &mut self.cas[value as usize]);
             let cas = cas.map(|cas| std::mem::replace(cas, NONE));
             helping.extend(cas.filter(|&one| one != NONE));
         }

@@ -1,11 +1,16 @@
 //! Whole histories against all orders of each key.
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 
-use super::{CASES, access, brute_force, calls, with_unique_values};
+use super::searches::Workload;
+use super::{CASES, access, brute_force, calls, sequence, with_unique_values};
 use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Value};
 use crate::linearizable::models::{Access, Register};
+use crate::linearizable::slots::events;
 use crate::linearizable::{Call, keys};
+use crate::verdict::{Anomaly, Validity};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
@@ -29,7 +34,6 @@ proptest! {
                 call.operation = Access::Cas(from, 70);
             }
         }
-        let mut history = nothing();
         let mut expected = Vec::new();
         for key in 0..2 {
             let of_key = calls.iter().zip(&accesses).filter(|(call, _)| call.operation.0 == key);
@@ -43,38 +47,7 @@ proptest! {
                 expected.push("wrongly-refused");
             }
         }
-        let mut events: Vec<(u32, usize)> = Vec::new();
-        for (index, call) in accesses.iter().enumerate() {
-            events.push((call.begin, index));
-            events.extend(call.end.map(|end| (end, index)));
-        }
-        events.sort_unstable();
-        for (place, index) in events {
-            let (key, call) = (calls[index].operation.0, &accesses[index]);
-            let value = |value: u32| if value == 0 { "null".to_owned() } else { value.to_string() };
-            if place == call.begin {
-                let (f, input) = match call.operation {
-                    Access::Read(_) => ("read", "null".to_owned()),
-                    Access::Write(to) => ("write", value(to)),
-                    Access::Cas(from, to) => ("cas", format!("[{},{}]", value(from), value(to))),
-                    Access::Not(from) => ("cas", format!("[{},70]", value(from))),
-                };
-                let input = Value::Json(format!("[{key},{input}]").into());
-                history.operations.push(operation(f, input, place.into(), history.completions.len()));
-            } else {
-                let operation = &mut history.operations[index];
-                history.completions.push(index);
-                operation.completed = Some(place.into());
-                operation.outcome = Outcome::Ok;
-                if let Access::Read(read) = call.operation {
-                    operation.output = Value::Json(format!("[{key},{}]", value(read)).into());
-                }
-                if let Access::Not(_) = call.operation {
-                    operation.outcome = Outcome::Fail;
-                    operation.cause = Some(Box::new(Cause { kind: "precondition-failed".to_owned(), text: String::new(), touched: true }));
-                }
-            }
-        }
+        let history = history(&accesses, |index| calls[index].operation.0);
         let verdict = keys::check(&history);
         let found = verdict.anomalies.iter().map(|one| &*one.kind);
         let mut found: Vec<&str> = found.filter(|kind| !["never-succeeded", "nothing-tried"].contains(kind)).collect();
@@ -82,6 +55,177 @@ proptest! {
         expected.sort_unstable();
         prop_assert_eq!(found, expected, "{:#?} {:#?}", accesses, verdict);
     }
+
+    #[test]
+    fn evidence_is_a_counterexample(
+        calls in prop_oneof![
+            Workload::small(Some(3)).corrupted(),
+            Workload::small(None).corrupted(),
+        ],
+        restored in any::<u32>(),
+    ) {
+        let verdict = keys::check(&history(&calls, |_| 0));
+        let invalid = !brute_force(&Register { initial: 0 }, &calls);
+        prop_assert_eq!(verdict.validity == Validity::Invalid, invalid);
+        if invalid {
+            assert_counterexample(&calls, &verdict.anomalies[0], |index| restored >> index & 1 == 1);
+        }
+    }
+}
+
+/// Asserts that the operations of `anomaly` are not linearizable from the stated initial value.
+///
+/// A read without its write would pass that test, so the operations must also stay a counterexample
+/// when the omitted operations that `restore` selects are put back.
+fn assert_counterexample(
+    calls: &[Call<Access>],
+    anomaly: &Anomaly,
+    restore: impl Fn(usize) -> bool,
+) {
+    let any_initial_value = anomaly.text.contains("any initial value");
+    assert!(any_initial_value || anomaly.text.contains("the initial value null"));
+    let values = calls.iter().filter_map(|call| call.operation.result());
+    let initial = values.chain([u32::MAX]).filter(|_| any_initial_value);
+    let initial: BTreeSet<u32> = initial.chain([0]).collect();
+    for restoring in [false, true] {
+        let selected = (0..calls.len())
+            .filter(|&index| anomaly.operations.contains(&index) || (restoring && restore(index)));
+        let excerpt: Vec<_> = selected.map(|index| calls[index].clone()).collect();
+        for &initial in &initial {
+            let valid = brute_force(&Register { initial }, &excerpt);
+            assert!(!valid, "from {initial}: {anomaly:#?} {calls:#?}");
+        }
+    }
+}
+
+/// Returns the history of `calls`, whose keys `key` gives by index.
+fn history(calls: &[Call<Access>], key: impl Fn(usize) -> u32) -> History {
+    let json = |value: u32| match value {
+        0 => "null".to_owned(),
+        value => value.to_string(),
+    };
+    let mut history = nothing();
+    for event in events(calls).0 {
+        let index = event.call as usize;
+        let (access, at) = (calls[index].operation, event.position.into());
+        let keyed = |value: String| Value::Json(format!("[{},{value}]", key(index)).into());
+        if event.is_invocation {
+            let (f, input) = match access {
+                Access::Read(_) => ("read", json(0)),
+                Access::Write(to) => ("write", json(to)),
+                Access::Cas(from, to) => ("cas", format!("[{},{}]", json(from), json(to))),
+                Access::Not(from) => ("cas", format!("[{},70]", json(from))),
+            };
+            let invoked = operation(f, keyed(input), at, history.completions.len());
+            history.operations.push(invoked);
+            continue;
+        }
+        history.completions.push(index);
+        let operation = &mut history.operations[index];
+        operation.completed = Some(at);
+        operation.outcome = Outcome::Ok;
+        match access {
+            Access::Read(value) => operation.output = keyed(json(value)),
+            Access::Not(_) => {
+                operation.outcome = Outcome::Fail;
+                operation.cause = Some(Box::new(Cause {
+                    kind: "precondition-failed".to_owned(),
+                    text: String::new(),
+                    touched: true,
+                }));
+            }
+            Access::Write(_) | Access::Cas(..) => {}
+        }
+    }
+    history
+}
+
+#[test]
+fn evidence_has_every_needed_refusal_and_nothing_else() {
+    let calls = sequence(&[
+        (Access::Write(2), true),
+        (Access::Write(4), true),
+        (Access::Cas(4, 1), false),
+        (Access::Not(4), true),
+        (Access::Not(3), true),
+        (Access::Not(1), true),
+        (Access::Write(3), true),
+    ]);
+    let anomaly = &keys::check(&history(&calls, |_| 0)).anomalies[0];
+    assert_eq!(anomaly.kind, "wrongly-refused");
+    assert_eq!(anomaly.operations, [5, 1, 2, 3]);
+    assert!(anomaly.text.contains("could only be 1 by then"));
+}
+
+/// The shapes that stall a search: many timeouts, many clients, or both.
+fn hard_workloads() -> impl Iterator<Item = Workload> {
+    let shapes = [(10, 30), (10, 10), (5, 5), (25, 2), (50, 0), (50, 30)];
+    shapes.into_iter().flat_map(|(clients, timeouts)| {
+        [Some(5), None].map(|values| Workload {
+            operations: 1_000,
+            clients,
+            values,
+            timeouts,
+        })
+    })
+}
+
+/// About a hundredth of the real budget.
+const SMALL_BUDGET: u64 = 10_000_000;
+
+#[test]
+fn hard_valid_histories_need_few_steps() {
+    for (workload, seed) in hard_workloads().flat_map(|one| [1, 2, 3].map(|seed| (one, seed))) {
+        let verdict = keys::check_within(&history(&workload.run(seed), |_| 0), SMALL_BUDGET);
+        assert_eq!(verdict.validity, Validity::Valid, "{workload:?} {seed}");
+    }
+}
+
+#[test]
+fn hard_invalid_histories_need_few_steps_and_have_short_evidence() {
+    let (one, other) = (5_000, 5_001);
+    let unwritten = [(Access::Read(one), true)];
+    let stale = [
+        (Access::Write(one), true),
+        (Access::Write(other), true),
+        (Access::Read(one), true),
+    ];
+    // The scan for stale reads misses this: an indeterminate write seems to take effect twice.
+    let repeated = [
+        (Access::Write(one), false),
+        (Access::Read(one), true),
+        (Access::Write(other), true),
+        (Access::Read(one), true),
+    ];
+    for workload in hard_workloads() {
+        for ending in [&unwritten[..], &stale, &repeated] {
+            let mut calls = workload.run(1);
+            let offset = 2 * calls.len() as u32;
+            calls.extend(sequence(ending).into_iter().map(|call| Call {
+                begin: call.begin + offset,
+                end: call.end.map(|end| end + offset),
+                ..call
+            }));
+            let verdict = keys::check_within(&history(&calls, |_| 0), SMALL_BUDGET);
+            assert_eq!(
+                verdict.validity,
+                Validity::Invalid,
+                "{workload:?} {ending:?}"
+            );
+            let anomaly = &verdict.anomalies[0];
+            assert_eq!(anomaly.kind, "not-linearizable");
+            assert!(anomaly.operations.len() <= 5, "{workload:?} {anomaly:#?}");
+            assert_counterexample(&calls, anomaly, |_| false);
+        }
+    }
+}
+
+#[test]
+fn exhausted_budget_is_unknown() {
+    let calls = hard_workloads().next().unwrap().run(1);
+    let verdict = keys::check_within(&history(&calls, |_| 0), 1_000);
+    assert_eq!(verdict.validity, Validity::Unknown);
+    assert_eq!(verdict.anomalies[0].kind, "undecided");
 }
 
 fn operation(f: &'static str, input: Value, at: u64, after: usize) -> Operation {

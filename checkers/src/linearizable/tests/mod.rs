@@ -1,6 +1,7 @@
 //! Against all orders of small histories.
 
 mod histories;
+mod searches;
 
 use proptest::prelude::*;
 
@@ -31,6 +32,26 @@ fn brute_force<M: Model>(model: &M, calls: &[Call<M::Operation>]) -> bool {
         })
     }
     go(model, calls, (1 << calls.len()) - 1, &model.init())
+}
+
+/// Returns the history up to the event `at`. Calls that are open there become indeterminate.
+fn prefix(calls: &[Call<Access>], at: u32) -> Vec<Call<Access>> {
+    let invoked = calls.iter().filter(|call| call.begin < at);
+    let cut = |call: &Call<Access>| Call {
+        end: call.end.filter(|&end| end <= at),
+        ..*call
+    };
+    invoked.map(cut).collect()
+}
+
+/// Returns calls that do not overlap. Those marked `false` are indeterminate.
+fn sequence(accesses: &[(Access, bool)]) -> Vec<Call<Access>> {
+    let call = |(index, &(operation, completes)): (u32, &(Access, bool))| Call {
+        operation,
+        begin: 2 * index,
+        end: completes.then_some(2 * index + 1),
+    };
+    (1..).zip(accesses).map(call).collect()
 }
 
 /// Calls whose begins and ends are all at different places, in the order of invocation.
@@ -131,25 +152,14 @@ fn chains_agree(
     let refused = |call: &Call<Access>| matches!(call.operation, Access::Not(_));
     let mut base = calls.to_vec();
     base.retain(|call| !refused(call));
-    match chains.judge() {
+    match chains.check(&mut { u64::MAX }) {
         Finding::Linearizable => prop_assert!(ordered(calls), "{:#?}", calls),
         Finding::Not => {
-            prop_assert!(!ordered(&base), "{:#?}", calls);
-            let rest = Chains::without_refusals(calls, values);
-            prop_assert!(!ordered(&rest.calls), "{:#?}", calls);
+            let at = Chains::locate_conflict(calls, values);
+            prop_assert!(!ordered(calls), "{:#?}", calls);
+            prop_assert!(!ordered(&prefix(calls, at)), "{} {:#?}", at, calls);
         }
-        Finding::Refused(index) => {
-            prop_assert!(ordered(&base) && refused(&calls[index]), "{:#?}", calls);
-            base.push(calls[index].clone());
-            prop_assert!(!ordered(&base), "{:#?}", calls);
-        }
-        Finding::Open(rest) => {
-            prop_assert!(ordered(&base));
-            let answer = ordered(&rest.calls);
-            if answer || rest.complete {
-                prop_assert_eq!(answer, ordered(calls), "{:#?}", calls);
-            }
-        }
+        Finding::Open => prop_assert!(ordered(&base)),
     }
     Ok(())
 }
@@ -334,7 +344,7 @@ fn all_refusals_of_a_long_history_with_lost_answers_are_explained() {
     let (calls, values) = served(&steps);
     let finding = Chains::new(&calls, values)
         .expect("different values")
-        .judge();
+        .check(&mut { u64::MAX });
     assert!(finding == Finding::Linearizable);
 }
 

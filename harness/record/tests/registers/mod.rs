@@ -30,12 +30,10 @@ fn the_evidence_is_what_cannot_be_placed_and_what_the_value_could_be() {
     assert_eq!(
         verdict.anomalies[0].text,
         "process 0 answered a read of key 0 with 4 (asked at 1.389 s, answered at 1.394 s), but the value \
-         could only be 3 by then\
+         could only be 3 by then, given the operations below and any initial value\
          \n  c1 write 4  |--|\
-         \n  c1 write 3        |--|\
-         \n  c0 read 3               |--|\
-         \n  c0 read 3                     |--|\
-         \n  c0 read 4                           |--|"
+         \n  c0 read 3         |--|\
+         \n  c0 read 4               |--|"
     );
     let names = &mut Catalogue::default();
     keys::names(names);

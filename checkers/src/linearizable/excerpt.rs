@@ -1,0 +1,274 @@
+//! Reduces the history of a register that is not linearizable to a small counterexample.
+//!
+//! Deleting operations while the rest stays invalid would mislead: any read is invalid without its
+//! write. So the history is only *weakened*, in ways that keep a linearizable history linearizable:
+//!
+//! - An operation becomes optional: it takes effect within its interval, or never.
+//! - The history starts at an *anchor*, an operation after which the value is known. Operations
+//!   that completed before the anchor are dropped, and those that overlap it become optional.
+//!
+//! If the weakened history has no linearization, its required operations contradict each other
+//! whatever the optional ones do. They stay a counterexample together with any of the optional ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashSet;
+
+use super::chains::INITIAL;
+use super::models::{Access, Value};
+use super::search::{Answer, interleave, with_limit};
+use super::{Call, Position, depth_first};
+
+/// The search steps for each stage of one reduction, and for one attempt within a stage. When they
+/// run out, the excerpt is larger than necessary, but still a counterexample.
+const STAGE_BUDGET: u64 = 30_000_000;
+const ATTEMPT_BUDGET: u64 = 3_000_000;
+/// The cost in steps of preparing one call for a search.
+const SETUP: u64 = 16;
+/// The number of optional writes shown only because they could explain a refused cas.
+const BYSTANDERS: usize = 4;
+
+/// Calls that are not linearizable on their own, as indices.
+pub(super) struct Excerpt {
+    /// The calls, in invocation order.
+    pub calls: Vec<usize>,
+    /// The call to blame: the last failed cas if the contradiction needs one, and otherwise the last
+    /// read or cas.
+    pub blamed: usize,
+    /// A superset of the values that the other calls allow the blamed one to observe. Empty if
+    /// unknown.
+    pub possible: Vec<Value>,
+    /// Whether the calls are a counterexample from any initial value, not only from null.
+    pub any_initial_value: bool,
+}
+
+impl Excerpt {
+    /// Reduces `calls`, which are in invocation order and not linearizable up to the event `at`.
+    pub fn new(calls: &[Call<Access>], at: Position) -> Excerpt {
+        let window = Window::anchored(calls, at, &mut { STAGE_BUDGET });
+        let mut window = window.unwrap_or_else(|| Window::new(calls, None, at));
+        window.minimize(&mut { STAGE_BUDGET });
+        window.drop_bystanders();
+        let blamed = (window.required.iter().copied())
+            .filter(|&index| !matches!(calls[index].operation, Access::Write(_)))
+            .max_by_key(|&index| {
+                (
+                    calls[index].operation.excluded().is_some(),
+                    calls[index].end,
+                )
+            })
+            .expect("writes alone are linearizable");
+        let possible = window.possible_values(blamed, &mut { STAGE_BUDGET });
+        let mut shown = [window.required, window.optional].concat();
+        shown.extend(window.anchor);
+        // For context, show where a stale value came from.
+        if let Some(stale) = calls[blamed].operation.expected() {
+            let is_source = |&index: &usize| {
+                calls[index].operation.written() == Some(stale) && calls[index].begin < at
+            };
+            if !shown.iter().any(is_source) {
+                shown.extend((0..calls.len()).rfind(is_source));
+            }
+        }
+        shown.sort_unstable();
+        Excerpt {
+            calls: shown,
+            blamed,
+            possible: possible.unwrap_or_default(),
+            any_initial_value: window.anchor.is_some(),
+        }
+    }
+}
+
+/// Looks for a contradiction among the calls around `position`, where a search is stuck. Returns
+/// the end of a prefix that is not linearizable.
+///
+/// A search of the whole history has to rule out every order of all earlier calls as well.
+pub(super) fn refute_locally(
+    calls: &[Call<Access>],
+    position: Position,
+    budget: &mut u64,
+) -> Option<Position> {
+    // The depth-first search looks ahead, so any open call can be the obstacle.
+    let invoked = calls.iter().filter(|call| call.begin < position);
+    let at = invoked.filter_map(|call| call.end).max()?;
+    with_limit(budget, STAGE_BUDGET, |steps| {
+        Window::anchored(calls, at, steps)
+    })
+    .map(|_| at)
+}
+
+/// A weakened history, as indices into `calls`.
+#[derive(Clone)]
+struct Window<'a> {
+    calls: &'a [Call<Access>],
+    anchor: Option<usize>,
+    required: Vec<usize>,
+    /// Writes and cas only, because an optional read constrains nothing.
+    optional: Vec<usize>,
+}
+
+impl<'a> Window<'a> {
+    /// Returns the window from `anchor`, or from the start of the history, to the event `at`.
+    fn new(calls: &'a [Call<Access>], anchor: Option<usize>, at: Position) -> Window<'a> {
+        let (mut required, mut optional) = (Vec::new(), Vec::new());
+        let (begin, end) = anchor.map_or((0, None), |index| (calls[index].begin, calls[index].end));
+        for (index, call) in calls.iter().take_while(|call| call.begin < at).enumerate() {
+            if Some(index) == anchor || call.end.is_some_and(|end| end < begin) {
+                continue;
+            }
+            if end < Some(call.begin) && call.end.is_some_and(|end| end <= at) {
+                required.push(index);
+            } else if call.operation.written().is_some() {
+                optional.push(index);
+            }
+        }
+        Window {
+            calls,
+            anchor,
+            required,
+            optional,
+        }
+    }
+
+    /// Returns a window that is not linearizable, trying ever earlier anchors.
+    fn anchored(calls: &'a [Call<Access>], at: Position, budget: &mut u64) -> Option<Window<'a>> {
+        let last = calls.iter().rposition(|call| call.end == Some(at))?;
+        let mut anchors = (0..last).rev().filter(|&index| {
+            let precedes = calls[index].end.is_some_and(|end| end < calls[last].begin);
+            precedes && calls[index].operation.result().is_some()
+        });
+        let mut attempts = 0;
+        while *budget > 0 {
+            // Nearby anchors give the smallest excerpts, so the first few are all tried.
+            let anchor = anchors.nth((1 << (attempts / 2)) / 4)?;
+            attempts += 1;
+            *budget = budget.saturating_sub(last as u64);
+            let window = Window::new(calls, Some(anchor), at);
+            if window.is_refuted(budget) {
+                return Some(window);
+            }
+        }
+        None
+    }
+
+    fn operation(&self, index: usize) -> Access {
+        self.calls[index].operation
+    }
+
+    /// Makes as many calls optional as possible, in chunks of decreasing size, as delta debugging
+    /// does (Zeller and Hildebrandt, 2002).
+    fn minimize(&mut self, budget: &mut u64) {
+        let mut size = self.required.len();
+        while size > 1 {
+            size = size.div_ceil(2);
+            let mut start = 0;
+            while start < self.required.len() && *budget > 0 {
+                let mut weaker = self.clone();
+                let end = (start + size).min(self.required.len());
+                let chunk = weaker.required.drain(start..end);
+                let writers = chunk.filter(|&index| self.operation(index).written().is_some());
+                weaker.optional.extend(writers);
+                if weaker.is_refuted(budget) {
+                    *self = weaker;
+                } else {
+                    start += size;
+                }
+            }
+        }
+    }
+
+    /// Splits the optional calls into those whose value the required ones mention, directly or
+    /// through optional cas, and the others.
+    fn split_optional(&self) -> (Vec<usize>, Vec<usize>) {
+        let mut sources: BTreeMap<Value, Vec<Value>> = BTreeMap::new();
+        for &index in &self.optional {
+            if let Access::Cas(from, to) = self.operation(index) {
+                sources.entry(to).or_default().push(from);
+            }
+        }
+        let required = self.required.iter().map(|&index| self.operation(index));
+        let required = required.filter_map(|access| access.expected().or(access.excluded()));
+        let mut queue: Vec<Value> = required.collect();
+        let mut mentioned = FxHashSet::default();
+        while let Some(value) = queue.pop() {
+            mentioned.insert(value);
+            queue.extend(sources.remove(&value).unwrap_or_default());
+        }
+        self.optional.iter().partition(|&&index| {
+            let written = self.operation(index).written();
+            written.is_some_and(|value| mentioned.contains(&value))
+        })
+    }
+
+    fn has_failed_cas(&self) -> bool {
+        let mut required = self.required.iter();
+        required.any(|&index| self.operation(index).excluded().is_some())
+    }
+
+    /// Drops the optional calls that a reader does not need to see.
+    fn drop_bystanders(&mut self) {
+        let (mut kept, mut others) = self.split_optional();
+        if self.has_failed_cas() {
+            others.sort_unstable();
+            kept.extend(others.iter().rev().take(BYSTANDERS));
+        }
+        self.optional = kept;
+    }
+
+    fn initial(&self) -> Value {
+        let anchored = self.anchor.and_then(|index| self.operation(index).result());
+        anchored.unwrap_or(INITIAL)
+    }
+
+    /// Returns whether a search shows that the window is not linearizable.
+    fn is_refuted(&self, budget: &mut u64) -> bool {
+        // Only a failed cas can be explained by a value that nothing mentions.
+        let optional = match self.has_failed_cas() {
+            true => self.optional.clone(),
+            false => self.split_optional().0,
+        };
+        let required = self.required.iter().map(|&index| &self.calls[index]);
+        matches!(self.search(required, &optional, budget), Answer::Not { .. })
+    }
+
+    /// Returns the values that `blamed` could have observed, or `None` if the budget runs out.
+    fn possible_values(&self, blamed: usize, budget: &mut u64) -> Option<Vec<Value>> {
+        let all = self.required.iter().chain(&self.optional);
+        let written = all.filter_map(|&index| self.operation(index).written());
+        let candidates: BTreeSet<Value> = written.chain([self.initial()]).collect();
+        let mut possible = Vec::new();
+        for value in candidates {
+            let operation = match self.operation(blamed) {
+                Access::Cas(_, to) => Access::Cas(value, to),
+                _ => Access::Read(value),
+            };
+            let probe = Call {
+                operation,
+                ..self.calls[blamed]
+            };
+            let others = self.required.iter().filter(|&&index| index != blamed);
+            let required = others.map(|&index| &self.calls[index]).chain([&probe]);
+            match self.search(required, &self.optional, budget) {
+                Answer::Linearizable => possible.push(value),
+                Answer::Not { .. } => {}
+                Answer::Unknown { .. } => return None,
+            }
+        }
+        Some(possible)
+    }
+
+    fn search(
+        &self,
+        required: impl Iterator<Item = &'a Call<Access>>,
+        optional: &[usize],
+        budget: &mut u64,
+    ) -> Answer {
+        let size = (self.required.len() + self.optional.len()) as u64;
+        *budget = budget.saturating_sub(SETUP * size);
+        let optional = optional.iter().map(|&index| (&self.calls[index], true));
+        let calls = required.map(|call| (call, false)).chain(optional);
+        let search = depth_first::start(self.initial(), calls);
+        with_limit(budget, ATTEMPT_BUDGET, |steps| interleave(search, steps))
+    }
+}

@@ -1,0 +1,255 @@
+//! Each register algorithm on its own, against brute force and against the others.
+
+use proptest::prelude::*;
+
+use super::{CASES, access, brute_force, calls, prefix, sequence};
+use crate::linearizable::models::{Access, Register};
+use crate::linearizable::search::{interleave, search_register};
+use crate::linearizable::{Answer, Call, Model, depth_first, excerpt, keys, search, stale};
+
+const REGISTER: Register = Register { initial: 0 };
+
+/// Clients of a correct register.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Workload {
+    pub operations: usize,
+    pub clients: u32,
+    /// The number of distinct values, or `None` if each write has its own.
+    pub values: Option<u32>,
+    /// The percentage of operations that time out. Half of them take effect.
+    pub timeouts: u32,
+}
+
+impl Workload {
+    /// Returns a workload that is small enough for brute force.
+    pub fn small(values: Option<u32>) -> Workload {
+        Workload {
+            operations: 12,
+            clients: 3,
+            values,
+            timeouts: 30,
+        }
+    }
+
+    /// Returns a linearizable history.
+    pub fn run(self, seed: u64) -> Vec<Call<Access>> {
+        let mut state = seed;
+        let mut below = |bound: u32| {
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1);
+            (state >> 33) as u32 % bound
+        };
+        let mut calls: Vec<Call<Access>> = Vec::new();
+        // By client: the open call, and whether it has taken effect.
+        let mut open = vec![None; self.clients as usize];
+        let (mut value, mut position) = (0, 0);
+        while calls.len() < self.operations || open.iter().any(Option::is_some) {
+            let client = &mut open[below(self.clients) as usize];
+            match client.take() {
+                None if calls.len() == self.operations => {}
+                None => {
+                    let (from, to) = match self.values {
+                        Some(values) => (1 + below(values), 1 + below(values)),
+                        None => (value, 1 + calls.len() as u32),
+                    };
+                    let choices = [Access::Read(0), Access::Write(to), Access::Cas(from, to)];
+                    *client = Some((calls.len(), false));
+                    position += 1;
+                    calls.push(Call {
+                        operation: choices[below(3) as usize],
+                        begin: position,
+                        end: None,
+                    });
+                }
+                Some((index, false)) => {
+                    let answered = below(100) >= self.timeouts;
+                    let operation = &mut calls[index].operation;
+                    match (*operation, REGISTER.step(&value, operation)) {
+                        (Access::Read(_), _) => *operation = Access::Read(value),
+                        (Access::Cas(from, _), None) if answered => *operation = Access::Not(from),
+                        (_, Some(next)) if answered || below(2) == 0 => value = next,
+                        _ => {}
+                    }
+                    *client = answered.then_some((index, true));
+                }
+                Some((index, true)) => {
+                    position += 1;
+                    calls[index].end = Some(position);
+                }
+            }
+        }
+        calls
+    }
+
+    /// Generates histories in which up to three operations saw the value of an earlier operation.
+    /// Unlike random histories, these are close to the boundary between valid and invalid.
+    pub fn corrupted(self) -> impl Strategy<Value = Vec<Call<Access>>> {
+        let changes = proptest::collection::vec((0..self.operations, 0..6_usize), 0..=3);
+        (any::<u64>(), changes).prop_map(move |(seed, changes)| {
+            let mut calls = self.run(seed);
+            for (index, distance) in changes {
+                let earlier = calls[index.saturating_sub(distance)].operation.result();
+                if let Access::Read(seen) | Access::Not(seen) | Access::Cas(seen, _) =
+                    &mut calls[index].operation
+                {
+                    *seen = earlier.unwrap_or(0);
+                }
+            }
+            calls
+        })
+    }
+}
+
+fn depth_first(calls: &[Call<Access>], optional: impl Fn(usize) -> bool) -> Answer {
+    let calls = calls.iter().enumerate();
+    let search = depth_first::start(0, calls.map(|(index, call)| (call, optional(index))));
+    interleave(search, &mut { u64::MAX })
+}
+
+/// Asserts that every algorithm agrees with `oracle`, also about the prefix that it blames.
+fn assert_agreement(calls: &[Call<Access>], oracle: impl Fn(&[Call<Access>]) -> bool) {
+    const VALUES: usize = 64;
+    let answers = [
+        ("depth-first", depth_first(calls, |_| false)),
+        ("breadth-first", search(&REGISTER, calls, &mut { u64::MAX })),
+        ("interleaved", search_register(0, calls, &mut { u64::MAX })),
+        ("all", keys::decide(calls, VALUES, &mut { u64::MAX })),
+    ];
+    let scan = stale::first_stale_read(calls, VALUES).map(|at| ("scan", Answer::Not { at }));
+    let ends = calls
+        .iter()
+        .filter_map(|call| call.end)
+        .rev()
+        .step_by(4)
+        .take(3);
+    let local = ends.filter_map(|end| excerpt::refute_locally(calls, end, &mut { u64::MAX }));
+    let local = local.map(|at| ("local", Answer::Not { at }));
+    let valid = oracle(calls);
+    for (name, answer) in answers.into_iter().chain(scan).chain(local) {
+        let correct = match answer {
+            Answer::Linearizable => valid,
+            Answer::Not { at } => !valid && !oracle(&prefix(calls, at)),
+            Answer::Unknown { .. } => false,
+        };
+        assert!(correct, "{name}: {answer:?} for {calls:#?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
+
+    #[test]
+    fn algorithms_match_brute_force(
+        random in calls(access(3), 9),
+        repeated in Workload::small(Some(3)).corrupted(),
+        concurrent in Workload { clients: 6, timeouts: 10, ..Workload::small(Some(4)) }.corrupted(),
+        unique in Workload::small(None).corrupted(),
+    ) {
+        for calls in [random, repeated, concurrent, unique] {
+            assert_agreement(&calls, |calls| brute_force(&REGISTER, calls));
+        }
+    }
+
+    #[test]
+    fn algorithms_agree_on_longer_histories(
+        calls in (1..6_u32, 2..7_u32, 0..30_u32).prop_flat_map(|(clients, values, timeouts)| {
+            Workload { operations: 50, clients, values: Some(values), timeouts }.corrupted()
+        }),
+    ) {
+        let oracle = |calls: &[_]| search(&REGISTER, calls, &mut { u64::MAX }) == Answer::Linearizable;
+        assert_agreement(&calls, oracle);
+    }
+
+    /// Every read needs indeterminate calls, so a wrong choice among them shows only later.
+    #[test]
+    fn scarce_indeterminate_calls_match_brute_force(
+        scarce in proptest::collection::vec((0..5_u32, 0..4_u32), 4..9),
+        observers in proptest::collection::vec((0..4_u32, 0..5_u8), 2..6),
+    ) {
+        let scarce = scarce.into_iter().map(|(from, to)| match from {
+            4 => (Access::Write(to), false),
+            _ => (Access::Cas(from, to), false),
+        });
+        let observers = observers.into_iter().map(|(value, kind)| match kind {
+            0 => (Access::Not(value), true),
+            1 => (Access::Write(value), true),
+            _ => (Access::Read(value), true),
+        });
+        let calls = sequence(&scarce.chain(observers).collect::<Vec<_>>());
+        assert_agreement(&calls, |calls| brute_force(&REGISTER, calls));
+    }
+
+    #[test]
+    fn optional_calls_match_brute_force(
+        calls in prop_oneof![calls(access(3), 9), Workload::small(Some(3)).corrupted()],
+        optional in proptest::collection::btree_set(0..12_usize, 0..5),
+    ) {
+        let valid = (0..1_u32 << optional.len()).any(|subset| {
+            let omitted = |index| optional.iter().zip(0..).any(|(&i, bit)| i == index && subset >> bit & 1 == 1);
+            let kept = (0..calls.len()).filter(|&index| !omitted(index));
+            brute_force(&REGISTER, &kept.map(|index| calls[index].clone()).collect::<Vec<_>>())
+        });
+        let answer = depth_first(&calls, |index| optional.contains(&index));
+        prop_assert_eq!(answer == Answer::Linearizable, valid);
+    }
+}
+
+#[test]
+fn searches_handle_hundreds_of_open_calls() {
+    for count in [100, 600] {
+        for (last, valid) in [(Access::Read(1), true), (Access::Read(0), false)] {
+            let call = |operation, begin, end| Call {
+                operation,
+                begin,
+                end: Some(end),
+            };
+            let reads = (1..count).map(|begin| call(Access::Read(1), begin, 2_000 + begin));
+            let rest = [
+                call(Access::Write(1), 1_000, 1_001),
+                call(last, 1_002, 1_003),
+            ];
+            let calls: Vec<_> = reads.chain(rest).collect();
+            assert_agreement(&calls, |_| valid);
+        }
+    }
+}
+
+#[test]
+fn dominance_scans_are_charged() {
+    // Each refusal needs one of 14 indeterminate writes, and no choice of 7 dominates another. The
+    // search makes fewer than 200,000 moves, but compares each result with hundreds of others.
+    let writes = (2..16).map(|value| (Access::Write(value), false));
+    let rounds = [(Access::Write(1), true), (Access::Not(1), true)].repeat(7);
+    let calls = sequence(&writes.chain(rounds).collect::<Vec<_>>());
+    let mut budget = u64::MAX;
+    assert_eq!(search(&REGISTER, &calls, &mut budget), Answer::Linearizable);
+    assert!(u64::MAX - budget > 20_000_000, "{}", u64::MAX - budget);
+}
+
+#[test]
+fn failure_for_lack_of_indeterminate_calls_is_retried_with_more() {
+    let mut calls = sequence(&[
+        (Access::Write(1), false),
+        (Access::Write(1), false),
+        (Access::Write(2), true),
+        (Access::Write(1), true),
+        (Access::Read(1), true),
+        (Access::Write(3), true),
+        (Access::Read(1), true),
+        (Access::Write(3), true),
+        (Access::Read(1), true),
+    ]);
+    // The search first orders these two writes so that the first read wastes an indeterminate one.
+    (calls[2].end, calls[3].begin) = (Some(8), 7);
+    assert_agreement(&calls, |calls| brute_force(&REGISTER, calls));
+}
+
+#[test]
+fn unwritten_and_overwritten_values_need_no_search() {
+    for value in [0, 1, 3] {
+        let accesses = [1, 1, 2].map(|value| (Access::Write(value), true));
+        let calls = sequence(&[&accesses[..], &[(Access::Read(value), true)]].concat());
+        assert_eq!(keys::decide(&calls, 4, &mut 0), Answer::Not { at: 9 });
+    }
+}
