@@ -323,16 +323,6 @@ impl Decoder {
     }
 }
 
-/// Returns the key of a decoded `lin-kv` operation, and `[key, value]`.
-///
-/// # Panics
-/// Panics if the operation was not decoded with [`Schema::Registers`].
-#[must_use]
-pub fn with_value<'a>(operation: &'a Operation, value: &str) -> (&'a str, Value) {
-    let [key, _] = tuple(argument(operation)).expect("decoded as a pair");
-    (key, pair(key, value))
-}
-
 fn json(text: &str) -> Value {
     Value::Json(text.into())
 }

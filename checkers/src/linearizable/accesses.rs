@@ -41,15 +41,18 @@ pub(super) struct Accesses {
 }
 
 impl Accesses {
-    pub(super) fn of(history: &History) -> Accesses {
+    /// Reads a history whose registers start with the JSON value `initial`.
+    pub(super) fn of(history: &History, initial: &str) -> Accesses {
         let mut accesses = Accesses {
             entries: Vec::with_capacity(history.operations.len()),
             keys: Elements::default(),
             values: Elements::default(),
             unreadable: Findings::default(),
         };
-        // A key that was never written reads null.
-        let initial = accesses.values.intern("null").expect("JSON");
+        let initial = accesses
+            .values
+            .intern(initial)
+            .expect("the initial value is JSON");
         assert_eq!(initial, INITIAL);
         let mut ended = vec![None; history.operations.len()];
         for (rank, &index) in (0..).zip(&history.completions) {
@@ -88,7 +91,9 @@ impl Accesses {
                 let (_, value) = keyed(operation.f, &operation.output)?;
                 Access::Read(self.values.intern(value).ok()?)
             }
-            "read" if failed && refused(&[MISSING]) => Access::Read(INITIAL),
+            "read" if failed && refused(&[MISSING]) => {
+                Access::Read(self.values.intern("null").ok()?)
+            }
             "read" => return Some(None),
             "write" if failed => return Some(None),
             "write" => Access::Write(self.values.intern(asked).ok()?),
@@ -97,7 +102,9 @@ impl Accesses {
                 let from = self.values.intern(from).ok()?;
                 match failed {
                     // The value was null, as it should be: that is another quarrel.
-                    true if from == INITIAL && refused(&[MISSING]) => return Some(None),
+                    true if self.values.text(from) == "null" && refused(&[MISSING]) => {
+                        return Some(None);
+                    }
                     true if refused(&[MISSING, OTHER]) => Access::Not(from),
                     true => return Some(None),
                     false => Access::Cas(from, self.values.intern(to).ok()?),

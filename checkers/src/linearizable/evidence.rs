@@ -55,11 +55,12 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
             let _ = write!(text, ", or one of {} more", excerpt.possible.len() - NAMED);
         }
     }
-    text.push_str(if excerpt.any_initial_value {
-        ", given the operations below and any initial value"
+    text.push_str(", given the operations below and ");
+    if excerpt.any_initial_value {
+        text.push_str("any initial value");
     } else {
-        ", given the operations below and the initial value null"
-    });
+        let _ = write!(text, "the initial value {}", story.value(INITIAL));
+    }
     if let Some(expected) = failing.call.operation.expected()
         && expected != INITIAL
         && !story.has_writer(expected, failing)

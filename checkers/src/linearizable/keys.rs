@@ -55,13 +55,22 @@ pub(super) enum Refusals {
 /// The operations of each reported violation are not linearizable on their own.
 #[must_use]
 pub fn check(history: &History) -> Verdict {
-    let operations = history.operations.len() as u64;
-    check_within(history, BUDGET + BUDGET_PER_OPERATION * operations)
+    check_from(history, "null")
 }
 
-/// Like [`check`], with a budget of `budget` search steps.
-pub(super) fn check_within(history: &History, mut budget: u64) -> Verdict {
-    let mut accesses = Accesses::of(history);
+/// Like [`check`], but every register starts with the JSON value `initial` instead of null.
+///
+/// # Panics
+/// Panics if `initial` is not JSON.
+#[must_use]
+pub fn check_from(history: &History, initial: &str) -> Verdict {
+    let operations = history.operations.len() as u64;
+    check_within(history, initial, BUDGET + BUDGET_PER_OPERATION * operations)
+}
+
+/// Like [`check_from`], with a budget of `budget` search steps.
+pub(super) fn check_within(history: &History, initial: &str, mut budget: u64) -> Verdict {
+    let mut accesses = Accesses::of(history, initial);
     let mut local = ValueNumbers::new(accesses.values.len());
     let mut broken = Findings::default();
     let mut undecided = Findings::default();

@@ -176,7 +176,8 @@ const SMALL_BUDGET: u64 = 10_000_000;
 #[test]
 fn hard_valid_histories_need_few_steps() {
     for (workload, seed) in hard_workloads().flat_map(|one| [1, 2, 3].map(|seed| (one, seed))) {
-        let verdict = keys::check_within(&history(&workload.run(seed), |_| 0), SMALL_BUDGET);
+        let verdict =
+            keys::check_within(&history(&workload.run(seed), |_| 0), "null", SMALL_BUDGET);
         assert_eq!(verdict.validity, Validity::Valid, "{workload:?} {seed}");
     }
 }
@@ -206,7 +207,7 @@ fn hard_invalid_histories_need_few_steps_and_have_short_evidence() {
                 end: call.end.map(|end| end + offset),
                 ..call
             }));
-            let verdict = keys::check_within(&history(&calls, |_| 0), SMALL_BUDGET);
+            let verdict = keys::check_within(&history(&calls, |_| 0), "null", SMALL_BUDGET);
             assert_eq!(
                 verdict.validity,
                 Validity::Invalid,
@@ -223,7 +224,7 @@ fn hard_invalid_histories_need_few_steps_and_have_short_evidence() {
 #[test]
 fn exhausted_budget_is_unknown() {
     let calls = hard_workloads().next().unwrap().run(1);
-    let verdict = keys::check_within(&history(&calls, |_| 0), 1_000);
+    let verdict = keys::check_within(&history(&calls, |_| 0), "null", 1_000);
     assert_eq!(verdict.validity, Validity::Unknown);
     assert_eq!(verdict.anomalies[0].kind, "undecided");
 }

@@ -7,13 +7,13 @@
 use std::io::Read;
 
 use rustc_hash::FxHashSet;
+use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::set::{self, Audiences, Rules};
 use swelkie_checkers::{Anomaly, Operation, Outcome, Phase, Validity, Value, Verdict, stats};
 use swelkie_text::list;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
 
-use super::initial::check_registers;
 use super::{Error, InitialValue, Reader};
 
 /// Reads and checks a history of `workload`.
@@ -44,7 +44,7 @@ pub fn check_from(
     let mut verdict = match (workload.schema(), initial) {
         (Schema::Set(rules), _) => reader.check_set(&rules),
         (Schema::Counter, _) => reader.check_counter(),
-        (Schema::Registers, Some(initial)) => check_registers(workload, &reader.history, initial),
+        (Schema::Registers, Some(initial)) => keys::check_from(&reader.history, &initial.0),
         _ => workload.check(&reader.history),
     };
     if verdict.validity != Validity::Invalid {
