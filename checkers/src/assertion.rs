@@ -10,8 +10,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use swelkie_text::short;
-use swelkie_text::units::{exact_fraction, parse_duration, parse_percent};
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::{exact_fraction, parse_duration, parse_percent};
 
 use crate::catalogue::{Catalogue, Quantity, nearest};
 use crate::verdict::{Anomaly, Figure, Figures};

@@ -6,8 +6,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use swelkie_text::short;
-use swelkie_text::units::{moment, parse_fraction};
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::{moment, parse_fraction};
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Outcome, Phase};

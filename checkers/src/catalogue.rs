@@ -3,7 +3,7 @@
 //! An entry is a dotted name in which a segment may be `*`, for what only the run
 //! knows (a cause of failure, a link): `ops.read.fail.*`.
 
-use swelkie_text::closest;
+use swelkie_protocol::text::closest;
 
 use crate::verdict::{Figure, Figures};
 

@@ -13,8 +13,7 @@
 //! no violation. The figure `<prefix>.backward-reads` counts those that were, on
 //! one node in one incarnation.
 
-use swelkie_text::Arrange as _;
-use swelkie_text::units::moment;
+use swelkie_protocol::units::moment;
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Operation, Outcome, Phase, Value};
@@ -186,7 +185,7 @@ impl Sums {
         }
         let indeterminate = maybe.len();
         // Small deltas first: what they fill stays one interval under larger ones.
-        maybe.arrange_by_key(|delta| delta.abs());
+        maybe.sort_by_key(|delta| delta.abs());
         let mut intervals = vec![(base, base)];
         let mut exact = true;
         for delta in maybe {

@@ -12,8 +12,8 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_text::units::moment;
-use swelkie_text::{counted, short};
+use swelkie_protocol::text::{counted, short};
+use swelkie_protocol::units::moment;
 
 use crate::history::{History, Operation, Outcome, Phase};
 use crate::verdict::{Anomaly, Validity, Verdict};

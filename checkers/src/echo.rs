@@ -1,8 +1,8 @@
 //! Every reply equals its request, as JSON values. What was never answered is a
 //! matter of availability. Figures: `echo.count` (replies), `echo.anomalies.mismatch`.
 
-use swelkie_text::short;
-use swelkie_text::units::moment;
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::moment;
 
 use crate::canonical::canonical;
 use crate::catalogue::{Catalogue, Quantity};

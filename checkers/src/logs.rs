@@ -30,17 +30,16 @@ mod tests;
 use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_text::Arrange as _;
-use swelkie_text::short;
-use swelkie_text::units::moment;
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::moment;
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;
 use crate::history::{History, Nanos, Operation, Outcome};
 use crate::silence;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
-
 use order::Order;
+
 pub use reading::Shown;
 use reading::{Key, LogEntry, PollReader};
 
@@ -73,7 +72,7 @@ pub fn check(history: &History) -> Verdict {
 #[must_use]
 pub fn lags(history: &History) -> Vec<(usize, Option<Nanos>)> {
     let mut lags: Vec<_> = Check::of(history).lags().collect();
-    lags.arrange_by(Ord::cmp);
+    lags.sort_by(Ord::cmp);
     lags
 }
 

@@ -13,8 +13,8 @@
 //!                      └ silent since then: 3 requests over 3 time-outs
 //! ```
 
-use swelkie_text::units::moment;
-use swelkie_text::{excerpt, short};
+use swelkie_protocol::text::{excerpt, short};
+use swelkie_protocol::units::moment;
 
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::verdict::{Anomaly, Validity, Verdict};

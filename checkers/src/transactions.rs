@@ -37,14 +37,13 @@ mod versions;
 mod visibility;
 
 use itertools::Itertools as _;
-use swelkie_text::units::moment;
-use swelkie_text::{Arrange as _, counted, excerpt};
+use swelkie_protocol::text::{counted, excerpt};
+use swelkie_protocol::units::moment;
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Outcome, Value};
 use crate::silence;
 use crate::verdict::{Anomaly, Validity, Verdict};
-
 use decide::{Decider, Status};
 use evidence::{Anomalies, Evidence};
 use graph::Graph;
@@ -184,7 +183,7 @@ fn report_anomalies(
 ) {
     // The anomalies of single reads are easier to follow than cycles.
     let mut found: Vec<_> = analysis.found.0.iter().collect();
-    found.arrange_by_key(|(kind, _)| cycles::rank(kind));
+    found.sort_by_key(|(kind, _)| cycles::rank(kind));
     for (&kind, findings) in found {
         let figure = format!("txn.anomalies.{kind}");
         verdict.figures.count(&figure, findings.count);

@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_text::short;
-use swelkie_text::units::moment;
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::moment;
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::elements::Element;

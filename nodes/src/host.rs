@@ -17,10 +17,9 @@ use std::sync::Arc;
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Seed, Time};
 
-use crate::node::{Context, Effect, Node, Time, Timer};
-use crate::protocol::{Body, ErrorCode, Message, NodeId};
-use crate::rng::Seed;
+use crate::node::{Context, Effect, Node, Timer};
 use crate::roster::Roster;
 
 /// One incarnation of a node with its surroundings.
@@ -120,7 +119,6 @@ impl Host {
     }
 
     /// What the node asked for since the last call, in order.
-    #[inline]
     pub fn drain(&mut self) -> std::vec::Drain<'_, Effect> {
         self.context.effects.drain(..)
     }

@@ -78,14 +78,11 @@
 //! try again. [`builtin`] holds examples from a line to a replicated set.
 
 pub mod builtin;
-pub mod envelope;
 mod host;
 mod node;
 mod parameters;
-mod protocol;
 pub mod registry;
 mod requests;
-mod rng;
 mod roster;
 pub mod stdio;
 pub mod strategies;
@@ -95,6 +92,5 @@ mod testing;
 pub mod values;
 
 pub use host::Host;
-pub use node::{Clocks, Context, Effect, Node, Time, Timer};
-pub use protocol::{Body, ErrorCode, Header, Message, NodeId};
-pub use rng::{Rng, Seed};
+pub use node::{Clocks, Context, Effect, Node, Timer};
+pub use swelkie_protocol::{Body, ErrorCode, Header, Message, NodeId, Rng, Seed, Time};

@@ -18,65 +18,13 @@
 //! Timers carry a token and are never cancelled: a node that no longer cares
 //! ignores the token when it fires.
 
-use std::fmt;
-use std::ops::{Add, Sub};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Rng, Seed, Time};
 
-use crate::protocol::{Body, ErrorCode, Message, NodeId};
-use crate::rng::{Rng, Seed};
 use crate::roster::Roster;
-
-/// Nanoseconds since the start of the run.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[serde(transparent)]
-pub struct Time(pub u64);
-
-impl Time {
-    /// The start of the run.
-    pub const ZERO: Time = Time(0);
-    /// Later than anything that happens.
-    pub const MAX: Time = Time(u64::MAX);
-
-    /// Nanoseconds since the start of the run.
-    #[must_use]
-    pub fn nanos(self) -> u64 {
-        self.0
-    }
-
-    /// Time elapsed since `earlier`, zero if it is in the future.
-    #[must_use]
-    pub fn since(self, earlier: Time) -> Duration {
-        Duration::from_nanos(self.0.saturating_sub(earlier.0))
-    }
-}
-
-impl Add<Duration> for Time {
-    type Output = Time;
-    #[inline]
-    fn add(self, span: Duration) -> Time {
-        let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
-        Time(self.0.saturating_add(nanos))
-    }
-}
-
-impl Sub<Time> for Time {
-    type Output = Duration;
-    fn sub(self, earlier: Time) -> Duration {
-        self.since(earlier)
-    }
-}
-
-impl fmt::Display for Time {
-    /// Seconds with milliseconds: `12.345 s`.
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&swelkie_text::units::moment(self.0))
-    }
-}
 
 /// What the clocks of simulated nodes show. Strategies that work in rounds begin them at
 /// whole multiples of an interval, each node by its own clock.
@@ -92,7 +40,6 @@ pub enum Clocks {
 impl Clocks {
     /// How far the clock of node number `node` is ahead of the run: up to 18 minutes, far
     /// above any interval, so that no phase is likelier than another.
-    #[inline]
     #[must_use]
     pub fn ahead(self, node: u32) -> Duration {
         match self {
@@ -191,7 +138,6 @@ impl Context {
     }
 
     /// Sends an encoded body; encode once to send to many.
-    #[inline]
     pub fn send_body(&mut self, dest: &NodeId, body: Body) {
         let body = body.on_one_line();
         let dest = dest.clone();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use swelkie_text::units::{Unit, parse_duration, parse_fraction};
+use swelkie_protocol::units::{Unit, parse_duration, parse_fraction};
 
 /// A parameter of a built-in node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

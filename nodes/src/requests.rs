@@ -12,9 +12,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
+use swelkie_protocol::{Body, ErrorCode, Message, NodeId};
 
 use crate::node::Context;
-use crate::protocol::{Body, ErrorCode, Message, NodeId};
 
 /// Who is whose neighbour, as `topology` tells it; null is nobody.
 pub type Topology = BTreeMap<NodeId, Option<Vec<NodeId>>>;

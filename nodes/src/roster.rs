@@ -7,8 +7,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-
-use crate::protocol::NodeId;
+use swelkie_protocol::NodeId;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -49,7 +48,6 @@ impl Roster {
     }
 
     /// Where a member stands in the list.
-    #[inline]
     #[must_use]
     pub fn place(&self, id: &NodeId) -> Option<u32> {
         // Nodes are mostly called n0, n1, … in order.

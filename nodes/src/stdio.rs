@@ -46,12 +46,11 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use swelkie_protocol::{Body, Message, NodeId, Seed, Time};
 use tracing::info_span;
 
 use crate::host::{self, Host};
-use crate::node::{Effect, Node, Time, Timer};
-use crate::protocol::{Body, Message, NodeId};
-use crate::rng::Seed;
+use crate::node::{Effect, Node, Timer};
 use lines::Lines;
 use store::NodeStore;
 use trace::SpanRecorder;

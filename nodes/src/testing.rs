@@ -7,11 +7,10 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::Deserialize;
 use serde_json::json;
+use swelkie_protocol::{Body, Message, NodeId, Rng, Seed, Time};
 
 use crate::host::Host;
-use crate::node::{Effect, Node, Time, Timer};
-use crate::protocol::{Body, Message, NodeId};
-use crate::rng::{Rng, Seed};
+use crate::node::{Effect, Node, Timer};
 
 /// One node; what it asks for comes back as text, `dest body` or `store record`.
 pub struct Bench {

@@ -38,7 +38,6 @@ pub struct Inserted {
 impl Values {
     /// Adds a value, given as valid JSON text; a value equal to one that is here
     /// changes nothing.
-    #[inline]
     pub fn insert(&mut self, json: &str) -> Inserted {
         let next = Index::try_from(self.ends.len() + 1).expect("fewer than 2^32 values");
         let slot = match small_integer(json.as_bytes()) {
@@ -75,7 +74,6 @@ impl Values {
     ///
     /// # Panics
     /// If there is no such value.
-    #[inline]
     #[must_use]
     pub fn text(&self, index: Index) -> &str {
         let index = index as usize;
@@ -100,7 +98,6 @@ impl Values {
 const SMALL: usize = 1 << 22;
 
 /// The number, if it is one of those and written plainly.
-#[inline]
 pub(super) fn small_integer(digits: &[u8]) -> Option<usize> {
     if !matches!(digits, [b'0'] | [b'1'..=b'9', ..]) || digits.len() > 7 {
         return None;

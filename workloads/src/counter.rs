@@ -12,7 +12,7 @@ use rand::RngExt;
 use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict, counter, stats};
-use swelkie_nodes::Body;
+use swelkie_protocol::Body;
 
 use crate::recorded::Schema;
 use crate::reply::Form;

@@ -16,7 +16,7 @@ use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict, Views, stats};
-use swelkie_nodes::Body;
+use swelkie_protocol::Body;
 
 use crate::labels::Labels;
 use crate::recorded::Schema;

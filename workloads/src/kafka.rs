@@ -27,8 +27,8 @@ use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
 use swelkie_checkers::logs::{self, Shown};
 use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
-use swelkie_nodes::Body;
-use swelkie_text::{counted, short};
+use swelkie_protocol::Body;
+use swelkie_protocol::text::{counted, short};
 
 use crate::keys::{KeyRange, Keys};
 use crate::recorded::Schema;

@@ -8,7 +8,7 @@
 //! Every write of a key has a value of its own: 1, 2, 3, …
 
 use rand::RngExt;
-use swelkie_nodes::Rng;
+use swelkie_protocol::Rng;
 
 /// How many keys there are and how long they live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ mod tests {
             count: 3,
             writes: 4,
         };
-        let (mut keys, mut rng) = (Keys::new(range), swelkie_nodes::Seed(1).rng());
+        let (mut keys, mut rng) = (Keys::new(range), swelkie_protocol::Seed(1).rng());
         let mut values: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for _ in 0..400 {
             let (key, value) = keys.write(&mut rng);

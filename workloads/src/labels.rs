@@ -14,7 +14,7 @@
 //! | `audience` | it is not for everybody | the nodes that may know it, and must in the end |
 //!
 //! The audience follows from the node that the element is given to, its sensitivity and
-//! the [organisation](swelkie_nodes::strategies::hierarchy::organisation). It stands in the
+//! the [organisation](swelkie_protocol::hierarchy). It stands in the
 //! value, so a program needs to know nothing of organisations to take part; one that has
 //! its own idea of them and is wrong shows what it should not, or not what it should.
 
@@ -22,10 +22,8 @@ use std::fmt::Write as _;
 
 use rand::RngExt;
 use swelkie_checkers::set::Audiences;
-use swelkie_nodes::NodeId;
-use swelkie_nodes::strategies::hierarchy::{HierarchyShape, Organisation, Unit};
-use swelkie_nodes::strategy::{Peer, Priority, Sensitivity};
-use swelkie_text::Arrange as _;
+use swelkie_protocol::hierarchy::{HierarchyShape, Organisation, Unit};
+use swelkie_protocol::{NodeId, Peer, Priority, Sensitivity};
 
 use crate::workload::Turn;
 
@@ -69,7 +67,7 @@ impl Labels {
             .iter()
             .map(|priority| priority.word())
             .collect();
-        words.arrange_by(Ord::cmp);
+        words.sort_by(Ord::cmp);
         words.dedup();
         words
     }

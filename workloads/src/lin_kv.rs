@@ -24,7 +24,7 @@ use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::{Elements, History, Operation, Outcome, Value, Verdict, stats};
-use swelkie_nodes::Body;
+use swelkie_protocol::Body;
 
 use crate::json::tuple;
 use crate::recorded::Schema;
@@ -260,7 +260,7 @@ mod tests {
 
     use super::*;
     use swelkie_checkers::Phase;
-    use swelkie_nodes::{Rng, Seed};
+    use swelkie_protocol::{Rng, Seed};
 
     const NODES: usize = 3;
 

@@ -12,7 +12,7 @@ use swelkie_checkers::logs::Shown;
 use swelkie_checkers::set::Rules;
 use swelkie_checkers::transactions::Data;
 use swelkie_checkers::{Elements, Operation, Value, Views};
-use swelkie_text::short;
+use swelkie_protocol::text::short;
 
 use crate::json::{items, null_as_empty, tuple};
 use crate::{kafka, transactions};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
-use swelkie_text::{hint, short};
+use swelkie_protocol::text::{hint, short};
 
 use crate::keys::KeyRange;
 use crate::labels::Labels;

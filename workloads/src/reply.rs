@@ -10,8 +10,8 @@ use serde::Deserialize;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use swelkie_checkers::{Element, Elements, Value, canonicalize};
-use swelkie_nodes::Body;
-use swelkie_text::short;
+use swelkie_protocol::Body;
+use swelkie_protocol::text::short;
 
 use crate::workload::{Malformed, ReplyValue};
 

@@ -15,7 +15,7 @@ use petgraph::Directed;
 use petgraph::csr::Csr;
 use petgraph::visit::Bfs;
 use serde::{Serialize, Serializer};
-use swelkie_nodes::{Body, NodeId};
+use swelkie_protocol::{Body, NodeId};
 
 pub use shape::Shape;
 

@@ -15,8 +15,8 @@ use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::transactions::{self, Data, Model};
 use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
-use swelkie_nodes::Body;
-use swelkie_text::short;
+use swelkie_protocol::Body;
+use swelkie_protocol::text::short;
 
 use crate::json::{items, tuple};
 use crate::keys::{KeyRange, Keys};

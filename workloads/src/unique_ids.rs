@@ -8,7 +8,7 @@ use bytes::Bytes;
 use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict, stats, unique_ids};
-use swelkie_nodes::Body;
+use swelkie_protocol::Body;
 
 use crate::recorded::Schema;
 use crate::reply::Form;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use swelkie_checkers::catalogue::Catalogue;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Elements, History, Operation, Value, Verdict};
-use swelkie_nodes::{Body, Rng};
+use swelkie_protocol::{Body, Rng};
 
 use crate::recorded::Schema;
 

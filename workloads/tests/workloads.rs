@@ -7,9 +7,8 @@ use swelkie_checkers::{
     Cause, Elements, History, NodeRecord, Operation, Outcome, Phase, Validity, Value, Verdict,
     View, stats,
 };
-use swelkie_nodes::strategies::hierarchy::HierarchyShape;
-use swelkie_nodes::strategy::{Priority, Sensitivity};
-use swelkie_nodes::{Body, Rng, Seed};
+use swelkie_protocol::hierarchy::HierarchyShape;
+use swelkie_protocol::{Body, Priority, Rng, Seed, Sensitivity};
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::{self, Options};
 use swelkie_workloads::{Invocation, Malformed, Reply, ReplyFields, Turn, Workload};

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use swelkie_text::units::moment;
-use swelkie_text::{counted, either, short};
+use swelkie_protocol::text::{counted, either, short};
+use swelkie_protocol::units::moment;
 
 use super::Position;
 use super::accesses::{Accesses, KeyAccess, NO_KEY};

@@ -9,7 +9,7 @@
 //!
 //! Figures: `lin-kv.key-count`, and how many keys are not linearizable (`.invalid-key-count`).
 
-use swelkie_text::counted;
+use swelkie_protocol::text::counted;
 
 use super::accesses::{Accesses, KeyAccess};
 use super::chains::{Chains, Finding, INITIAL};

@@ -1,7 +1,6 @@
 //! The order of each key's log, from every offset that anybody got to know.
 
 use rustc_hash::FxHashMap;
-use swelkie_text::Arrange as _;
 
 use super::reading::{Key, LogEntry};
 use crate::elements::Element;
@@ -42,7 +41,7 @@ impl Order {
             }
             *last = step;
         }
-        order.duplicates.arrange_by(Ord::cmp);
+        order.duplicates.sort_by(Ord::cmp);
         order
     }
 

@@ -15,7 +15,6 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny};
 use serde_json::value::RawValue;
-use swelkie_text::InsertAll as _;
 
 use crate::elements::{Element, Elements};
 use crate::history::Value;
@@ -68,7 +67,7 @@ impl Assignment {
 
 impl PollReader {
     pub fn key(&self, key: Key) -> String {
-        swelkie_text::short(&self.keys[key as usize])
+        swelkie_protocol::text::short(&self.keys[key as usize])
     }
 
     /// What an operation sends.
@@ -135,13 +134,13 @@ impl PollReader {
                 let keys: Vec<Name> = parse(offsets)?;
                 keys.into_iter()
                     .map(|key| (key.0.into_owned(), 0))
-                    .insert_all()
+                    .collect()
             }
         };
         let next = next
             .into_iter()
             .map(|(key, offset)| (self.number(&key), offset));
-        let next = next.insert_all();
+        let next = next.collect();
         Ok(Assignment { next, goes_on })
     }
 

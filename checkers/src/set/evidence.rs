@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_text::units::moment;
-use swelkie_text::{InsertAll as _, list, short};
+use swelkie_protocol::text::{list, short};
+use swelkie_protocol::units::moment;
 
 use super::ledger::{Ledger, NONE, Read, Reads};
 use super::{LEAKED, Rules, Vanished, Violations};
@@ -43,7 +43,7 @@ impl VisibilityTable {
         let mut trace = VisibilityTable(
             elements
                 .map(|element| (element, vec![unseen; history.nodes.len()]))
-                .insert_all(),
+                .collect(),
         );
         if trace.0.is_empty() {
             return trace;

@@ -4,8 +4,8 @@
 //! that was known (acknowledged or read) before its invocation. Unlike [`crate::set_full`], this
 //! module uses the order of events and not their timestamps, which may be coarse.
 
-use swelkie_text::short;
-use swelkie_text::units::moment;
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::moment;
 
 use super::{Audiences, Ledger, Reads, Rules, evidence, find};
 use crate::elements::Element;

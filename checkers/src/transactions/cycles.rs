@@ -14,7 +14,6 @@
 //! the examples are searched for, the shortest within a budget.
 
 use petgraph::algo::kosaraju_scc;
-use swelkie_text::Arrange as _;
 
 use super::graph::{Graph, Rule, Visit, Walks, kind};
 use super::search::{Cycle, CycleSearch};
@@ -112,7 +111,7 @@ pub(super) fn find(graph: &Graph) -> Vec<Cycles> {
                 !nodes.any(|node| below.iter().any(|level| level.parts[node] != 0))
             };
             let mut own: Vec<&Vec<Visit>> = level.components.iter().filter(own).collect();
-            own.arrange_by_key(|component| component.len());
+            own.sort_by_key(|component| component.len());
             if !own.is_empty() {
                 let search = search.get_or_insert_with(|| CycleSearch::new(graph));
                 examples(search, &own, order, relation, &mut findings);

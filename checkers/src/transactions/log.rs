@@ -11,7 +11,7 @@
 
 use std::ops::Range;
 
-use swelkie_text::short;
+use swelkie_protocol::text::short;
 
 use crate::elements::{Element, Elements};
 use crate::history::Outcome;

@@ -10,13 +10,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::LazyLock;
 
-use swelkie_text::{hint, short};
+use Method::{Adya, Bracket, Polygraph, Saturation};
+use swelkie_protocol::text::{hint, short};
 
 use super::graph::kind::{PROCESS, REALTIME};
 use super::polygraph::Isolation::{self, Prefix, Serializable, Snapshot};
 use super::saturation::Visibility::{self, AllReads, Causal, EarlierReads};
-
-use Method::{Adya, Bracket, Polygraph, Saturation};
 
 /// A transactional consistency model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

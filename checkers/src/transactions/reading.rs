@@ -2,12 +2,11 @@
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use swelkie_text::short;
-
-use crate::elements::{Element, Elements};
-use crate::history::{History, Operation, Outcome, Value};
+use swelkie_protocol::text::short;
 
 use super::log::{Data, TransactionLog};
+use crate::elements::{Element, Elements};
+use crate::history::{History, Operation, Outcome, Value};
 
 /// A step as its author wrote it, `["r", 4, null]`; some leave out what is not known yet.
 #[derive(Deserialize)]

@@ -56,7 +56,7 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
     let mut text = format!(
         "every order of the writes to {} {} leads to a forbidden cycle:\n{}",
         if keys.len() == 1 { "key" } else { "keys" },
-        swelkie_text::list(&names, 6),
+        swelkie_protocol::text::list(&names, 6),
         proof.iter().take(CASES).map(describe).format("\n")
     );
     if proof.len() > CASES {

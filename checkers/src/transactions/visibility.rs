@@ -111,7 +111,7 @@ fn lost_update(log: &TransactionLog, versions: &Versions, group: &[(Id, u32)]) -
     Evidence {
         text: format!(
             "{} each read {source} of key {} and then wrote the key: all but one missed another's update",
-            swelkie_text::list(&names, 4),
+            swelkie_protocol::text::list(&names, 4),
             log.text(key),
         ),
         key: Some(key),

@@ -23,7 +23,6 @@ use rustix::mount::{MountFlags, MountPropagationFlags};
 use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use rustix::process::{Pid, PidfdFlags, Resource, Rlimit, getrlimit, pidfd_open, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
-use swelkie_text::Arrange as _;
 
 /// How long the machine has been up, asleep or awake. Never goes back.
 pub(crate) fn uptime() -> Duration {
@@ -336,7 +335,7 @@ pub(crate) fn processes() -> io::Result<Vec<ProcessEntry>> {
         // A process may end between the listing and the reading.
         table.extend(pid.and_then(process));
     }
-    table.arrange_by_key(|entry| entry.pid);
+    table.sort_by_key(|entry| entry.pid);
     Ok(table)
 }
 

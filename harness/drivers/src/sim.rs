@@ -17,7 +17,8 @@ use std::collections::BinaryHeap;
 use std::time::Duration;
 
 use swelkie_engine::{Engine, Exit, Input, Output};
-use swelkie_nodes::{Clocks, Effect, Host, Message, Node, NodeId, Seed, Time, Timer};
+use swelkie_nodes::{Clocks, Effect, Host, Node, Timer};
+use swelkie_protocol::{Message, NodeId, Seed, Time};
 
 use crate::programs::node_seed;
 

@@ -19,9 +19,9 @@ use std::time::Duration;
 use rand::Rng as _;
 use rustix::event::{PollFd, PollFlags, poll};
 use swelkie_engine::{Engine, Exit, Input, Output};
-use swelkie_nodes::Time;
-use swelkie_record::report::{Level, VirtualTime};
-use swelkie_text::{counted, list};
+use swelkie_protocol::Time;
+use swelkie_protocol::text::{counted, list};
+use swelkie_store::report::{Level, VirtualTime};
 use swelkie_tracer::{Halt, Random, Start, Tracer};
 
 use crate::platform;

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use swelkie_checkers::Value;
 use swelkie_network::Endpoint;
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
 use super::directory::Directory;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 /// A kind of offence. The word for it is stable: it stands in `results.json`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]

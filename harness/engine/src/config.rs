@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_network::faults::Schedule;
 use swelkie_network::{Latency, LinkFault, Links};
-use swelkie_nodes::{Body, NodeId, Seed};
+use swelkie_protocol::{Body, NodeId, Seed};
 use swelkie_workloads::Workload;
 
 use crate::services::Service;

@@ -12,8 +12,8 @@
 
 use bytes::Bytes;
 use swelkie_network::{Arrival, Endpoint, Packet, Role, Sent};
-use swelkie_nodes::{Body, NodeId, Time};
-use swelkie_text::excerpt;
+use swelkie_protocol::text::excerpt;
+use swelkie_protocol::{Body, NodeId, Time};
 
 use super::fleet::NodeStatus;
 use super::{DropReason, Ended, Engine, Offence, Output, Payload, PeerMonitor, wire};
@@ -60,7 +60,6 @@ impl Engine {
     }
 
     /// A node sends a message.
-    #[inline(always)]
     pub(super) fn accept(
         &mut self,
         now: Time,
@@ -142,7 +141,6 @@ impl Engine {
     }
 
     /// Returns the monitor of `node`, if it has one and `peer` is another node.
-    #[inline(always)]
     fn monitor(&mut self, node: Endpoint, peer: Endpoint) -> Option<&mut PeerMonitor> {
         let monitor = self.monitors.get_mut(&node.index())?;
         (peer != node && self.directory.role(peer) == Role::Node).then_some(monitor)
@@ -271,7 +269,6 @@ impl Engine {
     }
 
     /// Gives a message to the driver.
-    #[inline(always)]
     fn hand_over(&mut self, now: Time, packet: Packet<Payload>, due: Time) {
         self.record_arrival(now, &packet);
         self.traffic
@@ -304,7 +301,6 @@ impl Engine {
         }
     }
 
-    #[inline(always)]
     fn record_arrival(&mut self, now: Time, packet: &Packet<Payload>) {
         // What starts a node brings nothing.
         if packet.src == self.control.client {

@@ -5,7 +5,7 @@
 
 use rustc_hash::FxHashMap;
 use swelkie_network::{Endpoint, Layout, Role};
-use swelkie_nodes::NodeId;
+use swelkie_protocol::NodeId;
 
 /// Who is who in a run.
 pub struct Directory {

@@ -14,7 +14,7 @@
 use std::collections::VecDeque;
 
 use swelkie_network::Packet;
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::Payload;
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use swelkie_nodes::{Body, NodeId};
+use swelkie_protocol::{Body, NodeId};
 
 /// What happened to a node. `incarnation` (from 0, one more per [`Output::Start`])
 /// lets the engine ignore what an earlier life of the node left behind.

@@ -31,7 +31,7 @@ use std::fmt;
 use std::io::Write as _;
 
 use serde::Serialize;
-use swelkie_nodes::{Body, NodeId, Time};
+use swelkie_protocol::{Body, NodeId, Time};
 
 use super::config::JournalConfig;
 use super::news::Deliveries;

@@ -45,8 +45,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use swelkie_checkers::{History, NodeRecord};
 use swelkie_network::{Network, NetworkSettings, Packet};
-use swelkie_nodes::{Body, NodeId, Rng, Time};
-use swelkie_text::units::short_size;
+use swelkie_protocol::units::short_size;
+use swelkie_protocol::{Body, NodeId, Rng, Time};
 
 use crate::storm::Watch;
 use clients::Clients;
@@ -218,7 +218,6 @@ impl Engine {
     }
 
     /// What is to be done next; drain it before waiting.
-    #[inline]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -226,7 +225,6 @@ impl Engine {
     /// When the engine wants to be called next, whatever happens. `None` when it
     /// waits for nodes only, or is finished.
     #[must_use]
-    #[inline]
     pub fn next_deadline(&mut self) -> Option<Time> {
         if self.stage == Stage::Finished {
             return None;
@@ -239,14 +237,12 @@ impl Engine {
     /// Bytes of message bodies that are on their way in the network, or wait for
     /// a node that is paused or starting.
     #[must_use]
-    #[inline]
     pub fn in_flight_bytes(&self) -> u64 {
         self.network.in_flight().bytes + self.fleet.waiting_bytes()
     }
 
     /// Whether the run is over.
     #[must_use]
-    #[inline]
     pub fn is_finished(&self) -> bool {
         self.stage == Stage::Finished
     }
@@ -258,7 +254,6 @@ impl Engine {
     }
 
     /// The lines recorded since they were last taken.
-    #[inline]
     pub fn journal(&mut self) -> &mut Journal {
         &mut self.journal
     }
@@ -287,7 +282,6 @@ impl Engine {
     }
 
     /// The earliest of everything but messages; [`Time::MAX`] if there is nothing.
-    #[inline(always)]
     fn timer_deadline(&mut self) -> Time {
         let faults = self.nemesis.next_deadline();
         let timeout = self.clients.next_timeout().unwrap_or(Time::MAX);

@@ -16,7 +16,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_network::faults::{Action, FaultEdge, ProcessFault, Schedule, Scope};
 use swelkie_network::{Endpoint, FaultId, LinkFault, Links, Network};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::fleet::NodeStatus;
 use super::{Engine, Output, Payload, Stage};

@@ -12,7 +12,7 @@ use std::hash::{BuildHasher as _, Hash};
 use foldhash::fast::FixedState;
 use rustc_hash::FxHashMap;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use swelkie_nodes::Body;
+use swelkie_protocol::Body;
 
 /// What came to whom since the journal is full.
 #[derive(Default)]

@@ -12,8 +12,8 @@ use rand::RngExt as _;
 use serde::Deserialize;
 use swelkie_checkers::{Cause, Operation, Outcome, Phase, Value};
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, ErrorCode, Time};
-use swelkie_text::excerpt;
+use swelkie_protocol::text::excerpt;
+use swelkie_protocol::{Body, ErrorCode, Time};
 use swelkie_workloads::{Invocation, Reply, ReplyFields, Turn};
 
 use super::clients::{Flight, interval};

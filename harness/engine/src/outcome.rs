@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::History;
-use swelkie_nodes::{NodeId, Time};
+use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
 use super::config::Rate;

@@ -21,7 +21,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::{Outcome, Phase, silence};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
 use super::{Ended, Engine, Stage};

@@ -4,8 +4,8 @@
 //! `in_reply_to` and perhaps a `msg_id`, both integers. Anything else fails the operation
 //! there. Here it is told and changes nothing.
 
-use swelkie_nodes::Time;
-use swelkie_text::excerpt;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::excerpt;
 use swelkie_workloads::ReplyFields;
 
 use super::wire::is_integer;

@@ -14,7 +14,7 @@ use std::hash::BuildHasher as _;
 use std::time::Duration;
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
-use swelkie_nodes::{Body, Time};
+use swelkie_protocol::{Body, Time};
 
 /// Longest delay of an inferred response.
 const MAX_DELAY: Duration = Duration::from_millis(50);

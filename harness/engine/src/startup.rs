@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Time};
-use swelkie_text::excerpt;
+use swelkie_protocol::text::excerpt;
+use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
 use super::fleet::NodeStatus;
@@ -78,7 +78,6 @@ impl Control {
     }
 
     /// When the next request times out.
-    #[inline]
     pub fn next_deadline(&mut self) -> Option<Time> {
         while let Some((deadline, request)) = self.deadlines.front() {
             if self

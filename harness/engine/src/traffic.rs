@@ -112,7 +112,6 @@ impl Traffic {
     }
 
     /// A message was sent.
-    #[inline(always)]
     pub fn sent(&mut self, src: Endpoint, dest: Endpoint, bytes: usize) {
         if self.is_client(src) || self.is_client(dest) {
             self.clients.add(bytes);
@@ -132,7 +131,6 @@ impl Traffic {
     }
 
     /// A message was delivered this long after it was due.
-    #[inline(always)]
     pub fn delivered(&mut self, src: Endpoint, dest: Endpoint, late_ns: u64) {
         if !self.is_client(src) && !self.is_client(dest) {
             self.servers_delivered += 1;

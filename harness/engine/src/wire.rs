@@ -7,9 +7,9 @@ use bytes::Bytes;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
-use swelkie_nodes::Body;
-use swelkie_nodes::envelope::{self, Envelope};
-use swelkie_text::excerpt;
+use swelkie_protocol::Body;
+use swelkie_protocol::envelope::{self, Envelope};
+use swelkie_protocol::text::excerpt;
 
 use super::conduct::Offence;
 

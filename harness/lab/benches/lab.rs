@@ -12,7 +12,7 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 use swelkie_lab::{Cluster, Conditions};
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

@@ -24,7 +24,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::chunks::{Chunks, List};
 
@@ -144,14 +144,12 @@ impl<T: Copy + Default> Calendar<T> {
     }
 
     /// When the next item is due.
-    #[inline]
     #[must_use]
     pub fn next_due(&self) -> Option<Time> {
         (self.len > 0).then_some(Time(self.next))
     }
 
     /// Enters an item behind all that are due at the same time or earlier.
-    #[inline]
     pub fn push(&mut self, due: Time, item: T) {
         let due = due.0;
         self.len += 1;
@@ -165,7 +163,6 @@ impl<T: Copy + Default> Calendar<T> {
     }
 
     /// Takes the next item, with its due time.
-    #[inline]
     pub fn pop(&mut self) -> Option<(Time, T)> {
         if self.len == 0 {
             return None;
@@ -199,7 +196,6 @@ impl<T: Copy + Default> Calendar<T> {
 
     /// The next items after the one that [`Calendar::pop`] will return, as far as they
     /// are sorted already.
-    #[inline]
     pub fn ahead(&self, by: usize) -> Option<T> {
         self.open.get(self.at + by).map(|entry| entry.item)
     }
@@ -218,7 +214,6 @@ impl<T: Copy + Default> Calendar<T> {
         self.next = u64::MAX;
     }
 
-    #[inline]
     fn earliest(&self) -> u64 {
         let open = self.open.get(self.at).map_or(u64::MAX, |entry| entry.due);
         let late = self.late.peek().map_or(u64::MAX, |late| late.0.due);
@@ -237,7 +232,6 @@ impl<T: Copy + Default> Calendar<T> {
     }
 
     /// Writes an entry on the page of its day, or of its year, and so on.
-    #[inline]
     fn place(&mut self, entry: CalendarEntry<T>) {
         let day = entry.due >> self.shift;
         let years_differ = (day ^ self.today) >> YEAR;
@@ -264,7 +258,6 @@ impl<T: Copy + Default> Calendar<T> {
     }
 
     /// The page that time reaches next: a day, or DAYS + a coarse one.
-    #[inline]
     fn next_page(&self) -> usize {
         if self.occupied_words != 0 {
             let word = self.occupied_words.trailing_zeros() as usize;
@@ -275,7 +268,6 @@ impl<T: Copy + Default> Calendar<T> {
         DAYS + (level << BITS) + digit
     }
 
-    #[inline]
     fn page(&self, index: usize) -> &CalendarPage {
         if index < DAYS {
             &self.days[index]

@@ -9,9 +9,9 @@ use swelkie_network::faults::{
     self, Action, Fault, File, Participants as Roster, ProcessFault, Scope,
 };
 use swelkie_network::{Latency, node_names};
-use swelkie_nodes::strategy::Peer;
-use swelkie_nodes::{NodeId, Seed, registry};
-use swelkie_text::units::exact_duration;
+use swelkie_nodes::registry;
+use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::{NodeId, Peer, Seed};
 use swelkie_workloads::topology::{Shape, TopologyError};
 
 use super::estimate::ExpectedValue;

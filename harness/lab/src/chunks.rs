@@ -46,7 +46,6 @@ impl List {
     };
 
     /// How many items it has.
-    #[inline]
     #[must_use]
     pub fn len(&self) -> usize {
         self.len as usize
@@ -71,7 +70,6 @@ impl<T> Default for Chunks<T> {
 
 impl<T: Copy + Default> Chunks<T> {
     /// Appends an item to a list.
-    #[inline]
     pub fn push(&mut self, list: &mut List, item: T) {
         if list.fill as usize == ITEMS {
             self.extend(list);
@@ -82,7 +80,6 @@ impl<T: Copy + Default> Chunks<T> {
     }
 
     /// Takes all items out of a list, in order, a chunk at a time.
-    #[inline]
     pub fn drain(&mut self, list: &mut List, mut each: impl FnMut(&[T])) {
         let List {
             first, last, fill, ..
@@ -103,7 +100,6 @@ impl<T: Copy + Default> Chunks<T> {
         self.free = first;
     }
 
-    #[inline]
     fn chunk(&mut self, index: u32) -> &mut Chunk<T> {
         let segment = &mut self.segments[(index >> SEGMENT_BITS) as usize];
         &mut segment[index as usize % SEGMENT]

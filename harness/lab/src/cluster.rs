@@ -19,8 +19,7 @@
 use rand::RngExt;
 use swelkie_network::Sampler;
 use swelkie_nodes::registry::SpecError;
-use swelkie_nodes::strategy::Peer;
-use swelkie_nodes::{Rng, Seed, Time};
+use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::conditions::{Broadcast, Conditions, Origin};
 use super::members::{MemberInput, Members, Nodes};
@@ -162,7 +161,6 @@ impl Simulation {
         &counters.trial
     }
 
-    #[inline]
     fn send(&mut self, transport: &mut impl Transport, node: Peer) {
         if self.members.asked() {
             transport.send(&mut self.members, node);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_network::faults::{Action, Fault, Plan, ProcessFault};
 use swelkie_network::{Latency, LinkFault};
-use swelkie_nodes::strategy::Peer;
+use swelkie_protocol::Peer;
 
 use super::Neighbourhoods;
 

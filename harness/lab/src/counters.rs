@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use swelkie_nodes::strategy::{Peer, Rumor};
-use swelkie_nodes::{Seed, Time};
+use swelkie_nodes::strategy::Rumor;
+use swelkie_protocol::{Peer, Seed, Time};
 
 use super::conditions::Conditions;
 use super::trial::{End, Reach, SHARES, Trial, TrialTraffic};
@@ -145,7 +145,6 @@ impl Counters {
     }
 
     /// A node learned a rumor from another one.
-    #[inline]
     pub fn delivered(&mut self, now: Time, node: Peer, from: Peer, rumor: Rumor) {
         self.trial.traffic.learned += 1;
         let hop = if self.stretch > 0 {
@@ -156,7 +155,6 @@ impl Counters {
         self.learn(now, node, rumor, hop);
     }
 
-    #[inline]
     fn learn(&mut self, now: Time, node: Peer, rumor: Rumor, hop: u16) {
         if self.stretch > 0 {
             let cell = self.cell(node, rumor);
@@ -245,7 +243,6 @@ impl Counters {
     }
 
     /// A message is sent.
-    #[inline]
     pub fn sent(&mut self, now: Time, multicast: &Multicast) {
         let (count, carried) = (u64::from(multicast.count), multicast.carried);
         let traffic = &mut self.trial.traffic;
@@ -262,7 +259,6 @@ impl Counters {
     }
 
     /// These nodes receive a message.
-    #[inline]
     pub fn received(&mut self, now: Time, nodes: &[Peer]) {
         self.trial.traffic.received += nodes.len() as u64;
         if self.stretch > 0 {
@@ -270,7 +266,6 @@ impl Counters {
         }
     }
 
-    #[inline]
     fn load(&mut self, now: Time, nodes: &[Peer]) {
         let stretch = (now.0 / self.stretch) as u32;
         let peak = &mut self.trial.peak_load;
@@ -313,7 +308,6 @@ impl Counters {
         }
     }
 
-    #[inline]
     fn cell(&self, node: Peer, rumor: Rumor) -> usize {
         rumor.index() * self.trial.nodes as usize + node.index()
     }

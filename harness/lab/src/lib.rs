@@ -9,7 +9,7 @@
 //!
 //! use swelkie_lab::{Cluster, Conditions};
 //! use swelkie_network::Latency;
-//! use swelkie_nodes::Seed;
+//! use swelkie_protocol::Seed;
 //!
 //! // Flooding reaches everybody at once if everybody is everybody's neighbour.
 //! let conditions = Conditions::new(100, Latency::constant(Duration::from_millis(100)));

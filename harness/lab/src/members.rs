@@ -12,8 +12,9 @@
 use std::ops::Range;
 
 use swelkie_network::Queue;
-use swelkie_nodes::strategy::{Effects, Known, Peer, Rumor, Scratch, Tag};
-use swelkie_nodes::{Clocks, Rng, Seed, Time};
+use swelkie_nodes::Clocks;
+use swelkie_nodes::strategy::{Effects, Known, Rumor, Scratch, Tag};
+use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::conditions::Conditions;
 use super::counters::{Counters, Multicast};
@@ -105,7 +106,6 @@ pub struct Shared {
 }
 
 impl Shared {
-    #[inline(always)]
     fn clear_effects(&mut self) {
         self.effects.clear();
         self.messages.clear();
@@ -172,14 +172,12 @@ impl Members {
     }
 
     /// Whether a handler asked for something that nobody carried out yet.
-    #[inline]
     pub fn asked(&self) -> bool {
         !(self.shared.effects.is_empty() && self.shared.records.is_empty())
     }
 
     /// Lets these nodes act, up to the first that asks for something: that one. What it
     /// delivers without being told just then it learned from itself.
-    #[inline]
     pub fn handle(&mut self, nodes: Range<u32>, event: MemberInput) -> Option<Peer> {
         let acts = self.nodes.handle(&mut self.shared, nodes, event)?;
         self.count_delivered(acts, acts);
@@ -194,7 +192,6 @@ impl Members {
 
     /// These nodes receive a message, one after the other up to the first that asks for
     /// something: that one, and who is left.
-    #[inline(always)]
     pub fn receive<'d>(
         &mut self,
         dests: &'d [Peer],
@@ -220,7 +217,6 @@ impl Members {
     }
 
     /// A timer fires.
-    #[inline]
     pub fn fire(&mut self, timer: MemberTimer) {
         self.counters.fired();
         self.handle(
@@ -229,7 +225,6 @@ impl Members {
         );
     }
 
-    #[inline(always)]
     fn count_delivered(&mut self, node: Peer, from: Peer) {
         for &rumor in &self.shared.effects.delivered {
             self.counters.delivered(self.shared.now, node, from, rumor);
@@ -238,7 +233,6 @@ impl Members {
 
     /// The messages are on their way: sets the timers that the node asked for and forgets
     /// the rest.
-    #[inline(always)]
     pub fn finish(&mut self, node: Peer, incarnation: u32) {
         let Members { shared, timers, .. } = self;
         for &(after, tag) in &shared.effects.timers {

@@ -1,7 +1,7 @@
 //! What rumors and peers are called in the lab.
 
-use swelkie_nodes::Seed;
-use swelkie_nodes::strategy::{Attributes, Names, Peer, Rumor};
+use swelkie_nodes::strategy::{Attributes, Names, Rumor};
+use swelkie_protocol::{Peer, Seed};
 
 /// Rumor 7 is the value `7`, peer 7 is `n7`, as in a run of the broadcast workload: so
 /// messages have the sizes and rumors the keys that they have there.

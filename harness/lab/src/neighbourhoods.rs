@@ -1,6 +1,6 @@
 //! Everybody's neighbours in one array.
 
-use swelkie_nodes::strategy::Peer;
+use swelkie_protocol::Peer;
 use swelkie_workloads::topology::Topology;
 
 /// Who is whose neighbour, as nodes of a lab cluster see it: 4 bytes per neighbour and
@@ -37,7 +37,6 @@ impl Neighbourhoods {
     ///
     /// # Panics
     /// If there is no such node.
-    #[inline]
     #[must_use]
     pub fn of(&self, node: Peer) -> &[Peer] {
         let (start, end) = (self.starts[node.index()], self.starts[node.index() + 1]);

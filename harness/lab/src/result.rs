@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use swelkie_nodes::Seed;
-use swelkie_text::InsertAll as _;
+use swelkie_protocol::Seed;
 
 use super::cell::Cell;
 use super::estimate::{Agreement, Estimate, ExpectedValue};
@@ -67,7 +66,7 @@ impl CellResult {
             scale: cell.scale(),
             expect: expect
                 .map(|expectation| (expectation.figure, expectation.target.to_string()))
-                .insert_all(),
+                .collect(),
             measures,
         }
     }

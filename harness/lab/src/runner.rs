@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::{panic, thread};
 
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use super::Cluster;
 use super::cell::Cell;

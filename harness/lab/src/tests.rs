@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use swelkie_network::Latency;
-use swelkie_nodes::strategy::Peer;
-use swelkie_nodes::{Seed, Time};
+use swelkie_protocol::{Peer, Seed, Time};
 
 use super::*;
 

@@ -19,7 +19,8 @@ mod result;
 
 use std::collections::BTreeMap;
 
-use swelkie_nodes::{Seed, registry};
+use swelkie_nodes::registry;
+use swelkie_protocol::Seed;
 
 use super::cell::Cell;
 use super::estimate::ExpectedValue;

@@ -7,8 +7,7 @@
 
 use std::time::Duration;
 
-use swelkie_nodes::strategy::Peer;
-use swelkie_nodes::{Seed, Time};
+use swelkie_protocol::{Peer, Seed, Time};
 
 /// The shares of the cluster whose times [`Reach::times`] holds, in percent.
 pub const SHARES: [u32; 4] = [50, 90, 99, 100];

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use swelkie_nodes::registry::{self, SpecError, Visitor};
 use swelkie_nodes::strategy::{
-    Context, Neighbours, Payloads, Peer, Reader, SharedContext, Strategy, Surroundings, Wire,
-    Writer,
+    Context, Neighbours, Payloads, Reader, SharedContext, Strategy, Surroundings, Wire, Writer,
 };
+use swelkie_protocol::Peer;
 
 use super::Neighbourhoods;
 use super::conditions::Conditions;
@@ -66,7 +66,6 @@ impl<S: Strategy> Typed<S> {
         }
     }
 
-    #[inline(always)]
     fn call(
         &mut self,
         shared: &mut Shared,
@@ -232,7 +231,6 @@ impl<S: Strategy> Nodes for Typed<S> {
     }
 }
 
-#[inline(always)]
 fn neighbours(all: Option<&Neighbourhoods>, node: Peer, size: u32) -> Neighbours<'_> {
     match all {
         None => Neighbours::Others { but: node, size },
@@ -240,7 +238,6 @@ fn neighbours(all: Option<&Neighbourhoods>, node: Peer, size: u32) -> Neighbours
     }
 }
 
-#[inline(always)]
 fn surroundings<'a, S: Strategy>(
     shared: &'a mut Shared,
     config: &'a S::Config,
@@ -267,7 +264,6 @@ fn surroundings<'a, S: Strategy>(
 
 /// Tells the processor that this will be read soon. Changes nothing but how long that
 /// takes; does nothing where we do not know how.
-#[inline(always)]
 fn prefetch<T>(soon: &T) {
     #[cfg(target_arch = "x86_64")]
     // SAFETY: the address is that of a reference, and a prefetch reads nothing.

@@ -13,7 +13,7 @@ use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
     NetworkSettings, Packet,
 };
-use swelkie_nodes::{Seed, Time};
+use swelkie_protocol::{Seed, Time};
 
 const MESSAGES: u64 = 50_000;
 const TURNS: u32 = 80;

@@ -56,7 +56,6 @@ pub struct Gates {
 }
 
 impl Gates {
-    #[inline]
     pub fn are_none(&self) -> bool {
         self.holds.is_empty() && self.cuts.is_empty()
     }

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use rand::distr::Uniform;
 use rand_distr::{Distribution, Exp, LogNormal, Normal, Pareto};
-use swelkie_nodes::Rng;
-use swelkie_text::closest;
-use swelkie_text::units::{Unit, UnitError, exact_duration, parse_duration};
+use swelkie_protocol::Rng;
+use swelkie_protocol::text::closest;
+use swelkie_protocol::units::{Unit, UnitError, exact_duration, parse_duration};
 
 /// A latency distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -268,7 +268,6 @@ pub enum Sampler {
 impl Sampler {
     /// Draws a latency in nanoseconds. Fractions of one are cut off, what does not
     /// fit is `u64::MAX`.
-    #[inline]
     pub fn sample(&self, rng: &mut Rng) -> u64 {
         // Casting saturates: a negative normal draw becomes 0.
         match self {
@@ -285,7 +284,7 @@ impl Sampler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use swelkie_nodes::Seed;
+    use swelkie_protocol::Seed;
 
     const DRAWS: usize = 400_000;
 

@@ -44,7 +44,7 @@ use std::collections::BTreeMap;
 use rand::distr::Bernoulli;
 use rustc_hash::FxHashSet;
 use slab::Slab;
-use swelkie_nodes::{Rng, Seed, Time};
+use swelkie_protocol::{Rng, Seed, Time};
 
 use gates::{Gates, Passage, Passing};
 use sending::{Route, SendEffect, SendFaults, Sending};
@@ -216,7 +216,6 @@ impl<P: Clone> Network<P> {
     }
 
     /// Sends a message at time `now`.
-    #[inline]
     pub fn send(&mut self, now: Time, packet: Packet<P>) -> Sent {
         let with_client = packet.src.0.max(packet.dest.0) >= self.clients_from;
         let line = if with_client {
@@ -252,7 +251,6 @@ impl<P: Clone> Network<P> {
     }
 
     /// The next message that is due at `now` or earlier, delivered or cut off.
-    #[inline]
     pub fn poll(&mut self, now: Time) -> Option<Arrival<P>> {
         loop {
             let (due, slot) = self.queue.pop(now)?;
@@ -276,7 +274,6 @@ impl<P: Clone> Network<P> {
     }
 
     /// When the next message is due; it may turn out to be held then.
-    #[inline]
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {
         self.queue.next_due()
@@ -389,7 +386,6 @@ impl<P: Clone> Network<P> {
         packets.map(|(due, slot)| (due, self.take(slot))).collect()
     }
 
-    #[inline(always)]
     fn enqueue(&mut self, due: Time, packet: Packet<P>, copied: bool) {
         self.bytes += u64::from(packet.size);
         let slot = self.packets.insert(Underway { packet, copied });
@@ -397,7 +393,6 @@ impl<P: Clone> Network<P> {
         self.queue.push(due, slot as u32);
     }
 
-    #[inline]
     fn take(&mut self, slot: u32) -> Packet<P> {
         let packet = self.packets.remove(slot as usize).packet;
         self.bytes -= u64::from(packet.size);

@@ -25,7 +25,7 @@
 
 use std::collections::VecDeque;
 
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 /// A queue by due time, stable for equal due times.
 #[derive(Clone, Debug)]
@@ -53,7 +53,6 @@ impl<T> Default for Queue<T> {
 
 impl<T> Queue<T> {
     /// Enters an item behind all that are due at the same time or earlier.
-    #[inline]
     pub fn push(&mut self, due: Time, item: T) {
         let entry = QueueEntry { due: due.0, item };
         if self.fifo.back().is_none_or(|last| last.due <= entry.due) {
@@ -72,7 +71,6 @@ impl<T> Queue<T> {
     }
 
     /// When the next item is due.
-    #[inline]
     #[must_use]
     pub fn next_due(&self) -> Option<Time> {
         let next = due(&self.first).min(due(&self.fifo)).min(self.wheel.next);
@@ -88,7 +86,6 @@ impl<T> Queue<T> {
     }
 
     /// Takes the next item if it is due at `now` or earlier, with its due time.
-    #[inline(always)]
     pub fn pop(&mut self, now: Time) -> Option<(Time, T)> {
         let (first, fifo, wheel) = (due(&self.first), due(&self.fifo), self.wheel.next);
         if first.min(fifo).min(wheel) > now.0 {
@@ -118,7 +115,6 @@ impl<T> Queue<T> {
 }
 
 /// When the head of a lane is due, the maximum if there is none.
-#[inline]
 fn due<T>(lane: &VecDeque<QueueEntry<T>>) -> u64 {
     lane.front().map_or(u64::MAX, |entry| entry.due)
 }
@@ -171,14 +167,12 @@ impl<T> Default for Wheel<T> {
 }
 
 impl<T> Wheel<T> {
-    #[inline]
     fn push(&mut self, mut entry: QueueEntry<T>) {
         entry.due = entry.due.max(self.last);
         self.next = self.next.min(entry.due);
         self.place(entry);
     }
 
-    #[inline]
     fn place(&mut self, entry: QueueEntry<T>) {
         let differs = entry.due ^ self.last;
         if differs == 0 {
@@ -195,7 +189,6 @@ impl<T> Wheel<T> {
     }
 
     /// Takes the next item.
-    #[inline]
     fn pop(&mut self) -> Option<QueueEntry<T>> {
         let due = self.next;
         let item = match self.current.pop_front() {
@@ -226,7 +219,6 @@ impl<T> Wheel<T> {
     }
 
     /// The slot that time reaches next: the lowest of the lowest level.
-    #[inline]
     fn next_slot(&self) -> Option<usize> {
         if self.levels == 0 {
             return None;

@@ -8,7 +8,7 @@
 
 use rand::distr::{Bernoulli, Distribution};
 use rustc_hash::FxHashMap;
-use swelkie_nodes::{Rng, Time};
+use swelkie_protocol::{Rng, Time};
 
 use super::latency::Sampler;
 use super::{Endpoint, FaultId, Links};
@@ -70,7 +70,6 @@ pub struct SendFaults {
 }
 
 impl SendFaults {
-    #[inline]
     pub fn are_none(&self) -> bool {
         self.active.is_empty()
     }

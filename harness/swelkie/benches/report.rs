@@ -5,7 +5,7 @@
 //! Simulated floods of about 10⁴, 10⁵ and 10⁶ messages among 25 nodes, with partitions, are
 //! recorded on disk; then the page of each is made from the files, and written. The run's
 //! own time, without a page, is told beside it. How long the pages take to open is measured
-//! in a browser: harness/views/tests/browser.
+//! in a browser: harness/report/tests/browser.
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
 #![allow(missing_docs)]
 
@@ -16,9 +16,9 @@ use swelkie::options::{Options, Target, TopologyChoice};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_network::node_names;
-use swelkie_nodes::Seed;
-use swelkie_record::archive::Archive;
-use swelkie_views::page::{self, PageOptions};
+use swelkie_protocol::Seed;
+use swelkie_report::page::{self, PageOptions};
+use swelkie_store::archive::Archive;
 use swelkie_workloads::topology::Shape;
 
 const TURNS: usize = 5;

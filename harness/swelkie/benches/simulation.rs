@@ -13,7 +13,7 @@ use swelkie::options::{Options, Target, TopologyChoice};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_network::node_names;
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 const TURNS: u64 = 5;
 

@@ -11,10 +11,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
-use swelkie_nodes::Seed;
-use swelkie_record::journal::Orders;
-use swelkie_record::report::Report;
-use swelkie_views::warnings::Warnings;
+use swelkie_protocol::Seed;
+use swelkie_report::warnings::Warnings;
+use swelkie_store::journal::Orders;
+use swelkie_store::report::Report;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};

@@ -10,7 +10,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use crate::options::{Options, TopologyChoice};
 use crate::suite::lock;

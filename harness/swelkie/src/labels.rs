@@ -5,9 +5,9 @@
 
 use std::fmt;
 
-use swelkie_nodes::NodeId;
-use swelkie_nodes::strategies::hierarchy::{HierarchyShape, leader};
-use swelkie_nodes::strategy::Sensitivity;
+use swelkie_nodes::strategies::hierarchy::leader;
+use swelkie_protocol::hierarchy::HierarchyShape;
+use swelkie_protocol::{NodeId, Sensitivity};
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::spreads;
 
@@ -103,7 +103,7 @@ impl fmt::Display for Shown<'_> {
 
 #[cfg(test)]
 mod tests {
-    use swelkie_nodes::strategy::Priority;
+    use swelkie_protocol::Priority;
 
     use super::*;
 

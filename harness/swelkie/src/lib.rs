@@ -61,9 +61,9 @@
 //! |---|---|
 //! | [`network`](swelkie_network) | the virtual network, faults and their schedules |
 //! | [`engine`](swelkie_engine) | the pure state machine of a run |
-//! | [`record`](swelkie_record) | a run's files, its verdict and report |
+//! | [`record`](swelkie_store) | a run's files, its verdict and report |
 //! | [`drivers`](swelkie_drivers) | child processes by the clock, or virtual time |
-//! | [`views`](swelkie_views) | how a run looks |
+//! | [`views`](swelkie_report) | how a run looks |
 //! | [`lab`](swelkie_lab) | thousands of simulated clusters; knows nothing after `network` |
 
 // Here and not in the program, which is compiled only when all else is done.
@@ -87,8 +87,8 @@ mod waits;
 
 pub use input::InputFile;
 pub use options::Options;
-pub use swelkie_record::report;
-pub use swelkie_views::summary;
+pub use swelkie_report::summary;
+pub use swelkie_store::report;
 
 /// The guide's example compiles.
 #[cfg(doctest)]

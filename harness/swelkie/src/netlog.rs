@@ -2,9 +2,9 @@
 //!
 //! Made from the journal's own lines, so that what is shown is what is recorded.
 
-use swelkie_nodes::Time;
-use swelkie_record::journal::{Event, InFlight, Lines, SentMessage};
-use swelkie_text::excerpt;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::excerpt;
+use swelkie_store::journal::{Event, InFlight, Lines, SentMessage};
 
 /// Bodies longer than this are cut on the screen.
 const SHOWN: usize = 1000;

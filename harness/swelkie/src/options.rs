@@ -11,8 +11,7 @@ use std::time::Duration;
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::{EngineOptions, Rate, Recovery};
 use swelkie_network::{Latency, node_names};
-use swelkie_nodes::Seed;
-use swelkie_nodes::strategy::{Priority, Sensitivity};
+use swelkie_protocol::{Priority, Seed, Sensitivity};
 use swelkie_workloads::topology::Shape;
 use swelkie_workloads::{KeyRange, registry};
 
@@ -119,7 +118,7 @@ pub struct Options {
 /// can be repeated.
 ///
 /// A simulation that may lose its records is held in memory until it is over (up to
-/// [`store::HELD`](swelkie_record::store::HELD) bytes), so that nothing is written to be deleted.
+/// [`store::HELD`](swelkie_store::store::HELD) bytes), so that nothing is written to be deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Keep {
     /// Every run does.

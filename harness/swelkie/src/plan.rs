@@ -13,11 +13,12 @@ use swelkie_drivers::programs::{
 use swelkie_engine::services::{self, Service};
 use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
 use swelkie_network::faults::{self, Participants};
-use swelkie_nodes::{Body, NodeId, registry as nodes};
-use swelkie_record::catalogue;
-use swelkie_record::judge::Demands;
-use swelkie_record::report::{CheckerOptions, PlanSummary};
-use swelkie_text::units::exact_duration;
+use swelkie_nodes::registry as nodes;
+use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::{Body, NodeId};
+use swelkie_store::catalogue;
+use swelkie_store::judge::Demands;
+use swelkie_store::report::{CheckerOptions, PlanSummary};
 use swelkie_workloads::topology::Topology;
 use swelkie_workloads::{Workload, registry as workloads};
 
@@ -482,7 +483,7 @@ fn check_node_name(name: &str) -> Result<(), UsageError> {
     } else {
         return Ok(());
     };
-    let shown = swelkie_text::excerpt(name.as_bytes(), 70);
+    let shown = swelkie_protocol::text::excerpt(name.as_bytes(), 70);
     Err(UsageError(format!(
         "`{shown}` cannot be a node's name: {why}; n0, n1, … are usual"
     )))

@@ -12,8 +12,8 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufRead};
 
-use swelkie_nodes::{Header, Time};
-use swelkie_record::journal::{Event, InFlight, Lines, Record, SentMessage};
+use swelkie_protocol::{Header, Time};
+use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 /// A line that was written to a node's stdin.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -20,9 +20,9 @@ use std::time::{Duration, Instant};
 
 use swelkie_engine::Rate;
 use swelkie_network::faults::{self, Participants, to_toml};
-use swelkie_record::report::Report;
-use swelkie_text::counted;
-use swelkie_text::units::exact_duration;
+use swelkie_protocol::text::counted;
+use swelkie_protocol::units::exact_duration;
+use swelkie_store::report::Report;
 
 use crate::input::InputFile;
 use crate::options::{Keep, Options, UsageError};

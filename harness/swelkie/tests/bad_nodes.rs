@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_record::report::Report;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 
@@ -398,7 +398,7 @@ fn what_maelstrom_would_refuse_is_told_in_a_line_and_counts_in_a_strict_run_alon
         ("n6", "unknown-src"),
     ];
     assert_eq!(found, expected, "{}", story(&report));
-    let told = swelkie_views::summary::summary(&report, false);
+    let told = swelkie_report::summary::summary(&report, false);
     let line = "\nMaelstrom would refuse this: unknown-src, extra-field, odd-id\n";
     assert!(told.contains(line), "{told}");
 }

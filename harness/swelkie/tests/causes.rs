@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use swelkie_engine::Rate;
-use swelkie_nodes::Seed;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 

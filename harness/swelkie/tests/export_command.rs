@@ -157,7 +157,7 @@ fn the_list_names_every_series_with_what_is_in_it() {
     let output = swelkie(directory.path(), &["export", "csv", "--list"]);
     let list = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0));
-    for series in swelkie_views::export::csv::Series::ALL {
+    for series in swelkie_report::export::csv::Series::ALL {
         assert!(
             list.lines().any(|line| line.starts_with(series.name())),
             "{list}"

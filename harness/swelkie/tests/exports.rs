@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use regex_lite::Regex;
 use serde_json::Value;
-use swelkie_record::archive::{Archive, MessageOutcome};
-use swelkie_views::export::csv::{self, Series};
-use swelkie_views::export::{ExportSource, dot, perfetto};
+use swelkie_report::export::csv::{self, Series};
+use swelkie_report::export::{ExportSource, dot, perfetto};
+use swelkie_store::archive::{Archive, MessageOutcome};
 
 use crate::common::Run;
 
@@ -24,7 +24,7 @@ fn troubled() -> Run {
             .map(str::to_owned)
             .into();
         options.nemesis_interval = Duration::from_secs(2);
-        options.seed = swelkie_nodes::Seed(4);
+        options.seed = swelkie_protocol::Seed(4);
     });
     run.unchecked();
     run

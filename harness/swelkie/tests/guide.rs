@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 use swelkie_engine::services;
 use swelkie_network::Endpoint;
 use swelkie_network::faults::FaultKind;
-use swelkie_nodes::{Body, Seed};
+use swelkie_protocol::{Body, Seed};
 use swelkie_workloads::registry::WORKLOADS;
 
 use crate::common::{bounded, program};

@@ -7,9 +7,8 @@ use swelkie::options::{LabelChoice, Options};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
-use swelkie_nodes::strategy::{Priority, Sensitivity};
-use swelkie_record::report::Report;
+use swelkie_protocol::{Priority, Seed, Sensitivity};
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 

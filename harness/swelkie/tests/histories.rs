@@ -13,7 +13,7 @@ use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_checkers::Verdict;
 use swelkie_checkers::transactions::Model;
 use swelkie_engine::Rate;
-use swelkie_record::histories::{self, Error};
+use swelkie_store::histories::{self, Error};
 use swelkie_workloads::registry::{self, Options, WORKLOADS};
 
 use crate::common::{Run, program, swelkie, text};
@@ -37,7 +37,7 @@ fn check(workload: &str, more: &[&str], history: &str) -> Output {
 fn recorded_histories_get_the_verdicts_of_the_reference() {
     let recorded = Path::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../record/tests/histories"
+        "/../store/tests/histories"
     ));
     let mut count = 0;
     for workload in ["kafka"] {

@@ -10,7 +10,8 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::faults::FaultKind;
 use swelkie_network::{Latency, LatencyShape};
-use swelkie_nodes::{Seed, registry};
+use swelkie_nodes::registry;
+use swelkie_protocol::Seed;
 
 use crate::common::{Run, laws, story};
 

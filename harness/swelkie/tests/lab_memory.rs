@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use swelkie_lab::{Cluster, Conditions};
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 /// Counts how often memory is asked for.
 struct Counting;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use swelkie::run::Watcher;
 use swelkie_checkers::Validity;
 use swelkie_engine::{Progress, Rate};
-use swelkie_nodes::Seed;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 

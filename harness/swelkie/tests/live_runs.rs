@@ -9,8 +9,8 @@ use swelkie::options::{Options, Target, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::files::{CONTROL, Files};
 use crate::common::{Run, nodes_directory, story};

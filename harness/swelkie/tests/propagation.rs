@@ -8,8 +8,8 @@ use std::time::Duration;
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
-use swelkie_nodes::Seed;
-use swelkie_record::propagation::{DEFAULT_LIMIT, Follow, Propagation, Question};
+use swelkie_protocol::Seed;
+use swelkie_store::propagation::{DEFAULT_LIMIT, Follow, Propagation, Question};
 
 use crate::common::Run;
 

@@ -7,8 +7,8 @@ use swelkie::options::{Binary, Options, Target};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story, swelkie, text};
 

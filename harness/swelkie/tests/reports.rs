@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use swelkie::options::{Binary, Target};
 use swelkie_network::Latency;
-use swelkie_record::archive::{Archive, Window};
-use swelkie_record::report::Report;
-use swelkie_views::page::{Page, PageOptions, page};
+use swelkie_report::page::{Page, PageOptions, page};
+use swelkie_store::archive::{Archive, Window};
+use swelkie_store::report::Report;
 
 use crate::common::{Run, program, swelkie};
 
@@ -71,7 +71,7 @@ fn a_run_of_each_verdict_has_a_page_that_says_it() {
             flood().with(|options| {
                 options.rate = swelkie_engine::Rate::PerSecond(0.001);
                 options.time_limit = Duration::from_secs(1);
-                options.seed = swelkie_nodes::Seed(1);
+                options.seed = swelkie_protocol::Seed(1);
             }),
         ),
     ];
@@ -154,7 +154,7 @@ fn poison(directory: &Path, element: &str) {
         fault.summary = text.clone();
         fault.notes = vec![text.clone()];
     }
-    report.offences = vec![swelkie_record::report::OffenceReport {
+    report.offences = vec![swelkie_store::report::OffenceReport {
         kind: "not-json".into(),
         node: text.clone(),
         count: 2,
@@ -252,7 +252,7 @@ fn a_page_that_a_node_stands_in_the_way_of_changes_neither_verdict_nor_exit_stat
         (read.exit_status, read.run.not_drawn),
         (0, report.run.not_drawn.clone())
     );
-    assert!(swelkie_views::summary::summary(&report, false).contains("there is no report.html"));
+    assert!(swelkie_report::summary::summary(&report, false).contains("there is no report.html"));
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn writing_a_page_again_and_failing_leaves_nothing_behind() {
     fs::create_dir(directory.join("report.html")).expect("made");
     let archive = Archive::open(&directory).expect("a run");
     let page = page(&archive, &PageOptions::default());
-    let error = swelkie_views::page::write(&page, &directory.join("report.html"));
+    let error = swelkie_report::page::write(&page, &directory.join("report.html"));
     let text = error.expect_err("a directory is in the way").to_string();
     assert!(text.contains("report.html"), "{text}");
     let left: Vec<_> = fs::read_dir(&directory)

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie::options::{Options, Target};
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use crate::common::{bounded, program};
 use client::{Server, only_run, wait_for};

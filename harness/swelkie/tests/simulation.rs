@@ -6,10 +6,9 @@ use swelkie::options::Options;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
-use swelkie_nodes::Seed;
-use swelkie_nodes::strategy::Sensitivity;
-use swelkie_record::report::Report;
-use swelkie_views::summary::summary;
+use swelkie_protocol::{Seed, Sensitivity};
+use swelkie_report::summary::summary;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 

@@ -3,9 +3,9 @@
 use std::os::unix::process::CommandExt as _;
 
 use swelkie_checkers::Validity;
-use swelkie_nodes::Seed;
-use swelkie_record::archive::Archive;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::archive::Archive;
+use swelkie_store::report::Report;
 
 use crate::common::runtimes::prepare;
 use crate::common::{Run, command, story, swelkie};

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::test_runner::TestRng;
 use serde_json::{Value, json};
 use swelkie_checkers::Elements;
-use swelkie_nodes::{Body, Seed};
+use swelkie_protocol::{Body, Seed};
 use swelkie_workloads::registry::{self, Options, WORKLOADS};
 use swelkie_workloads::{Reply, ReplyFields, Turn};
 

@@ -8,8 +8,8 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_engine::storm::LIMIT;
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 

@@ -11,9 +11,9 @@ use swelkie::options::{Target, TopologyChoice};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
-use swelkie_nodes::Seed;
 use swelkie_nodes::registry::{self, NodeEntry, Promises};
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::{Run, story};
 

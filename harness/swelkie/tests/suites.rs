@@ -578,7 +578,7 @@ fn the_schema_knows_every_key_of_the_example() {
     assert_eq!(status, 0);
     let schema = json(&out);
     let text = include_str!("suites/builtin.toml");
-    let file = swelkie_text::toml::DeTable::parse(text)
+    let file = swelkie_protocol::text::toml::DeTable::parse(text)
         .expect("TOML")
         .into_inner();
     let properties = &schema["properties"];

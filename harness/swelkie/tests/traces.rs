@@ -112,7 +112,7 @@ fn a_flame_graph_names_the_spans_of_all_nodes() {
     assert!(!svg.contains("idle ("));
     let traced = report.run.trace.as_ref().expect("traced");
     assert!(traced.file.ends_with("flame.svg") && traced.story.contains("of work by 5 nodes"));
-    assert!(swelkie_views::summary::summary(&report, false).contains("flame.svg"));
+    assert!(swelkie_report::summary::summary(&report, false).contains("flame.svg"));
     for node in 0..5 {
         assert!(text(&run, &format!("trace/n{node}.1.folded")).contains("handle"));
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
-use swelkie_record::archive::Archive;
+use swelkie_store::archive::Archive;
 
 use crate::common::runtimes::{TICKING, prepare};
 use crate::common::{Run, eventually, nodes_directory, program, story, swelkie, text};
@@ -133,7 +133,7 @@ fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
         .with(|options| {
             options.sim = true;
             options.time_limit = Duration::from_secs(10);
-            options.seed = swelkie_nodes::Seed(1);
+            options.seed = swelkie_protocol::Seed(1);
         })
 }
 
@@ -176,7 +176,7 @@ fn programs_that_seed_their_random_numbers_with_the_time_draw_other_ones_in_each
     let histories = [1, 2].map(|seed| {
         let run = simulated("unique-ids", "dice.py", &[])
             .nodes(5)
-            .with(|options| options.seed = swelkie_nodes::Seed(seed));
+            .with(|options| options.seed = swelkie_protocol::Seed(seed));
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
         run.bytes("history.jsonl")
@@ -266,7 +266,7 @@ fn race(source: &str) -> Option<u64> {
             options.time_limit = Duration::from_secs(5);
             options.rate = swelkie_engine::Rate::PerSecond(100.0);
             options.concurrency = Some(swelkie::options::Concurrency::Clients(10));
-            options.seed = swelkie_nodes::Seed(seed);
+            options.seed = swelkie_protocol::Seed(seed);
         });
         run.report().validity == Validity::Invalid
     };

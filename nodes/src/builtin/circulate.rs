@@ -7,9 +7,10 @@
 //! - Answers `echo` meanwhile, so that a run has something to judge.
 //! - Parameters: `window`, how many messages each node starts with.
 
+use swelkie_protocol::{Body, Message, NodeId};
+
 use super::echo::Echo;
 use crate::node::{Context, Node};
-use crate::protocol::{Body, Message, NodeId};
 
 /// The circulating node. See the module.
 #[derive(Debug)]

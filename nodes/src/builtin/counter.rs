@@ -27,10 +27,9 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use swelkie_text::InsertAll as _;
+use swelkie_protocol::{ErrorCode, Message, NodeId};
 
 use crate::node::{Context, Node, Timer};
-use crate::protocol::{ErrorCode, Message, NodeId};
 use crate::requests;
 
 /// Which deltas a counter takes.
@@ -156,7 +155,7 @@ impl Counter {
         };
         if sums != *own {
             *own = sums;
-            cx.store(&[(self.own.clone(), sums)].insert_all::<Counts>());
+            cx.store(&Counts::from([(self.own.clone(), sums)]));
             self.watch(cx);
         }
         requests::ok(cx, message, request.msg_id, "add_ok");
@@ -209,7 +208,7 @@ impl Node for Counter {
         } else {
             let store = cx.rng().random::<u32>();
             self.own = format!("{}-{store:08x}", cx.id());
-            cx.store(&[(self.own.clone(), Sums::default())].insert_all::<Counts>());
+            cx.store(&Counts::from([(self.own.clone(), Sums::default())]));
         }
         let me = cx.id().clone();
         let peer = |id: &NodeId| Peer {
@@ -267,7 +266,7 @@ impl Node for Counter {
         let lacking: Counts = peer
             .lacks(&self.counts)
             .map(|(key, sums)| (key.clone(), *sums))
-            .insert_all();
+            .collect();
         if !lacking.is_empty() {
             cx.send(
                 &peer.id,

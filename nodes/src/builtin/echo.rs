@@ -9,9 +9,9 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use swelkie_protocol::{Message, NodeId};
 
 use crate::node::{Context, Node};
-use crate::protocol::{Message, NodeId};
 use crate::requests;
 
 /// The echo node. See the module.

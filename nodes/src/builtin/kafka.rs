@@ -20,9 +20,9 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use swelkie_protocol::{ErrorCode, Message, NodeId};
 
 use crate::node::{Context, Node};
-use crate::protocol::{ErrorCode, Message, NodeId};
 use crate::requests;
 
 /// The log node. See the module.

@@ -10,13 +10,13 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use swelkie_protocol::{Body, Message, NodeId};
 
 use super::counter::Counter;
 use super::echo::Echo;
 use super::raft::Raft;
 use super::unique_ids::UniqueIds;
 use crate::node::{Context, Effect, Node, Timer};
-use crate::protocol::{Body, Message, NodeId};
 use crate::requests;
 use crate::strategies::flood;
 use crate::strategies::hierarchy::Leader;

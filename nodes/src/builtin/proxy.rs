@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
+use swelkie_protocol::{Message, NodeId};
 
 use crate::node::{Context, Node};
-use crate::protocol::{Message, NodeId};
 
 /// The service that knows.
 const SERVICE: &str = "lin-kv";

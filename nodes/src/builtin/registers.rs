@@ -3,8 +3,8 @@
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use swelkie_protocol::{Body, ErrorCode};
 
-use crate::protocol::{Body, ErrorCode};
 use crate::requests::present;
 use crate::values::canonical;
 

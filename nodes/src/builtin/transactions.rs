@@ -24,9 +24,9 @@ use std::collections::BTreeMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_protocol::{ErrorCode, Message, NodeId};
 
 use crate::node::{Context, Node};
-use crate::protocol::{ErrorCode, Message, NodeId};
 use crate::requests;
 
 /// How transactions are kept apart.

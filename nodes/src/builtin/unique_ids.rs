@@ -14,9 +14,9 @@ use std::borrow::Cow;
 use rand::Rng as _;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use swelkie_protocol::{Message, NodeId};
 
 use crate::node::{Context, Node};
-use crate::protocol::{Message, NodeId};
 use crate::requests;
 
 /// The unique-ids node. See the module.
@@ -66,8 +66,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::rng::Seed;
     use crate::testing::Bench;
+    use swelkie_protocol::Seed;
 
     #[test]
     fn ids_differ_between_requests_nodes_and_incarnations() {

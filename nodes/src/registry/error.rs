@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use swelkie_text::closest;
+use swelkie_protocol::text::closest;
 
 use super::{Parameter, entries, find};
 

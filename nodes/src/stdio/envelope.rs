@@ -1,9 +1,8 @@
 //! Reading a message from its line.
 
 use bytes::Bytes;
-
-use crate::envelope::{self, Envelope};
-use crate::protocol::{Body, Message, NodeId};
+use swelkie_protocol::envelope::{self, Envelope};
+use swelkie_protocol::{Body, Message, NodeId};
 
 /// Reads one line.
 ///

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
+use swelkie_protocol::Message;
 
 use super::*;
 use crate::builtin::echo::Echo;
 use crate::node::Context;
-use crate::protocol::Message;
 use crate::strategies::flood::Retry;
 use crate::strategy::StrategyNode;
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use swelkie_protocol::{Rng, Time};
+
 use super::{
     Attributes, Effects, Known, Multicast, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
     Strategy, Tag, sample,
 };
-use crate::node::{Clocks, Time};
-use crate::rng::Rng;
+use crate::node::Clocks;
 
 /// Everything of one node's surroundings that a driver lends to a handler.
 pub struct Surroundings<'a, S: Strategy> {
@@ -47,7 +48,6 @@ pub struct SharedContext<'a, S: Strategy> {
 
 impl<'a, S: Strategy> SharedContext<'a, S> {
     /// One of these surroundings.
-    #[inline]
     #[must_use]
     pub fn new(at: Surroundings<'a, S>) -> Self {
         let cx = Context::new(at);
@@ -55,7 +55,6 @@ impl<'a, S: Strategy> SharedContext<'a, S> {
     }
 
     /// The context of this node, which has these neighbours and its own row of what is known.
-    #[inline]
     pub fn of(&mut self, id: Peer, neighbours: Neighbours<'a>) -> &mut Context<'a, S> {
         let at = &mut self.cx.at;
         (at.id, at.row, at.neighbours) = (id, id, neighbours);
@@ -63,7 +62,6 @@ impl<'a, S: Strategy> SharedContext<'a, S> {
     }
 
     /// Whether the handlers asked for anything.
-    #[inline]
     #[must_use]
     pub fn asked(&self) -> bool {
         !(self.cx.at.effects.is_empty() && self.cx.at.payloads.records.is_empty())
@@ -77,56 +75,48 @@ pub struct Context<'a, S: Strategy> {
 
 impl<'a, S: Strategy> Context<'a, S> {
     /// The handler's face of these surroundings; for drivers.
-    #[inline]
     #[must_use]
     pub fn new(at: Surroundings<'a, S>) -> Self {
         Context { at }
     }
 
     /// This node.
-    #[inline]
     #[must_use]
     pub fn id(&self) -> Peer {
         self.at.id
     }
 
     /// How many members the cluster has, this node among them: peers are `0..size`.
-    #[inline]
     #[must_use]
     pub fn size(&self) -> u32 {
         self.at.size
     }
 
     /// The parameters.
-    #[inline]
     #[must_use]
     pub fn config(&self) -> &'a S::Config {
         self.at.config
     }
 
     /// The time of this event by the node's own clock, which began with its process.
-    #[inline]
     #[must_use]
     pub fn now(&self) -> Time {
         self.at.now + self.at.clocks.ahead(self.at.id.0)
     }
 
     /// A random stream.
-    #[inline]
     pub fn rng(&mut self) -> &mut Rng {
         self.at.rng
     }
 
     /// The neighbours in the topology; everybody else if there is no topology, nobody as
     /// long as it has not come.
-    #[inline]
     #[must_use]
     pub fn neighbours(&self) -> Neighbours<'a> {
         self.at.neighbours
     }
 
     /// Everybody else.
-    #[inline]
     #[must_use]
     pub fn others(&self) -> Neighbours<'a> {
         Neighbours::Others {
@@ -136,7 +126,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// This node knows the rumor from now on, and shows it to clients; whether that is new.
-    #[inline]
     pub fn deliver(&mut self, rumor: Rumor) -> bool {
         let new = self.at.known.insert(self.at.row, rumor);
         if new {
@@ -152,7 +141,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Whether this node knows the rumor.
-    #[inline]
     #[must_use]
     pub fn has(&self, rumor: Rumor) -> bool {
         self.at.known.contains(self.at.row, rumor)
@@ -164,7 +152,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// How many rumors this node knows.
-    #[inline]
     #[must_use]
     pub fn known_count(&self) -> u32 {
         self.at.known.count(self.at.row)
@@ -172,35 +159,30 @@ impl<'a, S: Strategy> Context<'a, S> {
 
     /// A number that is the same on every node for equal rumors, and for no two others but
     /// by chance.
-    #[inline]
     #[must_use]
     pub fn key(&self, rumor: Rumor) -> u64 {
         self.at.names.key(rumor)
     }
 
     /// The rumor of this key, if this node heard of it.
-    #[inline]
     #[must_use]
     pub fn find(&self, key: u64) -> Option<Rumor> {
         self.at.names.find(key)
     }
 
     /// What can be known of a rumor without asking.
-    #[inline]
     #[must_use]
     pub fn attributes(&self, rumor: Rumor) -> Attributes {
         self.at.names.attributes(rumor)
     }
 
     /// Sends a message to one peer.
-    #[inline]
     pub fn send(&mut self, dest: Peer, message: S::Message) {
         self.at.effects.dests.push(dest);
         self.close(self.at.effects.dests.len() - 1, message);
     }
 
     /// Sends `message` to the destinations that were listed from position `first` on.
-    #[inline(always)]
     fn close(&mut self, first: usize, message: S::Message) {
         let count = (self.at.effects.dests.len() - first) as u32;
         if count > 0 {
@@ -212,7 +194,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Sends a message to these peers.
-    #[inline]
     pub fn send_to(&mut self, dests: impl IntoIterator<Item = Peer>, message: S::Message) {
         let first = self.at.effects.dests.len();
         for dest in dests {
@@ -222,7 +203,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Sends a message to all of `among`, but not to `except`.
-    #[inline]
     pub fn tell(&mut self, among: Neighbours, except: Option<Peer>, message: S::Message) {
         let all = among.iter().filter(|&peer| Some(peer) != except);
         self.send_to(all, message);
@@ -230,7 +210,6 @@ impl<'a, S: Strategy> Context<'a, S> {
 
     /// Sends a message to `count` different ones of `among` drawn at random, to all of them
     /// if there are no more; never to `except`.
-    #[inline]
     pub fn tell_some(
         &mut self,
         among: Neighbours,
@@ -250,7 +229,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Sends a message to each of `among` with this probability, never to `except`.
-    #[inline]
     pub fn tell_each(
         &mut self,
         among: Neighbours,
@@ -265,7 +243,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// One of `among`, drawn at random.
-    #[inline]
     pub fn pick(&mut self, among: Neighbours) -> Option<Peer> {
         let len = among.len();
         (len > 0).then(|| among.get(sample::below(self.at.rng, len)))
@@ -289,14 +266,12 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Asks for a call of [`Strategy::on_timer`] with `tag` after this time.
-    #[inline]
     pub fn set_timer(&mut self, after: Duration, tag: Tag) {
         self.at.effects.timers.push((nanos(after), tag));
     }
 
     /// Which cycle of this length it is: the time by the node's own clock divided by
     /// `interval`. Cycles of different nodes are in step only where their [`Clocks`] are.
-    #[inline]
     #[must_use]
     pub fn cycle(&self, interval: Duration) -> u64 {
         self.now().nanos() / nanos(interval).max(1)
@@ -305,7 +280,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     /// Asks for a call of [`Strategy::on_timer`] with `tag` at the start of the next
     /// [cycle](Context::cycle) of this length: the timer for everything that a node does
     /// every so often.
-    #[inline]
     pub fn set_cycle_timer(&mut self, interval: Duration, tag: Tag) {
         let nanos = nanos(interval).max(1);
         let left = nanos - self.now().nanos() % nanos;
@@ -319,7 +293,6 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 }
 
-#[inline]
 fn nanos(span: Duration) -> u64 {
     u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)
 }

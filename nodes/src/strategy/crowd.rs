@@ -7,15 +7,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use swelkie_protocol::{Rng, Seed, Time};
 
 use super::probe::Plain;
 use super::{
     Context, Effects, Known, Neighbours, Payloads, Peer, Rumor, Scratch, Strategy, Surroundings,
     Tag, Wire,
 };
-use crate::node::{Clocks, Time};
+use crate::node::Clocks;
 use crate::registry;
-use crate::rng::{Rng, Seed};
 
 /// How long a message takes.
 pub const LATENCY: Duration = Duration::from_millis(1);

@@ -45,7 +45,6 @@ impl<S: Strategy> Default for Payloads<S> {
 
 impl Effects {
     /// Whether there is nothing to carry out.
-    #[inline]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         // One branch instead of four: this is asked after every delivery.
@@ -54,7 +53,6 @@ impl Effects {
     }
 
     /// Forgets all of it, keeping the memory.
-    #[inline]
     pub fn clear(&mut self) {
         self.delivered.clear();
         self.withdrawn.clear();

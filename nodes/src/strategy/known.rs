@@ -45,7 +45,6 @@ impl Known {
     ///
     /// # Panics
     /// Perhaps, if there is no such node or no room for the rumor.
-    #[inline]
     pub fn insert(&mut self, node: Peer, rumor: Rumor) -> bool {
         let bit = self.bit(node, rumor);
         let word = &mut self.words[(bit >> 6) as usize];
@@ -60,7 +59,6 @@ impl Known {
     }
 
     /// Whether a node knows a rumor.
-    #[inline]
     #[must_use]
     pub fn contains(&self, node: Peer, rumor: Rumor) -> bool {
         let bit = self.bit(node, rumor);
@@ -104,7 +102,6 @@ impl Known {
         self.words.fill(0);
     }
 
-    #[inline]
     fn bit(&self, node: Peer, rumor: Rumor) -> u64 {
         debug_assert!(rumor.0 >> self.shift == 0, "no room for {rumor:?}");
         (u64::from(node.0) << self.shift) + u64::from(rumor.0)

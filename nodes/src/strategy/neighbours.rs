@@ -18,7 +18,6 @@ pub enum Neighbours<'a> {
 
 impl<'a> Neighbours<'a> {
     /// How many they are.
-    #[inline]
     #[must_use]
     pub fn len(self) -> u32 {
         match self {
@@ -28,7 +27,6 @@ impl<'a> Neighbours<'a> {
     }
 
     /// Whether there are none.
-    #[inline]
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.len() == 0
@@ -38,7 +36,6 @@ impl<'a> Neighbours<'a> {
     ///
     /// # Panics
     /// If `at` is not below [`Neighbours::len`]; of others perhaps not.
-    #[inline]
     #[must_use]
     pub fn get(self, at: u32) -> Peer {
         match self {
@@ -48,13 +45,11 @@ impl<'a> Neighbours<'a> {
     }
 
     /// All of them, in order of position.
-    #[inline]
     pub fn iter(self) -> impl Iterator<Item = Peer> + use<'a> {
         (0..self.len()).map(move |at| self.get(at))
     }
 
     /// At which position a peer is, if it is among them.
-    #[inline]
     #[must_use]
     pub fn position(self, peer: Peer) -> Option<u32> {
         match self {
@@ -69,7 +64,6 @@ impl<'a> Neighbours<'a> {
     }
 
     /// Whether a peer is among them.
-    #[inline]
     #[must_use]
     pub fn contains(self, peer: Peer) -> bool {
         match self {

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use swelkie_protocol::{Rng, Seed, Time};
+
 use super::{
     Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
     Strategy, Surroundings, Tag,
 };
-use crate::node::{Clocks, Time};
+use crate::node::Clocks;
 use crate::registry;
-use crate::rng::{Rng, Seed};
 
 /// Rumors are called by their numbers and peers `n0`, `n1`, … `n98`.
 #[derive(Default)]

@@ -143,7 +143,6 @@ impl<'a> Reader<'a> {
 }
 
 /// `str::strip_prefix` that is always inlined: a known prefix then takes an instruction, not a call.
-#[inline(always)]
 fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
     let (head, rest) = text.split_at_checked(prefix.len())?;
     (head == prefix).then_some(rest)

@@ -6,9 +6,9 @@
 //! 3.4.2 P). The shuffle's array is kept: any permutation is as good a start as another.
 
 use rand::Rng as _;
+use swelkie_protocol::Rng;
 
 use super::{Neighbours, Peer};
-use crate::rng::Rng;
 
 /// Memory that draws share. See the module.
 #[derive(Clone, Debug, Default)]
@@ -20,7 +20,6 @@ pub struct Scratch {
 }
 
 /// A number below `bound`, which is above 0, without bias (Lemire, ACM TOMACS 29 (2019)).
-#[inline]
 pub fn below(rng: &mut Rng, bound: u32) -> u32 {
     loop {
         let product = u64::from(rng.next_u32()) * u64::from(bound);
@@ -32,7 +31,6 @@ pub fn below(rng: &mut Rng, bound: u32) -> u32 {
 }
 
 /// Appends `count` different ones of `among`, never `except`; all if there are no more.
-#[inline]
 pub fn distinct(
     among: Neighbours,
     count: u32,
@@ -87,7 +85,6 @@ pub fn outside(
 
 /// Of at most 64: a bit tells who was drawn. Four numbers come from one draw of the
 /// stream; there must be `count` that are not `except`.
-#[inline(always)]
 fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, out: &mut Vec<Peer>) {
     // Local, so that it stays in registers.
     let mut stream = rng.clone();
@@ -123,7 +120,6 @@ fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, ou
 }
 
 /// A few of many: who was drawn is in the list.
-#[inline(never)]
 fn repeated(
     among: Neighbours,
     count: u32,
@@ -178,7 +174,6 @@ fn shuffled(
 /// Appends each of `among` with this probability, never `except`: jumps over those that
 /// are left out, so that it costs what it draws (Batagelj & Brandes, Phys. Rev. E 71
 /// (2005) 036113, algorithm 1).
-#[inline]
 pub fn bernoulli(
     among: Neighbours,
     probability: f64,
@@ -215,7 +210,7 @@ pub fn bernoulli(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Seed;
+    use swelkie_protocol::Seed;
 
     /// How often each of `len` is drawn in `rounds` draws.
     fn counts(len: u32, rounds: u32, mut draw: impl FnMut(Neighbours, &mut Vec<Peer>)) -> Vec<u32> {

@@ -28,10 +28,10 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_protocol::{Body, Message, NodeId};
 
 use super::{Effects, Known, Names, Peer, Scratch, Strategy, Tag};
 use crate::node::{Context, Node, Timer};
-use crate::protocol::{Body, Message, NodeId};
 use crate::{requests, values::Values};
 use heard::RumorTable;
 use typed::{Handlers, StrategyInput, Typed};

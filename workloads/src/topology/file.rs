@@ -5,8 +5,8 @@ use std::fmt;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
-use swelkie_nodes::NodeId;
-use swelkie_text::{hint, short};
+use swelkie_protocol::NodeId;
+use swelkie_protocol::text::{hint, short};
 
 use super::TopologyError;
 

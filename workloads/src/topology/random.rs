@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use rand::RngExt;
 use rand::seq::SliceRandom;
-use swelkie_nodes::Rng;
-use swelkie_text::InsertAll as _;
+use swelkie_protocol::Rng;
 
 use super::shape::ring;
 use super::{Topology, reaches_all};
@@ -104,7 +103,7 @@ fn switch(
 /// stays whole, hence connected.
 pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rng) -> Topology {
     let near: Vec<(usize, usize)> = ring(n, nearest / 2).collect();
-    let mut links: Links = near.iter().map(|&(a, b)| link(a, b)).insert_all();
+    let mut links: Links = near.iter().map(|&(a, b)| link(a, b)).collect();
     let mut degrees = vec![nearest; n];
     for (node, _) in near {
         // A node that knows everybody has nobody left to take a shortcut to.

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use swelkie_nodes::Rng;
-use swelkie_text::{hint, short};
+use swelkie_protocol::Rng;
+use swelkie_protocol::text::{hint, short};
 
 use super::{Topology, TopologyError, random};
 

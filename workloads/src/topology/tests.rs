@@ -1,5 +1,5 @@
 use proptest::prelude::*;
-use swelkie_nodes::{NodeId, Seed};
+use swelkie_protocol::{NodeId, Seed};
 
 use super::*;
 

@@ -12,9 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
-use swelkie_nodes::NodeId;
-use swelkie_text::units::short_size;
-use swelkie_text::{Arrange as _, InsertAll as _};
+use swelkie_protocol::NodeId;
+use swelkie_protocol::units::short_size;
 
 /// The bytes that wait for nodes.
 pub(super) struct Backlog {
@@ -81,13 +80,13 @@ impl Backlog {
         let over = self.nodes.iter().filter(|waiting| waiting.over);
         over.flat_map(|waiting| waiting.writers.keys())
             .filter_map(|name| self.index.get(name).copied())
-            .insert_all()
+            .collect()
     }
 
     /// Who does not read, who wrote, how much. For an overload.
     pub(super) fn story(&self, in_network: u64, limit: u64) -> String {
         let mut slowest: Vec<usize> = (0..self.nodes.len()).collect();
-        slowest.arrange_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
+        slowest.sort_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
         let mut text = format!(
             "{} wait to be delivered, more than the queue limit of {}",
             short_size(self.total + in_network),
@@ -123,7 +122,7 @@ impl Waiting {
     /// `n1 (3.0 GiB) and n2 (1.0 MiB)`, the three who wrote most since the backlog began.
     fn top_writers(&self) -> String {
         let mut writers: Vec<_> = self.writers.iter().collect();
-        writers.arrange_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
+        writers.sort_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
         let named = writers.iter().take(3).map(|(name, bytes)| {
             format!("{} ({})", name.as_str().escape_debug(), short_size(**bytes))
         });

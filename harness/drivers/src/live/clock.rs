@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::driver::CHUNK;
 use super::process::LARGE_PIPE;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use swelkie_engine::{Input, Output};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::backlog::Backlog;
 use super::clock::WallClock;

@@ -33,7 +33,7 @@ mod reading;
 mod writing;
 
 use swelkie_engine::{Engine, Input, Output};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use crate::programs::{Error, Hooks, ProgramSettings};
 
@@ -98,20 +98,7 @@ pub struct LiveReport {
 /// # Errors
 /// If the supervisor cannot be started or dies, the run's directory cannot be
 /// written, or a hook fails.
-pub fn run<'a>(
-    engine: &'a mut Engine,
-    settings: &'a ProgramSettings,
-    hooks: Hooks<'a, Engine>,
-) -> Result<LiveReport, Error> {
-    // Not generic: so the loop is compiled here, as fast as this crate, and not where it is called.
-    run_core(engine, settings, hooks)
-}
-
-/// [`run`], with anything in place of the engine.
-///
-/// # Errors
-/// Those of [`run`].
-pub fn run_core<'a, C: Core>(
+pub fn run<'a, C: Core>(
     core: &'a mut C,
     settings: &'a ProgramSettings,
     hooks: Hooks<'a, C>,

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::os::fd::AsFd;
 
-use swelkie_nodes::{Body, NodeId};
+use swelkie_protocol::{Body, NodeId};
 
 use crate::platform;
 use crate::programs::push_line;

@@ -4,7 +4,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use swelkie_engine::{Exit, Output};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::outbox::Outbox;
 use crate::platform;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use swelkie_engine::{Exit, Input};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::Core;
 use super::driver::{Driver, lost};

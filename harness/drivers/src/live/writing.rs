@@ -8,8 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use swelkie_engine::Input;
-use swelkie_nodes::{Body, NodeId, Time};
-use swelkie_text::InsertAll as _;
+use swelkie_protocol::{Body, NodeId, Time};
 
 use super::Core;
 use super::driver::{Driver, EventSource, polling};
@@ -127,7 +126,7 @@ impl<C: Core> Driver<'_, C> {
 
     fn choose_slowed(&mut self) -> Result<(), Error> {
         let slow: BTreeSet<usize> = if self.network_full {
-            (0..self.nodes.len()).insert_all()
+            (0..self.nodes.len()).collect()
         } else {
             self.backlog.writers_to_slow()
         };

@@ -8,7 +8,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::Access;
-use swelkie_nodes::{NodeId, Seed};
+use swelkie_protocol::{NodeId, Seed};
 
 use crate::supervisor::{Life, Spawn};
 use crate::trace::Trace;

@@ -4,8 +4,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use swelkie_nodes::NodeId;
-use swelkie_record::store::{remove_tree, restore_access};
+use swelkie_protocol::NodeId;
+use swelkie_store::store::{remove_tree, restore_access};
 
 use super::stderr::StderrLog;
 use super::{Error, NodeSettings, ProgramSettings, dest_field};

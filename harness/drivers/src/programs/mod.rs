@@ -13,7 +13,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use swelkie_nodes::{NodeId, Seed, Time};
+use swelkie_protocol::{NodeId, Seed, Time};
 
 use crate::trace::Trace;
 

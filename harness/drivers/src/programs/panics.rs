@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use memchr::{memrchr, memrchr_iter};
 use regex::bytes::Regex;
-use swelkie_text::uncoloured;
+use swelkie_protocol::text::uncoloured;
 
 use super::last_words::last_words;
 

@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use swelkie_text::uncoloured;
+use swelkie_protocol::text::uncoloured;
 
 use super::last_words::{last_words, shorten};
 use super::panics::PanicFinder;

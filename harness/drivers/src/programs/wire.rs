@@ -1,6 +1,6 @@
 //! The lines that nodes read.
 
-use swelkie_nodes::{Body, NodeId};
+use swelkie_protocol::{Body, NodeId};
 
 /// Adds `{"id":…,"src":…,"dest":…,"body":…}` and a newline. `dest` is [`dest_field`] of the
 /// destination.

@@ -48,7 +48,7 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     }
     if let Some(scratch) = scratch {
         // What a node has made undeletable is not worth a failure.
-        let _ = swelkie_record::store::remove_tree(&scratch);
+        let _ = swelkie_store::store::remove_tree(&scratch);
     }
     Ok(status)
 }

@@ -1,6 +1,6 @@
 //! One JSON document of trace events, a process per node and a thread per life.
 
-use swelkie_nodes::NodeId;
+use swelkie_protocol::NodeId;
 
 use super::Recording;
 

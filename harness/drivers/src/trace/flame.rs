@@ -6,8 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use swelkie_nodes::stdio::trace::IDLE;
-use swelkie_text::Arrange as _;
-use swelkie_text::units::{percent, short_duration};
+use swelkie_protocol::units::{percent, short_duration};
 
 use super::Recording;
 
@@ -118,7 +117,7 @@ fn top(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
         *spans.entry(span).or_default() += nanos;
     }
     let mut spans: Vec<(&str, u64)> = spans.into_iter().collect();
-    spans.arrange_by_key(|&(span, nanos)| (std::cmp::Reverse(nanos), span));
+    spans.sort_by_key(|&(span, nanos)| (std::cmp::Reverse(nanos), span));
     let share = |&(span, nanos): &(&str, u64)| {
         format!("{span} {}", percent(nanos as f64 / work.max(1) as f64))
     };

@@ -19,9 +19,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use swelkie_nodes::NodeId;
-use swelkie_record::report::Traced;
-use swelkie_text::Arrange as _;
+use swelkie_protocol::NodeId;
+use swelkie_store::report::Traced;
 
 /// What is made of the nodes' spans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,7 +125,7 @@ impl Trace {
             text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
             recordings.push(Recording { node, life, text });
         }
-        recordings.arrange_by_key(|recording| (recording.node, recording.life));
+        recordings.sort_by_key(|recording| (recording.node, recording.life));
         Ok(recordings)
     }
 

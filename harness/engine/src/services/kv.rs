@@ -1,8 +1,8 @@
 //! What the stores have in common: the operations on one key.
 
 use swelkie_checkers::canonical;
-use swelkie_nodes::ErrorCode;
-use swelkie_text::short;
+use swelkie_protocol::ErrorCode;
+use swelkie_protocol::text::short;
 
 use super::request::{Request, ServiceReply, malformed, unsupported};
 

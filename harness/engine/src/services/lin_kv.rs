@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Rng};
+use swelkie_protocol::{Body, Rng};
 
 use super::Service;
 use super::kv::KeyOperation;

@@ -1,7 +1,7 @@
 //! `lin-tso`: a timestamp oracle. The first timestamp is 0, each next one is greater.
 
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Rng};
+use swelkie_protocol::{Body, Rng};
 
 use super::Service;
 use super::request::{ServiceReply, respond, unsupported};

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use rand::RngExt;
 use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Rng};
+use swelkie_protocol::{Body, Rng};
 
 use super::Service;
 use super::kv::{KeyAction, KeyOperation};
@@ -106,7 +106,7 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use swelkie_nodes::Seed;
+    use swelkie_protocol::Seed;
 
     use super::super::tests::{ask, field};
     use super::*;

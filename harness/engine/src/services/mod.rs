@@ -24,7 +24,7 @@ mod request;
 mod seq_kv;
 
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Rng};
+use swelkie_protocol::{Body, Rng};
 
 pub use lin_kv::LinKv;
 pub use lin_tso::LinTso;

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use swelkie_nodes::{Body, ErrorCode};
-use swelkie_text::short;
+use swelkie_protocol::text::short;
+use swelkie_protocol::{Body, ErrorCode};
 
 use crate::wire::written;
 

@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use rand::RngExt;
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Rng};
+use swelkie_protocol::{Body, Rng};
 
 use super::Service;
 use super::kv::{KeyAction, KeyOperation, Transition, same};
@@ -183,7 +183,7 @@ impl SeqKv {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use swelkie_nodes::Seed;
+    use swelkie_protocol::Seed;
 
     use super::super::tests::{ask, field};
     use super::*;

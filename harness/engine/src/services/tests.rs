@@ -6,7 +6,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use serde_json::value::RawValue;
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Rng, Seed};
+use swelkie_protocol::{Body, Rng, Seed};
 
 use super::{LinKv, LinTso, Service, all};
 

@@ -5,7 +5,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use swelkie_nodes::Header;
+use swelkie_protocol::Header;
 
 /// A number that is the same for bodies that say the same; none for answers and errors.
 #[must_use]

@@ -32,7 +32,7 @@ mod tests;
 mod watch;
 
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Time};
+use swelkie_protocol::{Body, Time};
 
 pub(crate) use watch::Watch;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Time};
+use swelkie_protocol::{Body, Time};
 
 use super::{LIMIT, StormEvidence, Watch};
 

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use swelkie_network::Endpoint;
-use swelkie_nodes::{Body, Time};
+use swelkie_protocol::{Body, Time};
 
 use super::StormEvidence;
 use super::likeness::likeness;
@@ -85,13 +85,11 @@ impl Watch {
     }
 
     /// A node sends a node something.
-    #[inline]
     pub fn said(&mut self, node: Endpoint) {
         self.waits[node.index()].said += 1;
     }
 
     /// A node is handed what a node sent it. Some if the limit is passed.
-    #[inline]
     pub fn heard(
         &mut self,
         now: Time,
@@ -111,7 +109,6 @@ impl Watch {
     }
 
     /// Whether so many messages in the network are to be looked at.
-    #[inline]
     pub fn wants_to_see(&self, messages: u64) -> bool {
         messages > self.next_look
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use swelkie_text::unknown;
+use swelkie_protocol::text::unknown;
 
 use crate::SHARES;
 

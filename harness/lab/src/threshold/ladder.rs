@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use swelkie_nodes::registry::{self, Kind};
-use swelkie_text::unknown;
+use swelkie_protocol::text::unknown;
 
 /// Candidates, from the smallest.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use super::{Ladder, Search};
 use crate::estimate::{Agreement, Estimate, ExpectedValue};

@@ -12,8 +12,8 @@ use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
     NetworkSettings, Packet, Sent,
 };
-use swelkie_nodes::strategy::{Peer, Rumor, Tag};
-use swelkie_nodes::{Seed, Time};
+use swelkie_nodes::strategy::{Rumor, Tag};
+use swelkie_protocol::{Peer, Seed, Time};
 
 use super::{ClientAccess, Transport, Uplink};
 use crate::conditions::Conditions;

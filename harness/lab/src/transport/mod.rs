@@ -18,8 +18,8 @@ mod rounds;
 mod tests;
 
 use rand::distr::{Bernoulli, Distribution};
-use swelkie_nodes::strategy::{Peer, Rumor};
-use swelkie_nodes::{Rng, Seed, Time};
+use swelkie_nodes::strategy::Rumor;
+use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::conditions::Conditions;
 use super::members::{MemberTimer, Members};
@@ -44,7 +44,6 @@ pub trait Transport {
     fn deliver(&mut self, members: &mut Members);
 
     /// When a fault begins or ends next.
-    #[inline]
     fn next_change(&self) -> Time {
         Time::MAX
     }
@@ -55,14 +54,12 @@ pub trait Transport {
     }
 
     /// Whether a client can give a node a rumor now.
-    #[inline]
     fn accept(&mut self, node: Peer, rumor: Rumor) -> ClientAccess {
         let _ = (node, rumor);
         ClientAccess::Open
     }
 
     /// Whether a timer may fire now; if not, it is kept for later or for never.
-    #[inline]
     fn lets_fire(&mut self, timer: MemberTimer) -> bool {
         let _ = timer;
         true
@@ -103,7 +100,6 @@ impl Uplink {
     }
 
     /// When a message of this size has left.
-    #[inline]
     fn leaves(&mut self, now: Time, from: Peer, bytes: u32) -> Time {
         let Some(busy) = self.busy.get_mut(from.index()) else {
             return now;
@@ -143,7 +139,6 @@ impl Loss {
         self.chance.is_none()
     }
 
-    #[inline]
     fn loses(&mut self) -> bool {
         self.chance
             .is_some_and(|chance| chance.sample(&mut self.rng))

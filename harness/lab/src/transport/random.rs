@@ -6,8 +6,7 @@
 //! that it can be fetched from memory while those are delivered.
 
 use swelkie_network::Sampler;
-use swelkie_nodes::strategy::Peer;
-use swelkie_nodes::{Rng, Seed, Time};
+use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::{Loss, Transport, Uplink};
 use crate::calendar::Calendar;
@@ -52,12 +51,10 @@ impl Transport for Random {
         self.calendar.clear();
     }
 
-    #[inline]
     fn next_due(&self) -> Time {
         self.calendar.next_due().unwrap_or(Time::MAX)
     }
 
-    #[inline]
     fn send(&mut self, members: &mut Members, from: Peer) {
         let now = members.shared.now;
         let mut dests = members.shared.effects.dests.as_slice();
@@ -85,7 +82,6 @@ impl Transport for Random {
         members.finish(from, 0);
     }
 
-    #[inline(always)]
     fn deliver(&mut self, members: &mut Members) {
         let Some((_, (node, message))) = self.calendar.pop() else {
             return;

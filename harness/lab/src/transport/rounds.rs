@@ -9,8 +9,7 @@
 //!   dests     │  5    2    9         │  1    4              │ …
 //! ```
 
-use swelkie_nodes::strategy::Peer;
-use swelkie_nodes::{Seed, Time};
+use swelkie_protocol::{Peer, Seed, Time};
 
 use super::{Loss, Transport};
 use crate::conditions::Conditions;
@@ -75,14 +74,12 @@ impl Transport for Rounds {
         self.loss.reset(seed);
     }
 
-    #[inline]
     fn next_due(&self) -> Time {
         let reading = self.reading.messages.get(self.messages_read);
         let next = reading.or_else(|| self.writing.messages.first());
         next.map_or(Time::MAX, |message| message.due)
     }
 
-    #[inline(always)]
     fn send(&mut self, members: &mut Members, from: Peer) {
         let due = Time(members.shared.now.0.saturating_add(self.latency));
         let mut dests = members.shared.effects.dests.as_slice();
@@ -116,7 +113,6 @@ impl Transport for Rounds {
         members.finish(from, 0);
     }
 
-    #[inline(always)]
     fn deliver(&mut self, members: &mut Members) {
         if self.messages_read == self.reading.messages.len() {
             self.reading.clear();

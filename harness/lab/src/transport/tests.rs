@@ -8,8 +8,8 @@ use rand::RngExt;
 use swelkie_network::{Latency, faults};
 use swelkie_nodes::registry::{Promises, Settings};
 use swelkie_nodes::strategies::flood::Flood;
-use swelkie_nodes::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
-use swelkie_nodes::{NodeId, Seed, Time};
+use swelkie_nodes::strategy::{About, Context, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use swelkie_protocol::{NodeId, Peer, Seed, Time};
 
 use super::*;
 use crate::cluster::{AnyTransport, Cluster};

@@ -15,7 +15,7 @@
 
 use rand::RngExt as _;
 use rand::seq::SliceRandom;
-use swelkie_nodes::Rng;
+use swelkie_protocol::Rng;
 
 use super::file::Word;
 
@@ -76,7 +76,7 @@ pub(super) fn majorities_ring(n: usize, rng: &mut Rng) -> Vec<Vec<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use swelkie_nodes::Seed;
+    use swelkie_protocol::Seed;
 
     /// The sizes over many seeds, ascending, each once.
     fn sizes(n: usize, draw: impl Fn(&mut Rng) -> Vec<usize>) -> Vec<usize> {

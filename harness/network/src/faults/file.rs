@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use swelkie_text::toml::Spanned;
-use swelkie_text::{closest, either};
+use swelkie_protocol::text::mistake::Source;
+use swelkie_protocol::text::toml::Spanned;
+use swelkie_protocol::text::{closest, either};
 
 use super::kinds::{FaultEffect, FaultKind};
 use crate::{Latency, LinkFault};
-use swelkie_text::mistake::Source;
 
 /// What is to go wrong: a schedule file, the command line's sugar, or both.
 #[derive(Clone, Debug, Default)]

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use swelkie_text::units::{exact_duration, exact_fraction, exact_rate};
+use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
 
 use super::file::Word;
 use super::spec::{TableKey, Value, key, required};

@@ -39,8 +39,7 @@ mod write;
 
 use std::time::Duration;
 
-use swelkie_nodes::NodeId;
-use swelkie_text::Arrange as _;
+use swelkie_protocol::NodeId;
 
 use crate::{Latency, Layout, LinkFault, Links};
 use kinds::FaultEffect;
@@ -162,7 +161,7 @@ impl Schedule {
                 steps.push((nanos(fault.at + lasts), FaultEdge::End, index));
             }
         }
-        steps.arrange_by(Ord::cmp);
+        steps.sort_by(Ord::cmp);
         steps
     }
 }

@@ -4,9 +4,10 @@
 //! is a name. Nodes and services go before groups, groups before `nodes`, `services`
 //! and `clients`.
 
-use swelkie_nodes::Rng;
-use swelkie_text::toml::Spanned;
-use swelkie_text::{closest, either};
+use swelkie_protocol::Rng;
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::text::toml::Spanned;
+use swelkie_protocol::text::{closest, either};
 
 use super::choice::{choose, choose_side};
 use super::file::{NameList, Word};
@@ -14,7 +15,6 @@ use super::kinds::FaultKind;
 use super::resolve::Resolver;
 use super::spec::SETS;
 use crate::{Endpoint, EndpointSet};
-use swelkie_text::mistake::Mistake;
 
 impl Resolver<'_> {
     /// Whether a lone string is a word for a random choice. In a list a name is a name.

@@ -1,7 +1,8 @@
 //! Where a fault acts: from names and words to links.
 
-use swelkie_nodes::Rng;
-use swelkie_text::toml::Spanned;
+use swelkie_protocol::Rng;
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::text::toml::Spanned;
 
 use super::Participants;
 use super::choice::{choose_side, majorities_ring};
@@ -9,7 +10,6 @@ use super::file::{NameList, Place, Word};
 use super::kinds::FaultKind;
 use super::resolve::Resolver;
 use crate::{Endpoint, EndpointSet, Links};
-use swelkie_text::mistake::Mistake;
 
 /// Every link between nodes.
 pub(super) fn between_nodes(cluster: &Participants) -> Links {

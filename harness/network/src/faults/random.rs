@@ -16,8 +16,9 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use rustc_hash::FxHashSet;
-use swelkie_nodes::{Rng, Seed};
-use swelkie_text::units::exact_duration;
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::{Rng, Seed};
 
 use super::file::{RandomFaults, Word};
 use super::kinds::{FaultEffect, FaultKind};
@@ -25,7 +26,6 @@ use super::places::between_nodes;
 use super::resolve::{MOST_FAULTS, Resolver, fresh};
 use super::{Action, Fault, Scope, describe};
 use crate::{EndpointSet, LinkFault, Links};
-use swelkie_text::mistake::Mistake;
 
 /// Adds the faults of a section up to its end or the time limit.
 pub(super) fn expand(

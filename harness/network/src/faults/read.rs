@@ -2,22 +2,22 @@
 //! vocabulary. Everything wrong is collected, not only the first thing.
 
 use rustc_hash::FxHashSet;
-use swelkie_text::either;
-use swelkie_text::toml::{DeValue, Item, Spanned};
+use swelkie_protocol::text::either;
+use swelkie_protocol::text::mistake::{Mistake, Mistakes, Source};
+use swelkie_protocol::text::toml::{DeValue, Item, Spanned};
 
 use super::file::{FaultEntry, File, Group, LinkSection, NetworkSection, Place, Word};
 use super::kinds::{FaultEffect, FaultKind};
 use super::spec::{self, TableKey, Value, fault_keys};
 use super::value::{KnownTable, ScheduleReader};
 use crate::LinkFault;
-use swelkie_text::mistake::{Mistake, Mistakes, Source};
 
 /// Reads a schedule file. `name` is what messages call it.
 ///
 /// ```
 /// use std::time::Duration;
 /// use swelkie_network::faults::{Participants, parse, resolve};
-/// use swelkie_nodes::Seed;
+/// use swelkie_protocol::Seed;
 ///
 /// let file = parse(
 ///     "faults.toml",
@@ -50,7 +50,7 @@ use swelkie_text::mistake::{Mistake, Mistakes, Source};
 /// let plan = resolve(&file, &cluster, Seed(7))?;
 /// assert_eq!(plan.schedule.faults[1].summary, "cut n0 n1 | n2");
 /// assert_eq!(plan.schedule.faults[2].name, "kill-1.2");
-/// # Ok::<(), swelkie_text::mistake::Mistakes>(())
+/// # Ok::<(), swelkie_protocol::text::mistake::Mistakes>(())
 /// ```
 ///
 /// # Errors

@@ -1,13 +1,13 @@
 //! Reads `[random]`.
 
-use swelkie_text::either;
-use swelkie_text::toml::Item;
+use swelkie_protocol::text::either;
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::text::toml::Item;
 
 use super::file::{RandomFaults, Word};
 use super::kinds::FaultKind;
 use super::spec::{self, Value};
 use super::value::{KnownTable, ScheduleReader};
-use swelkie_text::mistake::Mistake;
 
 impl ScheduleReader {
     pub(super) fn random(&mut self, value: &Item) -> Option<RandomFaults> {

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_nodes::{Rng, Seed};
-use swelkie_text::Arrange as _;
-use swelkie_text::toml::Spanned;
-use swelkie_text::units::exact_duration;
+use swelkie_protocol::text::mistake::{Mistake, Mistakes};
+use swelkie_protocol::text::toml::Spanned;
+use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::{Rng, Seed};
 
 use super::file::{FaultEntry, File, NameList, Place};
 use super::kinds::{FaultEffect, FaultKind};
@@ -22,7 +22,6 @@ use super::{
     random,
 };
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
-use swelkie_text::mistake::{Mistake, Mistakes};
 
 /// No schedule has more faults: it would be a mistake in a unit.
 pub(super) const MOST_FAULTS: usize = 100_000;
@@ -75,7 +74,7 @@ pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, 
         );
     }
     // Stable: faults of the same moment begin in the order of the file.
-    faults.arrange_by_key(|fault| fault.at);
+    faults.sort_by_key(|fault| fault.at);
     let warnings = file.source.judge(resolver.mistakes)?;
     Ok(Plan {
         schedule: Schedule { faults },

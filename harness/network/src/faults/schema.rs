@@ -2,7 +2,6 @@
 //! vocabulary that the reader uses.
 
 use serde_json::{Map, Value as Json, json};
-use swelkie_text::InsertAll as _;
 
 use super::file::Word;
 use super::kinds::FaultKind;
@@ -38,7 +37,7 @@ fn table(keys: &[TableKey]) -> Json {
             merge(&mut value, json!({ "description": key.doc }));
             (key.name.to_owned(), value)
         })
-        .insert_all();
+        .collect();
     let required: Vec<&str> = keys
         .iter()
         .filter(|key| key.required)

@@ -3,15 +3,17 @@
 
 use std::time::Duration;
 
-use swelkie_text::toml::{DeString, DeTable, DeValue, Item, Spanned, TomlReader, unknown_key};
-use swelkie_text::units::{parse_duration, parse_fraction, parse_rate};
-use swelkie_text::{closest, either};
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::text::toml::{
+    DeString, DeTable, DeValue, Item, Spanned, TomlReader, unknown_key,
+};
+use swelkie_protocol::text::{closest, either};
+use swelkie_protocol::units::{parse_duration, parse_fraction, parse_rate};
 
 use super::file::{NameList, Word};
 use super::kinds::{FaultEffect, FaultKind, Quantity};
 use super::spec::{self, TableKey};
 use crate::Latency;
-use swelkie_text::mistake::Mistake;
 
 /// A table of the file whose keys are known.
 pub(super) struct KnownTable<'v> {

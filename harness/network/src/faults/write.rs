@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use swelkie_text::units::exact_duration;
+use swelkie_protocol::units::exact_duration;
 
 use super::describe::members;
 use super::kinds::{FaultEffect, FaultKind};

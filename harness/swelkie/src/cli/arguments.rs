@@ -6,19 +6,19 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::options::{Concurrency, Options, Target, TopologyChoice};
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::transactions::Model;
 use swelkie_engine::{EngineOptions, Rate};
 use swelkie_network::Latency;
-use swelkie_nodes::strategy::{Priority, Sensitivity};
-use swelkie_text::units::{exact_duration, exact_size, parse_size};
+use swelkie_protocol::units::{exact_duration, exact_size, parse_size};
+use swelkie_protocol::{Priority, Sensitivity};
 
 use super::carried::Carried;
 use super::lists;
 use super::values::{self, Program, Word};
+use crate::options::{Concurrency, Options, Target, TopologyChoice};
 
 /// A default of the library, as one writes it.
 fn default<T: Display>(value: impl FnOnce(Options) -> T) -> String {

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use crate::options::Options;
-use swelkie_text::{excerpt, grouped};
+use swelkie_protocol::text::{excerpt, grouped};
 
 use super::arguments::TestArguments;
 use super::{Failure, print, screen};
+use crate::options::Options;
 
 /// Shown under `swelkie audit --help`.
 pub const EXAMPLES: &str = "\

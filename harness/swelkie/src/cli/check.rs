@@ -8,10 +8,10 @@ use clap::Args;
 use swelkie_checkers::Validity;
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
-use swelkie_record::archive::Archive;
-use swelkie_record::histories::{self, InitialValue};
-use swelkie_record::report::CheckerOptions;
-use swelkie_views::summary;
+use swelkie_report::summary;
+use swelkie_store::archive::Archive;
+use swelkie_store::histories::{self, InitialValue};
+use swelkie_store::report::CheckerOptions;
 use swelkie_workloads::registry::{self, Options};
 
 use super::arguments::DuplicateRule;

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use swelkie_record::archive::Archive;
-use swelkie_text::units::parse_fraction;
-use swelkie_views::diff::{compare, page};
-use swelkie_views::show::Screen;
+use swelkie_protocol::units::parse_fraction;
+use swelkie_report::diff::{compare, page};
+use swelkie_report::show::Screen;
+use swelkie_store::archive::Archive;
 
 use super::{Failure, print, runs, screen};
 

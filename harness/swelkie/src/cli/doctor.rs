@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::options::{Binary, Options, Target};
 use crate::run::RunError;
-use swelkie_record::report::Level;
+use swelkie_store::report::Level;
 
 use super::{Failure, print, screen};
 

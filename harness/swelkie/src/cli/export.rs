@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use swelkie_record::archive::RunState;
-use swelkie_text::units::exact_duration;
-use swelkie_views::export::{self, ExportSource, csv::Series};
+use swelkie_protocol::units::exact_duration;
+use swelkie_report::export::{self, ExportSource, csv::Series};
+use swelkie_store::archive::RunState;
 
 use super::runs::{self, RunChoice};
 use super::{Failure, print, screen, values};
@@ -244,5 +244,5 @@ fn is_stdout(common: &Common) -> bool {
 }
 
 fn warn(text: &str) {
-    anstream::eprintln!("warning: {}", swelkie_text::printable(text));
+    anstream::eprintln!("warning: {}", swelkie_protocol::text::printable(text));
 }

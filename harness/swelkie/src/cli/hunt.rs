@@ -6,17 +6,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::hunt::{Hunt, hunt};
-use crate::options::Options;
-use crate::run::RunError;
-use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker};
-use crate::suite::{self, Seeds, file};
 use clap::Args;
-use swelkie_nodes::Seed;
-use swelkie_text::units::{percent, short_duration};
-use swelkie_text::{counted, grouped};
-use swelkie_views::hunt::{HuntFinding, Overview};
-use swelkie_views::summary::{SummaryWriter, safe};
+use swelkie_protocol::Seed;
+use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::units::{percent, short_duration};
+use swelkie_report::hunt::{HuntFinding, Overview};
+use swelkie_report::summary::{SummaryWriter, safe};
 
 use super::progress::ProgressLine;
 use super::shrink::{Smallest, play};
@@ -24,6 +19,11 @@ use super::signals::Signals;
 use super::suite::{OptionKeys, Setting, merged, without_default};
 use super::test::drawn_seed;
 use super::{Failure, arguments, cores, print, screen, values};
+use crate::hunt::{Hunt, hunt};
+use crate::options::Options;
+use crate::run::RunError;
+use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker};
+use crate::suite::{self, Seeds, file};
 
 /// Shown under `swelkie hunt --help`.
 pub const EXAMPLES: &str = "\

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use swelkie_network::faults::FaultKind;
 use swelkie_nodes::registry as nodes;
-use swelkie_text::hint;
+use swelkie_protocol::text::hint;
 use swelkie_workloads::registry as workloads;
 
 /// Every workload and what it demands.

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use clap::Args;
-use swelkie_record::archive::{self, RunState, StoredRun};
-use swelkie_views::listing::{RunRow, table};
+use swelkie_report::listing::{RunRow, table};
+use swelkie_store::archive::{self, RunState, StoredRun};
 
 use super::{Failure, lists, print, screen};
 
@@ -90,7 +90,7 @@ pub fn run(arguments: &LsArguments) -> Result<u8, Failure> {
         );
         print(&match screen::takes_unicode() {
             true => text,
-            false => swelkie_views::show::ascii(&text),
+            false => swelkie_report::show::ascii(&text),
         })?;
     }
     Ok(0)

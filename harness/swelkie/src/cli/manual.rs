@@ -35,7 +35,7 @@ fn find(program: &clap::Command, name: &str) -> Result<clap::Command, Failure> {
             .get_subcommands()
             .map(clap::Command::get_name)
             .collect();
-        let shown = swelkie_text::excerpt(name.as_bytes(), 40);
+        let shown = swelkie_protocol::text::excerpt(name.as_bytes(), 40);
         Failure::Usage(format!(
             "there is no command `{shown}`; there are {}",
             names.join(", ")

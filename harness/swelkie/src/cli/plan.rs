@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use swelkie_protocol::text::{counted, three_digits};
+use swelkie_protocol::units::exact_duration;
+use swelkie_report::summary::{SummaryWriter, safe};
+
 use crate::plan::Plan;
-use swelkie_text::units::exact_duration;
-use swelkie_text::{counted, three_digits};
-use swelkie_views::summary::{SummaryWriter, safe};
 
 /// So many nodes are shown with their neighbours.
 const NEIGHBOURHOODS: usize = 25;

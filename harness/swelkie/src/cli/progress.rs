@@ -5,14 +5,14 @@ mod suite;
 
 use std::time::Duration;
 
-use crate::plan::Plan;
-use crate::run::Watcher;
 use swelkie_engine::Progress;
-use swelkie_nodes::Time;
-use swelkie_record::report::PlanSummary;
-use swelkie_text::units::{exact_duration, short_duration};
+use swelkie_protocol::Time;
+use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_store::report::PlanSummary;
 
 use super::signals::Signals;
+use crate::plan::Plan;
+use crate::run::Watcher;
 
 pub use line::ProgressLine;
 pub use suite::SuiteProgress;
@@ -71,7 +71,7 @@ fn opening(plan: &PlanSummary) -> String {
     } else {
         ""
     };
-    let target = swelkie_text::excerpt(plan.target.as_bytes(), 80);
+    let target = swelkie_protocol::text::excerpt(plan.target.as_bytes(), 80);
     format!(
         "{} on {nodes} of {target}, {limit}{mode}, seed {}",
         plan.workload, plan.seed

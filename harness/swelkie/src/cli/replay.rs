@@ -8,16 +8,16 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::options::{Binary, Options, Target};
-use crate::replay::{self, RecordedInput};
 use clap::{Args, Parser as _};
 use serde::Deserialize;
 use swelkie_drivers::programs::{DATA, SEED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
-use swelkie_nodes::NodeId;
-use swelkie_text::excerpt;
+use swelkie_protocol::NodeId;
+use swelkie_protocol::text::excerpt;
 
 use super::{Cli, Failure, screen};
+use crate::options::{Binary, Options, Target};
+use crate::replay::{self, RecordedInput};
 
 /// Shown under `swelkie replay --help`.
 pub const EXAMPLES: &str = "\
@@ -237,7 +237,7 @@ fn surround(
     arguments: &ReplayArguments,
 ) -> Result<(), Failure> {
     let data = std::path::absolute(arguments.run.join("replay").join(&arguments.node))?;
-    match swelkie_record::store::remove_tree(&data) {
+    match swelkie_store::store::remove_tree(&data) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
         _ => fs::create_dir_all(&data)?,
     }

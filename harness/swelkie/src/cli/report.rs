@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use swelkie_record::archive::Window;
-use swelkie_text::units::{short_duration, short_size};
-use swelkie_views::page::{self, PageOptions};
+use swelkie_protocol::units::{short_duration, short_size};
+use swelkie_report::page::{self, PageOptions};
+use swelkie_store::archive::Window;
 
 use super::runs::{self, RunChoice};
 use super::{Failure, print, screen, values};
@@ -61,7 +61,7 @@ pub fn run(arguments: &ReportArguments) -> Result<u8, Failure> {
     });
     written.map_err(|error| Failure::Usage(format!("{error}; --out names another place")))?;
     for sentence in &page.left_out {
-        anstream::eprintln!("note: {}", swelkie_text::printable(sentence));
+        anstream::eprintln!("note: {}", swelkie_protocol::text::printable(sentence));
     }
     print(&format!(
         "{}  ({}, {} messages, {})\n",

@@ -7,8 +7,8 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use swelkie_views::ci::{self, Attached, Case, Fold, Host, Results, SUMMARY_LIMIT, Status};
-use swelkie_views::warnings::Warnings;
+use swelkie_report::ci::{self, Attached, Case, Fold, Host, Results, SUMMARY_LIMIT, Status};
+use swelkie_report::warnings::Warnings;
 
 use super::arguments::{CiOutput, CiRule};
 use super::{Failure, print, screen};

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::input::InputFile;
-use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
 use swelkie_engine::Recovery;
 use swelkie_network::{Latency, LatencyShape, node_names};
-use swelkie_nodes::Seed;
-use swelkie_text::units::Unit;
+use swelkie_protocol::Seed;
+use swelkie_protocol::units::Unit;
 use swelkie_workloads::KeyRange;
 use swelkie_workloads::registry::TransactionOptions;
 
 use super::arguments::{DuplicateRule, NetworkArguments, TestArguments, TraceRule};
 use super::{Failure, lists, values};
+use crate::input::InputFile;
+use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
 
 impl TestArguments {
     /// The options of a run with this seed; `command` is what runs it again.
@@ -195,7 +195,7 @@ fn check_owners(programs: &BTreeMap<String, PathBuf>, nodes: &[String]) -> Resul
     let Some((owner, path)) = programs.iter().find(|(owner, _)| !nodes.contains(owner)) else {
         return Ok(());
     };
-    let shown = swelkie_text::excerpt(owner.as_bytes(), 40);
+    let shown = swelkie_protocol::text::excerpt(owner.as_bytes(), 40);
     let path = path.display();
     let some: Vec<&str> = nodes.iter().take(8).map(String::as_str).collect();
     let more = if nodes.len() > some.len() {

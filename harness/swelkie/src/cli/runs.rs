@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use swelkie_record::archive::{self, Archive};
+use swelkie_store::archive::{self, Archive};
 
 use super::{Failure, screen};
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use indicatif::{ProgressBar, ProgressStyle};
-use swelkie_views::summary::SummaryWriter;
+use swelkie_report::summary::SummaryWriter;
 
 use super::{Color, Failure};
 
@@ -52,7 +52,7 @@ pub fn complain(failure: &Failure) {
 
 /// Says what did not succeed and changes nothing.
 pub fn warn(text: &str) {
-    let text = swelkie_text::printable(text);
+    let text = swelkie_protocol::text::printable(text);
     let yellow = AnsiColor::Yellow.on_default();
     anstream::eprintln!("{} {text}", painted("warning:", yellow));
 }
@@ -60,7 +60,7 @@ pub fn warn(text: &str) {
 /// Prints warnings that may contain text from nodes to stderr.
 pub fn warn_all(warnings: &[String]) {
     for warning in warnings {
-        warn(&swelkie_views::summary::safe(warning));
+        warn(&swelkie_report::summary::safe(warning));
     }
 }
 
@@ -70,7 +70,7 @@ fn painted(text: impl Display, style: Style) -> String {
 
 /// A name that a user or a node wrote, safe to show.
 pub fn name(text: &str) -> String {
-    swelkie_text::excerpt(text.as_bytes(), 64)
+    swelkie_protocol::text::excerpt(text.as_bytes(), 64)
 }
 
 /// Opens a file in a browser. That goes on by itself.

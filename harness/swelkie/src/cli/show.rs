@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use swelkie_record::archive::Archive;
-use swelkie_text::units::{Unit, parse_duration};
-use swelkie_views::show::following::{self, Following};
-use swelkie_views::show::moment::{self, LogWindow, Window};
-use swelkie_views::show::{self, Screen, figures};
+use swelkie_protocol::units::{Unit, parse_duration};
+use swelkie_report::show::following::{self, Following};
+use swelkie_report::show::moment::{self, LogWindow, Window};
+use swelkie_report::show::{self, Screen, figures};
+use swelkie_store::archive::Archive;
 
 use super::runs::RunChoice;
 use super::{Failure, print, screen};
@@ -121,7 +121,7 @@ fn chosen_figures(
             "none of the {} figures fits `{}`; `{} --figures` lists them",
             all.0.len(),
             screen::name(pattern),
-            swelkie_views::shell::for_run("show", &archive.directory)
+            swelkie_report::shell::for_run("show", &archive.directory)
         )));
     }
     match arguments.json {

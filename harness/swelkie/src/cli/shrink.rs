@@ -6,23 +6,23 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::input::InputFile;
-use crate::run::RunError;
-use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker, reasons};
 use clap::{Args, Parser as _};
 use swelkie_engine::Rate;
 use swelkie_network::node_names;
-use swelkie_nodes::Seed;
-use swelkie_record::archive::Archive;
-use swelkie_record::report::Report;
-use swelkie_text::counted;
-use swelkie_text::units::exact_duration;
+use swelkie_protocol::Seed;
+use swelkie_protocol::text::counted;
+use swelkie_protocol::units::exact_duration;
+use swelkie_store::archive::Archive;
+use swelkie_store::report::Report;
 
 use super::progress::ProgressLine;
 use super::runs::{self, RunChoice};
 use super::signals::Signals;
 use super::suite::{OptionKeys, Setting, again, merged};
 use super::{Cli, Command, Failure, carry_out, cores, print, values};
+use crate::input::InputFile;
+use crate::run::RunError;
+use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker, reasons};
 
 /// Shown under `swelkie shrink --help`.
 pub const EXAMPLES: &str = "\

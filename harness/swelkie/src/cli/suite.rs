@@ -158,7 +158,7 @@ fn plan(rung: &Rung) -> Result<Plan, Failure> {
 }
 
 fn shown(time: Duration) -> String {
-    swelkie_text::units::exact_duration(time)
+    swelkie_protocol::units::exact_duration(time)
 }
 
 /// `20 runs, seeds 1…20`

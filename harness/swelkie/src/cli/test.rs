@@ -5,10 +5,10 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 
 use crate::plan::Plan;
-use swelkie_record::report::Report;
-use swelkie_views::ci::{self, Case};
-use swelkie_views::summary::on_screen;
-use swelkie_views::warnings::Warnings;
+use swelkie_report::ci::{self, Case};
+use swelkie_report::summary::on_screen;
+use swelkie_report::warnings::Warnings;
+use swelkie_store::report::Report;
 
 use super::arguments::TestArguments;
 use super::progress::Screen;

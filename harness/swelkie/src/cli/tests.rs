@@ -5,15 +5,15 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::options::{Concurrency, Options, Target, TopologyChoice};
 use clap::{CommandFactory as _, Parser as _};
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
-use swelkie_nodes::strategy::{Priority, Sensitivity};
+use swelkie_protocol::{Priority, Sensitivity};
 use swelkie_workloads::topology;
 
 use super::{Cli, Command};
+use crate::options::{Concurrency, Options, Target, TopologyChoice};
 
 fn words(line: &str) -> Vec<OsString> {
     let words = shlex::split(line).expect("quotes are closed");

@@ -7,15 +7,16 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::input::InputFile;
-use crate::options::{Concurrency, TopologyChoice};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use swelkie_checkers::transactions::{Model, Unknown};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
-use swelkie_nodes::strategy::{Priority, Sensitivity};
-use swelkie_text::units::{Unit, UnitError, parse_duration};
+use swelkie_protocol::units::{Unit, UnitError, parse_duration};
+use swelkie_protocol::{Priority, Sensitivity};
 use swelkie_workloads::topology::{self, Shape};
+
+use crate::input::InputFile;
+use crate::options::{Concurrency, TopologyChoice};
 
 /// More would not fit a run: names, links and descriptors are per node.
 const MOST_NODES: usize = 100_000;

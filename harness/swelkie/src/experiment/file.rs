@@ -10,9 +10,9 @@ use std::path::Path;
 use swelkie_lab::cell::{Cell, Expectation, Unfit};
 use swelkie_lab::estimate::ExpectedValue;
 use swelkie_lab::threshold::Search;
-use swelkie_nodes::Seed;
-use swelkie_text::mistake::{Mistake, Source};
-use swelkie_text::toml::{Item, Spanned, TomlReader};
+use swelkie_protocol::Seed;
+use swelkie_protocol::text::mistake::{Mistake, Source};
+use swelkie_protocol::text::toml::{Item, Spanned, TomlReader};
 
 use super::Experiment;
 use super::matrix::{Combination, Values, combinations};

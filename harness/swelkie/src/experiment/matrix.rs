@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_text::toml::Spanned;
+use swelkie_protocol::text::toml::Spanned;
 
 /// One value or several, as text, each with its place in a file.
 pub type Values = Vec<Spanned<String>>;

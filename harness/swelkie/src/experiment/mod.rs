@@ -24,7 +24,7 @@ use std::path::Path;
 
 use swelkie_lab::cell::Cell;
 use swelkie_lab::threshold::Search;
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 pub use file::Block;
 pub use matrix::Values;

@@ -13,9 +13,9 @@ use std::path::Path;
 
 use swelkie_lab::cell::{Cell, Unfit};
 use swelkie_lab::threshold::{Ladder, Search, least_trials, usual_trials};
-use swelkie_text::mistake::Mistake;
-use swelkie_text::toml::{Item, Spanned, TomlReader};
-use swelkie_text::units::parse_fraction;
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::text::toml::{Item, Spanned, TomlReader};
+use swelkie_protocol::units::parse_fraction;
 
 use super::file::{Block, Refusal, expected};
 use super::matrix::{Combination, Values, combinations};

@@ -13,7 +13,6 @@ use std::fmt;
 use std::str::FromStr;
 
 use swelkie_lab::cell::Cell;
-use swelkie_text::Arrange as _;
 
 /// A part of an experiment: number `part` of `of`, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +43,7 @@ impl Shard {
     pub fn deal(cells: &[Cell], of: usize) -> Vec<Shard> {
         let mut turns: Vec<usize> = (0..cells.len()).collect();
         let cost = |cell: &Cell| u64::from(cell.nodes) * u64::from(cell.broadcasts);
-        turns.arrange_by_key(|&at| std::cmp::Reverse(cost(&cells[at])));
+        turns.sort_by_key(|&at| std::cmp::Reverse(cost(&cells[at])));
         let mut dealt = vec![Shard { of, part: 1 }; cells.len()];
         for (turn, at) in turns.into_iter().enumerate() {
             let place = turn % of;

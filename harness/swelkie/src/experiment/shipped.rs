@@ -1,6 +1,6 @@
 //! The experiments that come with Swelkie: the files under `harness/swelkie/experiments/`.
 
-use swelkie_text::unknown;
+use swelkie_protocol::text::unknown;
 
 use super::Experiment;
 

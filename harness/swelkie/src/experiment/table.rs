@@ -50,7 +50,9 @@ pub struct Table {
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let rows = [std::slice::from_ref(&self.heads), &self.rows].concat();
-        f.write_str(&swelkie_text::table::ruled(&rows, &|at| at < self.texts))
+        f.write_str(&swelkie_protocol::text::table::ruled(&rows, &|at| {
+            at < self.texts
+        }))
     }
 }
 

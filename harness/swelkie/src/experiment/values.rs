@@ -8,11 +8,10 @@ use std::time::Duration;
 use swelkie_lab::cell::{Cell, CellTopology, Unfit, names};
 use swelkie_lab::{Neighbourhoods, Origin};
 use swelkie_network::{Latency, faults};
-use swelkie_nodes::Seed;
-use swelkie_nodes::strategy::Peer;
-use swelkie_text::units::{
+use swelkie_protocol::units::{
     Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
 };
+use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::{self, Topology, TopologyError};
 
 use super::matrix::{Combination, filled};

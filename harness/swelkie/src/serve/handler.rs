@@ -18,15 +18,15 @@ use std::time::SystemTime;
 
 use hyper::StatusCode;
 use percent_encoding::percent_decode_str;
-use swelkie_record::archive::{self, StoredRun, Window};
-use swelkie_text::units::{Unit, parse_duration};
+use swelkie_protocol::units::{Unit, parse_duration};
+use swelkie_report::listing::RunRow;
+use swelkie_report::page::{self, PageOptions};
+use swelkie_report::show::{self, Screen};
+use swelkie_store::archive::{self, StoredRun, Window};
 
 use super::answer::{Answer, HTML, Problem, ResponseBody, TEXT, answer, shown};
 use super::files::{self, ServedFiles};
 use super::{guard, pages};
-use swelkie_views::listing::RunRow;
-use swelkie_views::page::{self, PageOptions};
-use swelkie_views::show::{self, Screen};
 
 /// So many runs are on a page.
 const RUNS: usize = 100;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use swelkie_checkers::{Figure, Validity};
-use swelkie_record::report::{OffenceReport, Report};
-use swelkie_views::warnings::Warnings;
+use swelkie_report::warnings::Warnings;
+use swelkie_store::report::{OffenceReport, Report};
 
 use super::Rung;
 use super::worst::watched;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_views::ci;
+use swelkie_report::ci;
 
 use super::{Case, End, Rung};
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use swelkie_text::units::exact_duration;
+use swelkie_protocol::units::exact_duration;
 
 use super::{Rung, SuiteLimits};
 

@@ -11,8 +11,8 @@ use std::io;
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
 use swelkie_nodes::registry::{self, Promises};
-use swelkie_text::three_digits;
-use swelkie_views::summary::style::SummaryWriter;
+use swelkie_protocol::text::three_digits;
+use swelkie_report::summary::style::SummaryWriter;
 
 use super::table::{RungRow, failures, warnings};
 use super::{Case, Rung};

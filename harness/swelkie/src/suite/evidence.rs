@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
-use swelkie_views::warnings::Warnings;
+use swelkie_report::warnings::Warnings;
 
 use super::{Case, End, Rung, seed_list};
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 use swelkie_checkers::Validity;
-use swelkie_record::report::Report;
+use swelkie_store::report::Report;
 
 /// What is expected of every run of a rung.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

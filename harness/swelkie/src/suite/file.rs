@@ -23,10 +23,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_text::mistake::{Mistake, Source};
-use swelkie_text::toml::{DeTable, DeValue, Item, Spanned, TomlReader, unknown_key, whole};
-use swelkie_text::units::{Unit, parse_duration};
-use swelkie_text::{closest, either};
+use swelkie_protocol::text::mistake::{Mistake, Source};
+use swelkie_protocol::text::toml::{
+    DeTable, DeValue, Item, Spanned, TomlReader, unknown_key, whole,
+};
+use swelkie_protocol::text::{closest, either};
+use swelkie_protocol::units::{Unit, parse_duration};
 
 use super::{Expectation, Seeds};
 

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use swelkie_lab::interval::{Confidence, Interval, Proportion};
-use swelkie_text::units::{percent, short_duration};
-use swelkie_text::{counted, grouped};
-use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
-use swelkie_views::summary::{self, shown, summary};
+use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::units::{percent, short_duration};
+use swelkie_report::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
+use swelkie_report::summary::{self, shown, summary};
 
 use super::{Case, Counts, Rung, evidence, seed_list, warnings, worst};
 

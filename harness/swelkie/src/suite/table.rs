@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use swelkie_text::units::short_duration;
-use swelkie_text::{counted, excerpt, grouped};
-use swelkie_views::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
-use swelkie_views::summary::{self, shown};
+use swelkie_protocol::text::{counted, excerpt, grouped};
+use swelkie_protocol::units::short_duration;
+use swelkie_report::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
+use swelkie_report::summary::{self, shown};
 
 use super::{Case, Counts, Rung, Worst, evidence, named_warnings, seed_list, worst};
 

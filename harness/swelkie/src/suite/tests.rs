@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_views::summary::SummaryWriter;
+use swelkie_report::summary::SummaryWriter;
 
 use super::*;
 use crate::options::{Keep, Target};
@@ -196,7 +196,7 @@ fn a_broken_node_that_is_caught_passes_and_one_that_is_not_fails() {
         let cases = play(std::slice::from_ref(&rung), &limits(1), &mut ());
         assert_eq!(exit_status(&cases, None), status, "{builtin}, {rung:?}");
         let told = results("s", &[rung], &cases);
-        let failed = told.count(swelkie_views::ci::Status::Failed);
+        let failed = told.count(swelkie_report::ci::Status::Failed);
         assert_eq!(failed, usize::from(status), "{told:?}");
     }
 }

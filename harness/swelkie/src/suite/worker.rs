@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
-use swelkie_nodes::{Seed, Time};
-use swelkie_record::report::Report;
-use swelkie_text::panic_message;
-use swelkie_text::units::short_duration;
+use swelkie_protocol::text::panic_message;
+use swelkie_protocol::units::short_duration;
+use swelkie_protocol::{Seed, Time};
+use swelkie_store::report::Report;
 
 use super::clock::{Cancellation, used_up};
 use super::queue::{Job, RunQueue};

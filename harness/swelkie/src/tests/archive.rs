@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use swelkie_network::Latency;
-use swelkie_nodes::Time;
-use swelkie_record::archive::*;
-use swelkie_record::propagation::Follow;
-use swelkie_record::report::Report;
+use swelkie_protocol::Time;
+use swelkie_store::archive::*;
+use swelkie_store::propagation::Follow;
+use swelkie_store::report::Report;
 
 use crate::options::{Options, Target};
 

@@ -6,8 +6,9 @@ use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, Input};
 use swelkie_network::Latency;
-use swelkie_nodes::{NodeId, Time, registry};
-use swelkie_record::judge::{JournalFacts, Judgement, judge};
+use swelkie_nodes::registry;
+use swelkie_protocol::{NodeId, Time};
+use swelkie_store::judge::{JournalFacts, Judgement, judge};
 
 use crate::options::{Options, Target};
 

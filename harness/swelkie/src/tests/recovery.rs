@@ -8,8 +8,9 @@ use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, FinishedRun, Rate};
 use swelkie_network::{Latency, node_names};
-use swelkie_nodes::{Context, Message, Node, NodeId, Seed, Time};
-use swelkie_record::judge::{Demands, JournalFacts, judge};
+use swelkie_nodes::{Context, Node};
+use swelkie_protocol::{Message, NodeId, Seed, Time};
+use swelkie_store::judge::{Demands, JournalFacts, judge};
 
 use crate::options::{Options, Target};
 

@@ -8,8 +8,9 @@ use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Ended, Engine, FinishedRun};
 use swelkie_network::{Latency, LatencyShape, node_names};
-use swelkie_nodes::{Body, Context, Message, Node, NodeId, Seed, Timer};
-use swelkie_record::judge::{Demands, JournalFacts, judge};
+use swelkie_nodes::{Context, Node, Timer};
+use swelkie_protocol::{Body, Message, NodeId, Seed};
+use swelkie_store::judge::{Demands, JournalFacts, judge};
 
 use crate::options::{Options, Target};
 use crate::plan::Plan;

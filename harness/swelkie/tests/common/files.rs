@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use swelkie_network::faults::{self, Participants, Schedule};
-use swelkie_nodes::{NodeId, Seed};
+use swelkie_protocol::{NodeId, Seed};
 
 /// The client that speaks `init` and `topology`.
 pub const CONTROL: &str = "c0";

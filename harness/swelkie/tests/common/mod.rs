@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use swelkie::options::{Binary, Options, Target};
 use swelkie_network::node_names;
-use swelkie_record::report::Report;
+use swelkie_store::report::Report;
 
 /// A run that keeps its files in a temporary directory.
 pub struct Run {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie_engine::{Input, Output};
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::script::*;
 

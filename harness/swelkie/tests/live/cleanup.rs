@@ -12,7 +12,7 @@ use std::time::Duration;
 use swelkie_drivers::live;
 use swelkie_drivers::programs::Hooks;
 use swelkie_engine::Input;
-use swelkie_nodes::Time;
+use swelkie_protocol::Time;
 
 use super::script::*;
 use crate::common::{bounded, eventually};
@@ -64,7 +64,7 @@ fn a_harness() {
         tick: &mut tick,
         stderr: None,
     };
-    let result = live::run_core(&mut scripted(numbers), &settings, hooks);
+    let result = live::run(&mut scripted(numbers), &settings, hooks);
     if let Err(error) = result {
         fs::write(dir.join("error"), error.to_string()).unwrap();
     }
@@ -209,7 +209,7 @@ fn nodes_that_end_at_the_end_of_their_stdin_are_not_waited_for() {
             tick: &mut tick,
             stderr: None,
         };
-        let report = live::run_core(&mut core, &settings, hooks).unwrap();
+        let report = live::run(&mut core, &settings, hooks).unwrap();
         assert_eq!(report.survivors, Vec::<usize>::new());
         last - report.finished
     });

@@ -142,7 +142,7 @@ fn stderr_is_logged_its_end_is_evidence_and_its_lines_reach_the_hook() {
         tick: &mut |_, _| Ok(()),
         stderr: Some(&mut stderr),
     };
-    live::run_core(&mut core, &settings, hooks).unwrap();
+    live::run(&mut core, &settings, hooks).unwrap();
     let Some((_, Input::Exited { stderr_tail, .. })) = core.engine.log.last() else {
         panic!("{:?}", core.engine.log);
     };
@@ -178,7 +178,7 @@ fn a_node_finds_its_directory_its_name_and_its_seed_and_nothing_of_the_superviso
         assert_eq!(std::path::Path::new(place).canonicalize().unwrap(), data);
     }
     assert_eq!(words[4..6], ["n0 0", "unset v"]);
-    let seed = programs::node_seed(swelkie_nodes::Seed(7), &"n0".into(), 0);
+    let seed = programs::node_seed(swelkie_protocol::Seed(7), &"n0".into(), 0);
     assert_eq!(words[6], seed.0.to_string());
     // Another test may have raised this process's own limit by now: the node's is the lower one.
     let limit: u64 = String::from_utf8(limit.stdout)

@@ -11,7 +11,7 @@ use swelkie_drivers::programs::{
     Hooks, NodeCommand, NodeSettings, ProgramSettings, resolve_program,
 };
 use swelkie_engine::{Exit, Input, Output};
-use swelkie_nodes::{Body, NodeId, Seed, Time};
+use swelkie_protocol::{Body, NodeId, Seed, Time};
 
 /// No test takes this long unless the driver hangs.
 const BOUND: Duration = Duration::from_secs(60);
@@ -235,7 +235,7 @@ pub fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
         tick: &mut tick,
         stderr: None,
     };
-    let report = live::run_core(&mut core, &settings, hooks).unwrap();
+    let report = live::run(&mut core, &settings, hooks).unwrap();
     Outcome {
         gone,
         log: core.engine.log,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie_engine::FaultRecord;
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use super::{SEED, carry_out, simulated};
 use crate::common::Run;

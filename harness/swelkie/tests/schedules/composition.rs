@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_views::summary::summary;
+use swelkie_report::summary::summary;
 
 use super::{LATENCY, carry_out, fault, inits, simulated};
 use crate::common::story;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_network::Latency;
-use swelkie_nodes::Seed;
-use swelkie_record::report::Report;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
 
 use crate::common::Run;
 use crate::common::files::{CONTROL, Files};

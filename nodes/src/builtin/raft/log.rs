@@ -4,9 +4,9 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_protocol::NodeId;
 
 use crate::node::Context;
-use crate::protocol::NodeId;
 
 /// What a client asked for, at its place in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -27,11 +27,11 @@ use rand::RngExt as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Time};
 
 use self::log::{Ballot, Entry, Log};
 use super::registers::{Registers, refusal};
-use crate::node::{Context, Node, Time, Timer};
-use crate::protocol::{Body, ErrorCode, Message, NodeId};
+use crate::node::{Context, Node, Timer};
 use crate::requests;
 
 /// Heartbeats in the shortest time that followers wait for one.

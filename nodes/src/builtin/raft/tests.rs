@@ -1,5 +1,6 @@
+use swelkie_protocol::Seed;
+
 use super::*;
-use crate::rng::Seed;
 use crate::testing::Bench;
 
 fn node() -> Raft {

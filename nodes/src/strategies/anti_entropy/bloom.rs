@@ -215,8 +215,8 @@ impl Digest for Bloom {
 mod tests {
     use super::super::net::Net;
     use super::*;
-    use crate::rng::Seed;
     use crate::strategy::Peer;
+    use swelkie_protocol::Seed;
 
     fn keyed(range: std::ops::Range<u32>) -> Vec<(u64, Rumor)> {
         range

@@ -2,7 +2,6 @@
 
 /// A bijection of 64 bits under which close numbers end far apart: the finalizer of
 /// SplitMix64 (Steele, Lea, Flood, OOPSLA 2014).
-#[inline]
 pub(super) fn mix(number: u64) -> u64 {
     let mut mixed = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -11,7 +10,6 @@ pub(super) fn mix(number: u64) -> u64 {
 }
 
 /// What a key adds to the hash of a set that it is in.
-#[inline]
 pub(super) fn weight(key: u64) -> u64 {
     mix(key ^ 0x5377_656c_6b69_6521)
 }
@@ -29,7 +27,6 @@ pub struct Summary {
 
 impl Summary {
     /// One more key, which was not in it.
-    #[inline]
     pub fn insert(&mut self, key: u64) {
         self.hash = self.hash.wrapping_add(weight(key));
         self.count += 1;

@@ -116,7 +116,6 @@ impl Merkle {
     }
 
     /// What is in a part, by hashed key.
-    #[inline]
     fn within(&self, level: u32, which: u64) -> impl Iterator<Item = (u64, Rumor)> {
         // A peer's tree may be deeper or flatter: the part is some of one leaf, or whole leaves.
         let deeper = BITS * level.saturating_sub(self.depth());
@@ -127,7 +126,6 @@ impl Merkle {
     }
 
     /// The hash of a part.
-    #[inline]
     fn hash(&self, level: u32, part: u64) -> u64 {
         match level
             .checked_sub(1)

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use swelkie_protocol::{Rng, Seed, Time};
+
 use super::{Config, Digest, Entropy, Message};
-use crate::node::{Clocks, Time};
+use crate::node::Clocks;
 use crate::registry;
-use crate::rng::{Rng, Seed};
 use crate::strategy::{
     Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
     Strategy, Surroundings, Tag, Wire, Writer,

@@ -1,11 +1,11 @@
 //! What all anti-entropy strategies have in common, and how their digests compare.
 
 use rand::RngExt as _;
+use swelkie_protocol::Seed;
 
 use super::net::Net;
 use super::{Bloom, Digest, Entropy, FullSet, Iblt, Merkle, Message, Scuttlebutt, SetHash};
 use crate::registry;
-use crate::rng::Seed;
 use crate::strategy::probe::Probe;
 use crate::strategy::{Peer, Rumor, Strategy, StrategyNode};
 use crate::testing::{Cluster, line};

@@ -56,9 +56,9 @@ mod tests {
 
     use super::super::replica::Pace;
     use super::*;
-    use crate::rng::Seed;
     use crate::strategy::StrategyNode;
     use crate::testing::{Bench, Cluster};
+    use swelkie_protocol::Seed;
 
     fn node() -> StrategyNode<GSet> {
         let interval = Duration::from_millis(100);

@@ -101,9 +101,9 @@ impl Strategy for OwnFile {
 mod tests {
     use super::*;
     use crate::registry;
-    use crate::rng::Seed;
     use crate::strategy::StrategyNode;
     use crate::testing::{Bench, Cluster, line};
+    use swelkie_protocol::Seed;
 
     const TOPOLOGY: &str = r#"{"type":"topology","topology":{"n1":["n2","n3"]},"msg_id":1}"#;
 

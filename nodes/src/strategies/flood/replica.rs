@@ -22,7 +22,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::parameters::{Kind, Parameter, Settings};
 use crate::strategy::{
     About, Context, Neighbours, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer,

@@ -55,11 +55,11 @@ mod tests {
 
     use super::super::replica::{Pace, ReplicaMessage};
     use super::*;
-    use crate::node::Time;
-    use crate::rng::Seed;
     use crate::strategy::probe::Probe;
     use crate::strategy::{Peer, Rumor, Strategy, StrategyNode};
     use crate::testing::{Bench, Cluster, line};
+    use swelkie_protocol::Seed;
+    use swelkie_protocol::Time;
 
     const TOPOLOGY: &str = r#"{"type":"topology","topology":{"n1":["n2","n3"]},"msg_id":1}"#;
 

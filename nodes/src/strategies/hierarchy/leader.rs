@@ -59,7 +59,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
-use super::organisation::{HierarchyShape, Organisation, Unit};
+use swelkie_protocol::hierarchy::{HierarchyShape, Organisation, Unit};
+
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Priority, Rumor, Strategy, Tag};
 use care::arm;

@@ -4,7 +4,5 @@
 //! - [`leader`]: news goes up through the leaders and down again, no further than it may.
 
 pub mod leader;
-pub mod organisation;
 
 pub use leader::Leader;
-pub use organisation::{HierarchyShape, Organisation, Unit};

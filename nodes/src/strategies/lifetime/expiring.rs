@@ -28,7 +28,8 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
 
@@ -238,10 +239,10 @@ fn aging(alive: &[Alive], cx: &Context<Expiring>) -> Aging {
 mod tests {
     use super::*;
     use crate::registry;
-    use crate::rng::Seed;
     use crate::strategy::crowd::TestCluster;
     use crate::strategy::probe::Probe;
     use crate::testing::{Cluster, line};
+    use swelkie_protocol::Seed;
 
     fn said(rumors: &[u32], ages: &[u64]) -> Aging {
         Aging {

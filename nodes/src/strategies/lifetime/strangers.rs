@@ -237,11 +237,11 @@ fn stranger(cx: &mut Context<Strangers>) -> Option<Peer> {
 mod tests {
     use super::*;
     use crate::registry;
-    use crate::rng::Seed;
     use crate::strategy::Names as _;
     use crate::strategy::crowd::{LATENCY, Mean, TestCluster};
     use crate::strategy::probe::Probe;
     use crate::testing::{Cluster, line};
+    use swelkie_protocol::Seed;
 
     fn news(rumors: &[u32], wanted: &[u64]) -> Message {
         Message::News {

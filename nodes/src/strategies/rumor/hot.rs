@@ -1,9 +1,9 @@
 //! The rumors that a node is keen on, each with a counter of its own.
 
 use rand::RngExt as _;
+use swelkie_protocol::Rng;
 
 use super::config::Config;
-use crate::rng::Rng;
 use crate::strategy::Rumor;
 
 /// A node's hot rumors, by number.
@@ -42,7 +42,6 @@ impl HotList {
     }
 
     /// From now on this rumor, learnt in this cycle, is hot.
-    #[inline]
     pub fn add(&mut self, rumor: Rumor, learnt: u64) {
         if let Err(at) = self.position(rumor) {
             let hot = Hot {
@@ -57,14 +56,12 @@ impl HotList {
 
     /// Whether a rumor was learnt in this cycle: what is no longer hot was not, since
     /// interest is lost at the end of a cycle in which it was passed on.
-    #[inline]
     pub fn is_new(&self, rumor: Rumor, cycle: u64) -> bool {
         self.position(rumor)
             .is_ok_and(|at| self.0[at].learnt >= cycle)
     }
 
     /// What is to be told in a call: what was known when the cycle began.
-    #[inline]
     pub fn call(&mut self, cycle: u64) -> Vec<Rumor> {
         self.ripe(cycle, |hot| {
             hot.tally.called = true;
@@ -91,7 +88,6 @@ impl HotList {
     }
 
     /// Somebody said what passing a rumor on was good for.
-    #[inline]
     pub fn note(&mut self, rumor: Rumor, outcome: ContactOutcome) {
         if let Ok(at) = self.position(rumor) {
             let tally = &mut self.0[at].tally;
@@ -103,7 +99,6 @@ impl HotList {
     }
 
     /// The cycle is over: interest in some is lost.
-    #[inline]
     pub fn end_cycle(&mut self, config: &Config, rng: &mut Rng) {
         self.0.retain_mut(|hot| {
             let tally = std::mem::take(&mut hot.tally);
@@ -119,7 +114,6 @@ impl HotList {
         });
     }
 
-    #[inline]
     fn ripe(&mut self, cycle: u64, mut take: impl FnMut(&mut Hot) -> bool) -> Vec<Rumor> {
         let mut ripe = Vec::new();
         for hot in &mut self.0 {
@@ -130,7 +124,6 @@ impl HotList {
         ripe
     }
 
-    #[inline]
     fn position(&self, rumor: Rumor) -> Result<usize, usize> {
         self.0.binary_search_by_key(&rumor, |hot| hot.rumor)
     }

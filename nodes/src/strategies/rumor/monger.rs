@@ -185,7 +185,6 @@ impl Monger {
     }
 
     /// Learns what is new, and says what was.
-    #[inline(always)]
     fn hear(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) -> Feedback {
         if rumors.is_empty() {
             return Feedback::default();
@@ -221,7 +220,6 @@ impl Monger {
         }
     }
 
-    #[inline(always)]
     fn answer(to: Peer, rumors: Vec<Rumor>, opinion: Feedback, cx: &mut Context<Self>) {
         if !rumors.is_empty() || !opinion.is_empty() {
             cx.send(to, Contact::Answer { rumors, opinion });

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use swelkie_protocol::{Seed, Time};
+
 use super::message::Feedback;
 use super::{Contact, Monger};
-use crate::node::Time;
-use crate::rng::Seed;
 use crate::strategy::crowd::{Mean, TestCluster};
 use crate::strategy::probe::Probe;
 use crate::strategy::{Names as _, Rumor};

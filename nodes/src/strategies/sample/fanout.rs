@@ -40,7 +40,6 @@ enum Size {
 
 impl Sample {
     // Apart from the handler, which is then short enough to be part of the loop that calls it.
-    #[inline(never)]
     fn tell(rumor: Rumor, from: Option<Peer>, cx: &mut Context<Self>) {
         let config = cx.config();
         let among = if config.neighbours {
@@ -111,12 +110,10 @@ impl Strategy for Sample {
         Sample
     }
 
-    #[inline]
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         Sample::tell(rumor, None, cx);
     }
 
-    #[inline]
     fn on_receive(&mut self, from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
             Sample::tell(rumor, Some(from), cx);
@@ -127,10 +124,10 @@ impl Strategy for Sample {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Seed;
     use crate::strategy::crowd::{Mean, TestCluster};
     use crate::strategy::probe::Probe;
     use std::time::Duration;
+    use swelkie_protocol::Seed;
 
     #[test]
     fn what_is_new_is_told_once_to_as_many_different_others_as_the_fanout_says() {

@@ -101,7 +101,6 @@ impl Strategy for Gossip {
         Gossip::forward(rumor, 0, None, cx);
     }
 
-    #[inline]
     fn on_receive(&mut self, from: Peer, said: &Gossiped, cx: &mut Context<Self>) {
         if cx.deliver(said.rumor) {
             Gossip::forward(said.rumor, said.hops, Some(from), cx);
@@ -110,7 +109,6 @@ impl Strategy for Gossip {
 }
 
 impl Gossip {
-    #[inline]
     fn forward(rumor: Rumor, hops: u32, from: Option<Peer>, cx: &mut Context<Self>) {
         let Config { share, sure } = *cx.config();
         if hops < sure || cx.rng().random_bool(share) {
@@ -123,10 +121,10 @@ impl Gossip {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Seed;
     use crate::strategy::crowd::{Mean, TestCluster};
     use crate::strategy::probe::Probe;
     use std::time::Duration;
+    use swelkie_protocol::Seed;
 
     #[test]
     fn near_its_origin_everybody_forwards_and_further_out_a_share() {

@@ -182,9 +182,9 @@ impl SampleRounds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Seed;
     use crate::strategy::crowd::{Mean, TestCluster};
     use crate::strategy::probe::Probe;
+    use swelkie_protocol::Seed;
 
     #[test]
     fn a_sample_is_drawn_per_round_and_told_all_that_is_new_since_the_last() {

@@ -31,7 +31,8 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
 
@@ -175,12 +176,10 @@ impl Strategy for RandomViews {
         self.draw(cx);
     }
 
-    #[inline]
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         self.tell(rumor, None, cx);
     }
 
-    #[inline]
     fn on_receive(&mut self, from: Peer, say: &Message, cx: &mut Context<Self>) {
         match say {
             Message::Told(rumor) => self.hear(*rumor, from, cx),
@@ -248,14 +247,12 @@ impl RandomViews {
         }
     }
 
-    #[inline]
     fn hear(&self, rumor: Rumor, from: Peer, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
             self.tell(rumor, Some(from), cx);
         }
     }
 
-    #[inline]
     fn tell(&self, rumor: Rumor, except: Option<Peer>, cx: &mut Context<Self>) {
         let (drawn, now) = (&self.drawn, cx.now());
         let offered = self.offered.iter().filter(|link| link.until > now);

@@ -33,7 +33,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{
     About, Context, Neighbours, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer,

@@ -43,7 +43,8 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
 

@@ -10,9 +10,8 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use swelkie_protocol::{NodeId, Seed};
 
-use crate::protocol::NodeId;
-use crate::rng::Seed;
 use crate::roster::Roster;
 use crate::strategy::{Attributes, Names, Peer, Priority, Rumor, Sensitivity};
 use crate::values::{Values, canonical};
@@ -61,7 +60,6 @@ impl RumorTable {
     }
 
     /// The member of this name.
-    #[inline]
     pub fn peer(&self, id: &NodeId) -> Option<Peer> {
         self.members.place(id).map(Peer)
     }

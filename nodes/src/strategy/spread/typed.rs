@@ -3,9 +3,10 @@
 //!
 //! There are dozens of strategies, so whatever need not know their types is elsewhere.
 
+use swelkie_protocol::{Rng, Time};
+
 use super::{ROW, Shared, Topology};
-use crate::node::{Clocks, Time};
-use crate::rng::Rng;
+use crate::node::Clocks;
 use crate::strategy::{
     Context, Neighbours, Payloads, Peer, Reader, Rumor, Strategy, Surroundings, Tag, Wire, Writer,
 };

@@ -8,7 +8,7 @@ mod schema;
 
 use std::time::Duration;
 
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use super::*;
 

@@ -239,7 +239,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
         any::<(bool, bool)>(),
     );
     (kind, settings).prop_flat_map(|(kind, (percent, latency, rate, at, (timed, last)))| {
-        let percent = swelkie_text::units::exact_fraction(percent / 100.0);
+        let percent = swelkie_protocol::units::exact_fraction(percent / 100.0);
         let mut lines = format!("[[fault]]\nkind = \"{kind}\"\nat = \"{at}ns\"\n");
         lines += &match kind {
             FaultKind::Loss | FaultKind::Duplicate => format!("probability = \"{percent}\"\n"),
@@ -248,7 +248,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
             FaultKind::Latency => format!("latency = {latency}\n"),
             FaultKind::Bandwidth => format!(
                 "bandwidth = \"{}\"\n",
-                swelkie_text::units::exact_rate(rate)
+                swelkie_protocol::units::exact_rate(rate)
             ),
             FaultKind::Kill | FaultKind::Stop | FaultKind::Power if last => {
                 "forever = true\n".to_owned()
@@ -274,7 +274,7 @@ pub(super) fn any_network() -> impl Strategy<Value = String> {
         any::<[bool; 4]>(),
     )
         .prop_map(|(a, b, p, place, [latency, loss, link, both])| {
-            let percent = swelkie_text::units::exact_fraction(p);
+            let percent = swelkie_protocol::units::exact_fraction(p);
             let mut text = "[network]\n".to_owned();
             if latency {
                 text += &format!("latency = {a}\n");

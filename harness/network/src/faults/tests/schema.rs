@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
-use swelkie_text::toml::{DeTable, DeValue};
+use swelkie_protocol::text::toml::{DeTable, DeValue};
 
 use super::roundtrip::{any_fault, any_network};
 use super::*;

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use swelkie_text::units::short_size;
+use swelkie_protocol::units::short_size;
 use tempfile::NamedTempFile;
 
 use super::super::{Failure, Signals, screen};

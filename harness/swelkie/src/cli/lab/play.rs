@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
-use swelkie_nodes::Seed;
-use swelkie_text::units::short_duration;
+use swelkie_protocol::Seed;
+use swelkie_protocol::units::short_duration;
 
 use super::conclude::{ExperimentResults, conclude};
 use super::progress::ExperimentProgress;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use swelkie_nodes::registry;
-use swelkie_text::toml::Spanned;
+use swelkie_protocol::text::toml::Spanned;
 
 use super::{ExperimentFlags, PlayFlags, play};
 use crate::cli::Failure;

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use crate::suite::{Case, Rung, SuiteState, Watcher, case_line};
-use swelkie_record::report::PlanSummary;
-use swelkie_text::units::{exact_duration, short_duration};
+use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_store::report::PlanSummary;
 
 use super::{ProgressLine, opening, status};
+use crate::suite::{Case, Rung, SuiteState, Watcher, case_line};
 
 /// Shows a suite on stderr.
 pub struct SuiteProgress {
@@ -66,7 +66,7 @@ impl SuiteProgress {
             }
             None => parts.push(short_duration(self.line.elapsed())),
         }
-        swelkie_text::excerpt(parts.join(" · ").as_bytes(), 1000)
+        swelkie_protocol::text::excerpt(parts.join(" · ").as_bytes(), 1000)
     }
 }
 
@@ -88,7 +88,7 @@ impl Watcher for SuiteProgress {
 
 /// `my node: 3 rungs, 63 runs (60 simulated, 3 real ones that take 30s at least)`
 fn suite(name: &str, rungs: &[Rung], all: Option<u64>) -> String {
-    let name = swelkie_text::excerpt(name.as_bytes(), 80);
+    let name = swelkie_protocol::text::excerpt(name.as_bytes(), 80);
     let (simulated, real): (Vec<&Rung>, Vec<&Rung>) =
         rungs.iter().partition(|rung| rung.options.sim);
     let count = |rungs: &[&Rung]| rungs.iter().map(|rung| rung.len()).sum::<Option<u64>>();

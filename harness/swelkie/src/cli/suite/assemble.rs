@@ -5,10 +5,8 @@ use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::Path;
 
-use crate::suite::file::{self, File, RungBlock, SeedsAsked};
-use crate::suite::{self, Rung, SHIPPED, Seeds};
-use swelkie_text::mistake::{Mistake, Source};
-use swelkie_text::{closest, hint};
+use swelkie_protocol::text::mistake::{Mistake, Source};
+use swelkie_protocol::text::{closest, hint};
 
 use super::SuiteArguments;
 use super::keys::{OptionKeys, Setting, said};
@@ -17,6 +15,8 @@ use super::rung::merged;
 use crate::cli::Failure;
 use crate::cli::arguments::TestArguments;
 use crate::cli::test::drawn_seed;
+use crate::suite::file::{self, File, RungBlock, SeedsAsked};
+use crate::suite::{self, Rung, SHIPPED, Seeds};
 
 /// Reads the file and makes its rungs.
 pub fn assemble(arguments: &SuiteArguments, command: &[OsString]) -> Result<Suite, Failure> {
@@ -102,13 +102,13 @@ fn chosen(file: &File, prefix: &str, only: &[String]) -> Result<Vec<usize>, Fail
         return Ok(begin);
     }
     if let Some(stranger) = only.iter().find(|name| !names.contains(&name.as_str())) {
-        let shown = swelkie_text::excerpt(stranger.as_bytes(), 60);
+        let shown = swelkie_protocol::text::excerpt(stranger.as_bytes(), 60);
         let guess = closest(stranger, names.iter().copied());
         let guess = guess.map(|name| format!("; did you mean \"{name}\"?"));
         return Err(Failure::Usage(format!(
             "--only \"{shown}\": there is no such rung{} (there are {})",
             guess.unwrap_or_default(),
-            swelkie_text::excerpt(names.join(", ").as_bytes(), 400)
+            swelkie_protocol::text::excerpt(names.join(", ").as_bytes(), 400)
         )));
     }
     let wanted = |index: &usize| only.iter().any(|name| name == names[*index]);

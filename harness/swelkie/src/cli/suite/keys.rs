@@ -13,19 +13,21 @@ use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
-use crate::suite::file::{self, RUNG};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, Args as _, CommandFactory as _, FromArgMatches as _};
-use swelkie_text::either;
-use swelkie_text::mistake::Mistake;
-use swelkie_text::toml::{DeString, DeTable, DeValue, Item, Spanned, scalar, unknown_key};
+use swelkie_protocol::text::either;
+use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::text::toml::{
+    DeString, DeTable, DeValue, Item, Spanned, scalar, unknown_key,
+};
 use swelkie_workloads::topology;
 
 use super::rung::written;
 use crate::cli::arguments::TestArguments;
 use crate::cli::carried::IDLE;
 use crate::cli::{Cli, values};
+use crate::suite::file::{self, RUNG};
 
 /// The key of the arguments for node programs, which have no name on the command line.
 pub const ARGUMENTS: &str = "args";

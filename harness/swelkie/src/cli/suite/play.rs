@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::suite::{self, Case, Rung, SuiteLimits, SuiteState, Watcher};
-use swelkie_views::ci;
+use swelkie_report::ci;
 
 use crate::cli::arguments::{CiOutput, Sweeping};
 use crate::cli::progress::SuiteProgress;

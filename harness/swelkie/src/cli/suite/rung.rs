@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use crate::options::{Keep, Options};
 use crate::plan::Plan;
 use crate::suite::{Again, Rung, Seeds};
-use swelkie_views::shell::quote;
+use swelkie_report::shell::quote;
 
 use super::keys::{ARGUMENTS, OptionKeys, Setting, first_paragraph, is_flag};
 use crate::cli::arguments::TestArguments;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_lab::result::CellResult;
-use swelkie_text::Arrange as _;
 
 /// The number that was varied most, and the cells by the rest.
 pub struct Varied<'a> {
@@ -62,7 +61,7 @@ pub fn varied(cells: &[CellResult]) -> Option<Varied<'_>> {
         }
     }
     for (_, cells) in &mut lines {
-        cells.arrange_by(|a, b| a.0.total_cmp(&b.0));
+        cells.sort_by(|a, b| a.0.total_cmp(&b.0));
     }
     Some(Varied { name, lines })
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use swelkie_lab::estimate::Agreement;
 use swelkie_lab::runner::Control;
 use swelkie_lab::threshold::Threshold;
-use swelkie_nodes::Seed;
+use swelkie_protocol::Seed;
 
 use super::*;
 use crate::experiment::Experiment;

@@ -40,7 +40,6 @@ use std::collections::BTreeMap;
 use rand::Rng as _;
 use rand::RngExt as _;
 use rustc_hash::FxHashSet;
-use swelkie_text::InsertAll as _;
 
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
@@ -256,11 +255,8 @@ impl Digest for Scuttlebutt {
                 lives,
                 lengths,
             } => {
-                let theirs: BTreeMap<u64, u64> = lives
-                    .iter()
-                    .copied()
-                    .zip(lengths.iter().copied())
-                    .insert_all();
+                let theirs: BTreeMap<u64, u64> =
+                    lives.iter().copied().zip(lengths.iter().copied()).collect();
                 let ours = self.logs.range(span.from..=span.to.max(span.from));
                 let ahead = ours.filter_map(|(&life, log)| {
                     let length = theirs.get(&life).copied().unwrap_or(0);

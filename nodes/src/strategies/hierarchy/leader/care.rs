@@ -1,8 +1,9 @@
 //! Who is there: retries, deadlines, suspicions, and asking after those who are missed.
 
+use swelkie_protocol::Time;
+
 use super::link::PeerLink;
 use super::{Config, Leader, Message, organisation};
-use crate::node::Time;
 use crate::strategy::{Context, Peer, Priority, Tag};
 
 /// While a peer is suspected the time between pings grows up to so many times `retry`.

@@ -11,7 +11,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::strategy::Rumor;
 
 /// What a node owes one peer. See the module.

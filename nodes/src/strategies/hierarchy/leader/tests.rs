@@ -1,9 +1,9 @@
 //! What is sent to whom and when; who leads when; what a small cluster survives.
 
 use rand::RngExt;
+use swelkie_protocol::Seed;
 
 use super::*;
-use crate::rng::Seed;
 use crate::strategy::probe::Probe;
 use crate::strategy::{Attributes, Sensitivity, StrategyNode};
 use crate::testing::{Bench, Cluster};

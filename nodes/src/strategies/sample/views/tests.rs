@@ -1,8 +1,9 @@
 //! One node at a time, then the figures of theory.
 
+use swelkie_protocol::Seed;
+
 use super::*;
 use crate::registry;
-use crate::rng::Seed;
 use crate::strategy::crowd::{LATENCY, Mean, TestCluster};
 use crate::strategy::probe::Probe;
 use crate::testing::Cluster;

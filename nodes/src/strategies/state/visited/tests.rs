@@ -1,10 +1,11 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+use swelkie_protocol::{Rng, Seed, Time};
+
 use super::*;
-use crate::node::{Clocks, Time};
+use crate::node::Clocks;
 use crate::registry;
-use crate::rng::{Rng, Seed};
 use crate::strategy::probe::{Plain, Probe};
 use crate::strategy::{Effects, Known, Neighbours, Payloads, Scratch, Surroundings};
 use crate::testing::Cluster;

@@ -40,7 +40,8 @@ mod views;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use crate::node::Time;
+use swelkie_protocol::Time;
+
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
 use views::{PartialViews, Sizes};

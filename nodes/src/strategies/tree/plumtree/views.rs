@@ -2,9 +2,8 @@
 //! and a larger passive one of spare members it knows of.
 
 use rand::RngExt as _;
+use swelkie_protocol::{Rng, Time};
 
-use crate::node::Time;
-use crate::rng::Rng;
 use crate::strategy::Peer;
 
 /// A link to a peer of the active view.
@@ -119,7 +118,7 @@ fn some(mut peers: Vec<Peer>, count: usize, rng: &mut Rng) -> Vec<Peer> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Seed;
+    use swelkie_protocol::Seed;
 
     const SIZES: Sizes = Sizes {
         active: 2,

@@ -1,8 +1,9 @@
 //! What a node keeps of one neighbour: what it heard of it, and a stream of rumors to it with
 //! positions, of which the neighbour's hellos say up to where they arrived.
 
+use swelkie_protocol::Time;
+
 use super::message::{Hello, Segment};
-use crate::node::Time;
 use crate::strategy::Rumor;
 
 /// At most so many rumors in one message.

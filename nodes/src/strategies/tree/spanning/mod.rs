@@ -34,8 +34,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use swelkie_protocol::Time;
 
-use crate::node::Time;
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
 use link::Link;

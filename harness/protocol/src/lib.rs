@@ -1,0 +1,24 @@
+//! The vocabulary that every Swelkie crate shares: messages, node ids, time, seeds and units.
+//!
+//! This crate does no IO and depends on no other Swelkie crate.
+//!
+//! ```
+//! use swelkie_protocol::Body;
+//!
+//! let body = Body::encode(&serde_json::json!({"type": "echo", "msg_id": 1}));
+//! assert_eq!(body.header().unwrap().kind, "echo");
+//! ```
+
+pub mod envelope;
+pub mod hierarchy;
+mod labels;
+mod message;
+mod rng;
+pub mod text;
+mod time;
+pub mod units;
+
+pub use labels::{Priority, Sensitivity};
+pub use message::{Body, ErrorCode, Header, Message, NodeId, Peer};
+pub use rng::{Rng, Seed};
+pub use time::Time;

@@ -1,0 +1,71 @@
+//! The faults of a run that never ended, from `history.jsonl`.
+
+use swelkie_engine::FaultRecord;
+use swelkie_network::faults::Scope;
+use swelkie_protocol::Time;
+
+use super::HistoryLine;
+
+/// What began has not ended until the history says so.
+pub(super) fn of_history(history: &[u8]) -> Vec<FaultRecord> {
+    let mut faults: Vec<FaultRecord> = Vec::new();
+    for line in history.split(|&byte| byte == b'\n') {
+        let Some(line) = HistoryLine::parse(line) else {
+            continue;
+        };
+        let Some(name) = line.fault.as_deref() else {
+            continue;
+        };
+        if line.f != "begin" {
+            if let Some(fault) = faults.iter_mut().rfind(|fault| fault.name == name) {
+                fault.ended = Some(Time(line.time));
+            }
+            continue;
+        }
+        let summary = line.summary();
+        let action = summary.split(' ').next().unwrap_or_default().to_owned();
+        faults.push(FaultRecord {
+            name: name.to_owned(),
+            scope: Scope {
+                action: action.into(),
+                ..Scope::default()
+            },
+            summary,
+            began: Some(Time(line.time)),
+            ended: None,
+            touched: 0,
+            hit: Default::default(),
+            on_links: false,
+            notes: Vec::new(),
+        });
+    }
+    faults
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_lasts_until_the_history_says_that_it_ended() {
+        let history = br#"{"time":5,"process":0,"type":"invoke","f":"read","value":null,"op":1,"node":"n0","client":"c1"}
+{"time":10,"process":"nemesis","type":"info","f":"begin","value":"kill n0","fault":"kill-1"}
+{"time":20,"process":"nemesis","type":"info","f":"begin","value":"cut n0 | n1","fault":"partition-1"}
+{"time":30,"process":"nemesis","type":"info","f":"end","value":"kill n0","fault":"kill-1"}
+{"time":40,"process":"nemesis","ty"#;
+        let faults = of_history(history);
+        let told: Vec<_> = (faults.iter())
+            .map(|fault| {
+                (
+                    &*fault.name,
+                    &*fault.scope.action,
+                    fault.ended.map(|at| at.0),
+                )
+            })
+            .collect();
+        assert_eq!(
+            told,
+            [("kill-1", "kill", Some(30)), ("partition-1", "cut", None)]
+        );
+    }
+}

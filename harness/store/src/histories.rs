@@ -1,0 +1,322 @@
+//! Reads and checks histories recorded by Swelkie or by other tools.
+//!
+//! ```text
+//!   {"process":0,"type":"invoke","f":"write","value":[7,1]}
+//!   {"process":0,"type":"ok","f":"write","value":[7,1]}          {:process 0, :type :ok, …}
+//! ```
+//!
+//! Events are in real-time order, and a completion belongs to the last invocation of its process.
+//! Every value is canonicalized and validated here, so input that is not understood is an
+//! [`Error`] and never reaches a checker. The guide's `results.md` describes the format.
+
+mod edn;
+mod event;
+mod initial;
+mod source;
+mod verdict;
+
+use std::io::{self, Read};
+
+use rustc_hash::FxHashMap;
+use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_protocol::text::short;
+use swelkie_workloads::Workload;
+use swelkie_workloads::recorded::{Decoder, Schema};
+
+use event::{Event, flag, name};
+
+pub use initial::InitialValue;
+use source::Source;
+pub use verdict::{check, check_from};
+
+/// The time between two events that have no timestamps.
+const TICK: Nanos = 1_000_000;
+
+/// Why a history cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The input could not be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// An event is not understood.
+    #[error("line {line}: {message}")]
+    Malformed {
+        /// The line on which the event starts, from 1.
+        line: usize,
+        /// What is wrong and what was expected.
+        message: String,
+    },
+    /// The run that wrote the history left out a value to save space.
+    #[error(
+        "the value on line {line} was not recorded; repeat the run with a higher --journal-limit"
+    )]
+    ValueOmitted {
+        /// The line of the first such event, from 1.
+        line: usize,
+    },
+}
+
+/// Reads a history of `workload`.
+///
+/// # Errors
+/// Returns an error for the first event that is malformed or does not fit the earlier ones.
+pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Error> {
+    Reader::read(input, workload, None).map(|reader| reader.history)
+}
+
+struct Reader<'a> {
+    workload: &'a dyn Workload,
+    operations: Vec<&'static str>,
+    decoder: Decoder,
+    history: History,
+    /// Node indices by name.
+    nodes: FxHashMap<String, usize>,
+    /// The stand-in node of each process whose events name no node.
+    stand_ins: FxHashMap<u64, usize>,
+    /// The pending operation of each process.
+    pending: FxHashMap<u64, usize>,
+    /// The operations marked `recovery`.
+    recovery: Vec<usize>,
+    /// The incarnation of each operation, where the history states it.
+    incarnations: Vec<Option<u32>>,
+    /// The number of completions before the first nemesis event.
+    first_fault: Option<usize>,
+    /// Whether events have a `process`. The first event decides.
+    has_processes: Option<bool>,
+    now: Nanos,
+    last_timestamp: Nanos,
+    time_decreased: bool,
+}
+
+impl<'a> Reader<'a> {
+    fn read(
+        input: &mut dyn Read,
+        workload: &'a dyn Workload,
+        initial: Option<&InitialValue>,
+    ) -> Result<Reader<'a>, Error> {
+        let mut reader = Reader {
+            workload,
+            operations: workload.schema().operations(),
+            decoder: Decoder::new(workload.schema(), initial.map(|value| &*value.0)),
+            history: History::default(),
+            nodes: FxHashMap::default(),
+            stand_ins: FxHashMap::default(),
+            pending: FxHashMap::default(),
+            recovery: Vec::new(),
+            incarnations: Vec::new(),
+            first_fault: None,
+            has_processes: None,
+            now: 0,
+            last_timestamp: 0,
+            time_decreased: false,
+        };
+        let mut bytes = Vec::new();
+        input.read_to_end(&mut bytes)?;
+        let mut source = Source::new(&bytes)?;
+        while let Some(event) = source.next_event()? {
+            if event.value_omitted == Some("true") {
+                return Err(Error::ValueOmitted {
+                    line: source.line(),
+                });
+            }
+            reader
+                .event(&event)
+                .map_err(|message| source.error(message))?;
+        }
+        Ok(reader)
+    }
+
+    fn event(&mut self, event: &Event) -> Result<(), String> {
+        // Elle's transaction histories may omit `f`, and sequential ones `process` too.
+        let is_txn = matches!(self.workload.schema(), Schema::Transactions(_));
+        let kind = name(event.kind);
+        let f = name(event.f).or(is_txn.then_some("txn".into()));
+        let known = self
+            .operations
+            .iter()
+            .copied()
+            .find(|&known| f.as_deref() == Some(known));
+        let Ok(process) = event.process.map(str::parse).transpose() else {
+            // Some tests give their nemesis another name.
+            if name(event.process).as_deref() == Some("nemesis")
+                || (kind.as_deref() == Some("info") && known.is_none())
+            {
+                self.first_fault
+                    .get_or_insert(self.history.completions.len());
+                return Ok(());
+            }
+            return Err(unexpected(
+                "process",
+                event.process,
+                "a number from 0, or \"nemesis\"",
+            ));
+        };
+        let process = match (
+            process,
+            *self
+                .has_processes
+                .get_or_insert(process.is_some() || !is_txn),
+        ) {
+            (Some(process), true) => process,
+            (None, false) => 0,
+            _ => {
+                return Err(unexpected(
+                    "process",
+                    event.process,
+                    "a process on every event",
+                ));
+            }
+        };
+        let Some(f) = known else {
+            return Err(unexpected("f", f.as_deref(), &self.operations.join(", ")));
+        };
+        self.advance(event.time)?;
+        let outcome = match kind.as_deref() {
+            Some("invoke") => return self.invoke(process, f, event),
+            Some("ok") => Outcome::Ok,
+            Some("fail") => Outcome::Fail,
+            // Jepsen records a deliberate client crash as `info`.
+            Some("info") if self.workload.ends_client(f) => Outcome::Ok,
+            Some("info") => Outcome::Info,
+            other => return Err(unexpected("type", other, "invoke, ok, fail or info")),
+        };
+        self.complete(process, f, outcome, event)
+    }
+
+    /// Sets the time of the current event. Time never decreases: the order of events is what counts.
+    fn advance(&mut self, time: Option<&str>) -> Result<(), String> {
+        let text = time.unwrap_or("null");
+        if let Ok(timestamp) = text.parse() {
+            self.time_decreased |= timestamp < self.last_timestamp;
+            self.last_timestamp = timestamp;
+            self.now = self.now.max(timestamp);
+        } else if text == "null" || text.parse::<f64>().is_ok() {
+            // Jepsen writes -1 for no time, and a fraction is not in nanoseconds.
+            self.now += TICK;
+        } else {
+            return Err(unexpected("time", time, "nanoseconds"));
+        }
+        match i64::try_from(self.now) {
+            Ok(_) => Ok(()),
+            Err(_) => Err(unexpected("time", time, "fewer than 2^63 nanoseconds")),
+        }
+    }
+
+    fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), String> {
+        let index = self.history.operations.len();
+        if let Some(earlier) = self.pending.insert(process, index) {
+            let earlier = self.history.operations[earlier].f;
+            return Err(format!(
+                "process {process} invokes {f}, but its {earlier} has not completed"
+            ));
+        }
+        let input = event.decode(f, |fields| {
+            self.decoder.input(f, fields, &mut self.history.elements)
+        })?;
+        let incarnation = name(event.incarnation)
+            .map(|number| number.parse())
+            .transpose();
+        let incarnation = incarnation
+            .map_err(|_| unexpected("incarnation", event.incarnation, "a number from 0"))?;
+        self.incarnations.push(incarnation);
+        let client = name(event.client).and_then(|name| name.strip_prefix('c')?.parse().ok());
+        let operation = Operation {
+            process,
+            client: client.unwrap_or(process as u32),
+            node: match name(event.node) {
+                Some(name) => self.node(&name),
+                None => self.stand_in(process),
+            },
+            incarnation: 0,
+            phase: Phase::Main,
+            f,
+            input,
+            invoked: self.now,
+            after: self.history.completions.len(),
+            completed: None,
+            outcome: Outcome::Pending,
+            output: Value::Nothing,
+            cause: None,
+        };
+        self.history.operations.push(operation);
+        self.mark_final(index, event)
+    }
+
+    fn complete(
+        &mut self,
+        process: u64,
+        f: &str,
+        outcome: Outcome,
+        event: &Event,
+    ) -> Result<(), String> {
+        let Some(index) = self.pending.remove(&process) else {
+            return Err(format!(
+                "process {process} completes {f}, but has invoked nothing"
+            ));
+        };
+        // Jepsen clients can add fields only to completions.
+        if let Some(name) = name(event.node) {
+            self.history.operations[index].node = self.node(&name);
+        }
+        self.mark_final(index, event)?;
+        let operation = &mut self.history.operations[index];
+        if operation.f != f {
+            return Err(format!(
+                "process {process} completes {f}, but has invoked {}",
+                operation.f
+            ));
+        }
+        operation.outcome = outcome;
+        operation.completed = Some(self.now);
+        if outcome == Outcome::Ok {
+            let elements = &mut self.history.elements;
+            operation.output =
+                event.decode(f, |fields| self.decoder.output(operation, fields, elements))?;
+            let served = &mut self.history.nodes[operation.node].served;
+            *served = (*served).max(operation.invoked);
+        } else {
+            operation.cause = Some(Box::new(event.cause()));
+        }
+        self.history.completions.push(index);
+        Ok(())
+    }
+
+    fn mark_final(&mut self, index: usize, event: &Event) -> Result<(), String> {
+        let phase = &mut self.history.operations[index].phase;
+        let recovery = flag("recovery", event.recovery)?;
+        if recovery && *phase == Phase::Main {
+            self.recovery.push(index);
+        }
+        if recovery || flag("final", event.is_final)? {
+            *phase = Phase::Final;
+        }
+        Ok(())
+    }
+
+    fn node(&mut self, name: &str) -> usize {
+        self.nodes.get(name).copied().unwrap_or_else(|| {
+            let node = add_node(&mut self.history, short(name));
+            self.nodes.insert(name.to_owned(), node);
+            node
+        })
+    }
+
+    fn stand_in(&mut self, process: u64) -> usize {
+        let add = || add_node(&mut self.history, format!("process {process}"));
+        *self.stand_ins.entry(process).or_insert_with(add)
+    }
+}
+
+fn add_node(history: &mut History, name: String) -> usize {
+    history.nodes.push(NodeRecord {
+        name,
+        judged: false,
+        served: 0,
+    });
+    history.nodes.len() - 1
+}
+
+fn unexpected(field: &str, found: Option<&str>, expected: &str) -> String {
+    let found = found.map_or("missing".to_owned(), short);
+    format!("{field} is {found}; expected {expected}")
+}

@@ -1,0 +1,178 @@
+//! Converts EDN, in which Jepsen writes histories, to JSON.
+//!
+//! Keywords, symbols, characters and map keys become strings. Lists become arrays, and sets
+//! become sorted arrays. Tags are dropped, so a record is a map. Numbers keep every digit.
+
+use std::fmt::Write as _;
+
+use serde::de::IgnoredAny;
+use swelkie_checkers::canonical;
+
+const MAX_DEPTH: usize = 100;
+/// The depth charged for a map key. Quoting a key within a key doubles its backslashes.
+const KEY_DEPTH: usize = 10;
+
+/// An EDN syntax error.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("the history ends in the middle of an event")]
+    Truncated,
+    #[error("invalid EDN: expected a value, found `{0}`")]
+    Unexpected(char),
+    #[error("this event is nested too deeply")]
+    TooDeep,
+}
+
+/// Skips whitespace, commas and comments.
+pub(super) fn skip_blanks(mut text: &str) -> &str {
+    loop {
+        text = text.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
+        if !text.starts_with(';') {
+            return text;
+        }
+        text = text.trim_start_matches(|c| c != '\n');
+    }
+}
+
+pub(super) struct Parser<'a> {
+    /// The text that has not been consumed.
+    pub rest: &'a str,
+}
+
+impl<'a> Parser<'a> {
+    /// Skips blanks and discarded forms (`#_`), and returns the next character.
+    pub fn peek(&mut self, depth: usize) -> Result<Option<char>, Error> {
+        loop {
+            self.rest = skip_blanks(self.rest);
+            if !self.eat("#_") {
+                return Ok(self.rest.chars().next());
+            }
+            self.form(&mut String::new(), depth + 1)?;
+        }
+    }
+
+    /// Consumes one form and appends it to `json`.
+    pub fn form(&mut self, json: &mut String, depth: usize) -> Result<(), Error> {
+        if depth > MAX_DEPTH {
+            return Err(Error::TooDeep);
+        }
+        match self.peek(depth)?.ok_or(Error::Truncated)? {
+            _ if self.eat("{") => self.map(json, depth),
+            _ if self.eat("[") => self.list("]", json, depth),
+            _ if self.eat("(") => self.list(")", json, depth),
+            _ if self.eat("#{") => self.set(json, depth),
+            _ if self.eat("\"") => self.string(json),
+            // `##NaN` and Clojure's `#'var` are atoms, not tags.
+            '#' if !self.rest[1..].starts_with(['#', '\'']) => {
+                self.token();
+                self.form(json, depth + 1)
+            }
+            closing @ ('}' | ']' | ')') => Err(Error::Unexpected(closing)),
+            _ => {
+                atom(self.token(), json);
+                Ok(())
+            }
+        }
+    }
+
+    fn eat(&mut self, prefix: &str) -> bool {
+        let rest = self.rest.strip_prefix(prefix);
+        self.rest = rest.unwrap_or(self.rest);
+        rest.is_some()
+    }
+
+    /// Consumes `bracket` if it is next.
+    fn closes(&mut self, bracket: &str, depth: usize) -> Result<bool, Error> {
+        self.peek(depth)?;
+        Ok(self.eat(bracket))
+    }
+
+    fn list(&mut self, bracket: &str, json: &mut String, depth: usize) -> Result<(), Error> {
+        json.push('[');
+        while !self.closes(bracket, depth)? {
+            if !json.ends_with('[') {
+                json.push(',');
+            }
+            self.form(json, depth + 1)?;
+        }
+        json.push(']');
+        Ok(())
+    }
+
+    fn set(&mut self, json: &mut String, depth: usize) -> Result<(), Error> {
+        let mut members = Vec::new();
+        while !self.closes("}", depth)? {
+            let mut member = String::new();
+            self.form(&mut member, depth + 1)?;
+            members.push(canonical(&member).unwrap_or(member));
+        }
+        members.sort_unstable();
+        let _ = write!(json, "[{}]", members.join(","));
+        Ok(())
+    }
+
+    fn map(&mut self, json: &mut String, depth: usize) -> Result<(), Error> {
+        json.push('{');
+        while !self.closes("}", depth)? {
+            if !json.ends_with('{') {
+                json.push(',');
+            }
+            let start = json.len();
+            self.form(json, depth + KEY_DEPTH)?;
+            if !json[start..].starts_with('"') {
+                let key = json.split_off(start);
+                quote(&key, json);
+            }
+            json.push(':');
+            self.form(json, depth + 1)?;
+        }
+        json.push('}');
+        Ok(())
+    }
+
+    /// Converts the rest of a string. EDN has JSON's escapes, but allows raw control characters.
+    fn string(&mut self, json: &mut String) -> Result<(), Error> {
+        json.push('"');
+        let mut escaped = false;
+        for (index, c) in self.rest.char_indices() {
+            match c {
+                ..' ' => _ = write!(json, "\\u{:04x}", u32::from(c)),
+                _ => json.push(c),
+            }
+            if c == '"' && !escaped {
+                self.rest = &self.rest[index + 1..];
+                return Ok(());
+            }
+            escaped = c == '\\' && !escaped;
+        }
+        Err(Error::Truncated)
+    }
+
+    /// Consumes the text up to the next delimiter.
+    fn token(&mut self) -> &'a str {
+        // A character literal may itself be a delimiter: `\(`.
+        let minimum = if self.rest.starts_with('\\') { 2 } else { 1 };
+        let mut chars = self.rest.char_indices().skip(minimum);
+        let end = chars.find(|&(_, c)| c.is_whitespace() || ",;\"{}[]()".contains(c));
+        let (token, rest) = self.rest.split_at(end.map_or(self.rest.len(), |end| end.0));
+        self.rest = rest;
+        token
+    }
+}
+
+fn atom(token: &str, json: &mut String) {
+    let number = token.strip_suffix(['N', 'M']).unwrap_or(token);
+    let number = number.strip_prefix('+').unwrap_or(number);
+    let is_number = number.starts_with(|c: char| c.is_ascii_digit() || c == '-')
+        && serde_json::from_str::<IgnoredAny>(number).is_ok();
+    match token {
+        "true" | "false" => json.push_str(token),
+        "nil" => json.push_str("null"),
+        _ if is_number => json.push_str(number),
+        _ => quote(token.strip_prefix([':', '\\']).unwrap_or(token), json),
+    }
+}
+
+fn quote(text: &str, json: &mut String) {
+    json.push_str(&serde_json::to_string(text).expect("a string serializes"));
+}

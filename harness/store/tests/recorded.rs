@@ -1,0 +1,25 @@
+//! Histories that the reference recorded and judged get the same verdicts here.
+
+mod registers;
+mod transactions;
+
+use std::fs::File;
+use std::io::BufReader;
+use std::path::PathBuf;
+
+use flate2::read::GzDecoder;
+use swelkie_checkers::History;
+use swelkie_store::histories;
+use swelkie_workloads::registry::{self, Options};
+
+/// A folder of histories.
+fn folder(workload: &str) -> PathBuf {
+    let tests = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests");
+    tests.join("histories").join(workload)
+}
+
+fn history(workload: &str, file: &str) -> History {
+    let file = File::open(folder(workload).join(format!("{file}.gz"))).unwrap();
+    let workload = registry::build(workload, &Options::default()).unwrap();
+    histories::read(&mut BufReader::new(GzDecoder::new(file)), &*workload).unwrap()
+}
