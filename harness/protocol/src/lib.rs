@@ -9,6 +9,7 @@
 //! assert_eq!(body.header().unwrap().kind, "echo");
 //! ```
 
+pub mod diagnostic;
 pub mod envelope;
 pub mod hierarchy;
 mod labels;

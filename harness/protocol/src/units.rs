@@ -5,12 +5,16 @@
 //! says it means, or is an error that asks for the unit. The printers marked
 //! exact write text that parses to the very same value; the others are for people.
 
+mod quantity;
+
 use std::fmt;
 use std::time::Duration;
 
+pub use quantity::{ByteRate, HumanDuration, Percentage, deserialize_quantity};
+
 /// What is wrong with a quantity someone wrote: what stands there, what was
 /// expected and, where it can be guessed, what was meant.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct UnitError {
     /// What is wrong, the offending text escaped: `"10" lacks a unit`.
     pub problem: String,
@@ -42,8 +46,6 @@ impl fmt::Display for UnitError {
         }
     }
 }
-
-impl std::error::Error for UnitError {}
 
 /// A unit of time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

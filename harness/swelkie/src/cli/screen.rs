@@ -46,7 +46,11 @@ pub fn complain(failure: &Failure) {
         Some((place, rest)) if !place.contains([' ', '\n']) => {
             anstream::eprintln!("{place}: {error} {rest}");
         }
-        _ => anstream::eprintln!("{error} {text}"),
+        _ => {
+            // A rendered diagnostic already starts with the prefix.
+            let text = text.strip_prefix("error: ").unwrap_or(&text);
+            anstream::eprintln!("{error} {text}");
+        }
     }
 }
 

@@ -1,0 +1,332 @@
+//! Errors and warnings about the files that users write: schedules, suites and experiments.
+//!
+//! [`Source::parse_toml`] deserializes a file and reports syntax errors, type errors and unknown
+//! keys. For checks that come after deserialization, wrap the field in [`Spanned`] and pass its
+//! span to [`Source::error`].
+//!
+//! ```
+//! use swelkie_protocol::diagnostic::{Source, Spanned};
+//!
+//! #[derive(serde::Deserialize)]
+//! #[serde(deny_unknown_fields)]
+//! struct Config {
+//!     trials: Spanned<u32>,
+//! }
+//!
+//! let source = Source::new("lab.toml", "trials = 0");
+//! let config: Config = source.parse_toml()?;
+//! let error = source.error(config.trials.span(), "`trials` must be positive");
+//! assert_eq!(
+//!     error.to_string(),
+//!     "error: `trials` must be positive
+//!  --> lab.toml:1:10
+//!   |
+//! 1 | trials = 0
+//!   |          ^"
+//! );
+//! # Ok::<(), swelkie_protocol::diagnostic::Diagnostic>(())
+//! ```
+//!
+//! serde buffers the input of `#[serde(flatten)]` fields and of untagged and internally tagged
+//! enums. Buffering discards spans, so [`Spanned`] cannot be used inside of them.
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+
+use annotate_snippets::{AnnotationKind, Group, Level, Origin, Renderer, Snippet};
+use serde::Deserialize;
+pub use toml::Spanned;
+
+use crate::text::{closest, printable};
+
+/// A range of bytes in a [`Source`].
+pub type Span = Range<usize>;
+
+/// The name and the contents of a file. Cloning is cheap.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Source {
+    name: Arc<str>,
+    text: Arc<str>,
+}
+
+impl Source {
+    /// Creates a source. `name` appears in diagnostics, and is usually the path that the user gave.
+    #[must_use]
+    pub fn new(name: &str, text: &str) -> Source {
+        Source {
+            name: name.into(),
+            text: text.into(),
+        }
+    }
+
+    /// Returns the name of the file.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the contents of the file.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Creates an error that points at `span` in this file.
+    pub fn error(&self, span: Span, message: impl Into<String>) -> Diagnostic {
+        Diagnostic::error(message).with_span(span).with_source(self)
+    }
+
+    /// Creates a warning that points at `span` in this file.
+    pub fn warning(&self, span: Span, message: impl Into<String>) -> Diagnostic {
+        Diagnostic::warning(message)
+            .with_span(span)
+            .with_source(self)
+    }
+
+    /// Deserializes the file as TOML.
+    ///
+    /// # Errors
+    /// Returns the first error, as converted by [`Source::toml_error`].
+    pub fn parse_toml<'de, T: Deserialize<'de>>(&'de self) -> Result<T, Diagnostic> {
+        toml::from_str(&self.text).map_err(|error| self.toml_error(&error))
+    }
+
+    /// Converts an error from deserializing this file, or a part of it, into a diagnostic.
+    ///
+    /// An unknown key or variant gets the closest known name as a suggestion. A custom message of
+    /// the form `problem; expected …; did you mean …?` is split into message, label and help.
+    pub fn toml_error(&self, error: &toml::de::Error) -> Diagnostic {
+        let (message, suggestion) = split_clause(error.message(), "did you mean ");
+        let (message, expected) = split_clause(message, "expected ");
+        let help = suggestion
+            .map(str::to_owned)
+            .or_else(|| suggest_name(message, expected?))
+            .or_else(|| suggest_syntax(error.message(), self.text.get(error.span()?)?));
+        Diagnostic {
+            span: error.span(),
+            label: expected.map(|expected| use_toml_terms(expected).into()),
+            help: help.map(Into::into),
+            ..Diagnostic::error(use_toml_terms(message)).with_source(self)
+        }
+    }
+}
+
+/// Replaces the terms of serde's data model at the start of `message` with those of TOML.
+fn use_toml_terms(message: &str) -> String {
+    const TERMS: [(&str, &str); 6] = [
+        ("unknown field", "unknown key"),
+        ("missing field", "missing key"),
+        ("invalid type: map", "invalid type: table"),
+        ("invalid type: sequence", "invalid type: array"),
+        ("expected a map", "expected a table"),
+        ("expected a sequence", "expected an array"),
+    ];
+    TERMS
+        .iter()
+        .find_map(|(serde, toml)| Some(format!("{toml}{}", message.strip_prefix(serde)?)))
+        .unwrap_or_else(|| message.to_owned())
+}
+
+/// Suggests a fix for an unquoted string (`at = 5s`), or for `[name]` in place of `[[name]]`.
+fn suggest_syntax(message: &str, text: &str) -> Option<String> {
+    if message.contains("must be quoted") && !text.is_empty() {
+        Some(format!("add quotes: \"{text}\""))
+    } else if message.ends_with("map, expected a sequence") && text.starts_with('[') {
+        Some(format!("use double brackets: [{text}]"))
+    } else {
+        None
+    }
+}
+
+/// Splits off the last clause of `message` that starts with `prefix`, if there is one.
+fn split_clause<'a>(message: &'a str, prefix: &str) -> (&'a str, Option<&'a str>) {
+    let mut starts = message.rmatch_indices(prefix).map(|(start, _)| start);
+    let split = starts.find_map(|start| {
+        let (before, clause) = message.split_at(start);
+        let before = before.strip_suffix(' ')?.strip_suffix([',', ';', ':'])?;
+        Some((before, Some(clause)))
+    });
+    split.unwrap_or((message, None))
+}
+
+/// Suggests the expected name that is closest to an unknown key or variant.
+///
+/// serde exposes these names only through its message, in which they are enclosed in backticks.
+fn suggest_name(message: &str, expected: &str) -> Option<String> {
+    let unknown = message.strip_prefix("unknown ")?.split('`').nth(1)?;
+    let known = expected.split('`').skip(1).step_by(2);
+    did_you_mean(unknown, known)
+}
+
+/// Returns a help text that suggests the candidate closest to `name`, if any is close enough.
+#[must_use]
+pub fn did_you_mean<'a>(
+    name: &str,
+    candidates: impl IntoIterator<Item = &'a str>,
+) -> Option<String> {
+    closest(name, candidates).map(|candidate| format!("did you mean `{candidate}`?"))
+}
+
+/// The severity of a [`Diagnostic`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// The input is rejected.
+    Error,
+    /// The input is accepted, but is probably not what the user intended.
+    Warning,
+}
+
+/// An error or a warning, optionally located in a file.
+///
+/// `Display` renders it in the style of rustc, starting with `error:` or `warning:`. Characters that
+/// a terminal or a CI log would interpret are escaped.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[must_use]
+pub struct Diagnostic {
+    severity: Severity,
+    message: Box<str>,
+    file: Option<Source>,
+    span: Option<Span>,
+    label: Option<Box<str>>,
+    help: Option<Box<str>>,
+}
+
+impl Diagnostic {
+    /// Creates an error without a location.
+    pub fn error(message: impl Into<String>) -> Diagnostic {
+        Diagnostic {
+            severity: Severity::Error,
+            message: message.into().into(),
+            file: None,
+            span: None,
+            label: None,
+            help: None,
+        }
+    }
+
+    /// Creates a warning without a location.
+    pub fn warning(message: impl Into<String>) -> Diagnostic {
+        Diagnostic {
+            severity: Severity::Warning,
+            ..Diagnostic::error(message)
+        }
+    }
+
+    /// Sets the file that the diagnostic is about.
+    pub fn with_source(mut self, source: &Source) -> Diagnostic {
+        self.file = Some(source.clone());
+        self
+    }
+
+    /// Sets the text to underline. The span is shown only if a source is set as well.
+    pub fn with_span(mut self, span: impl Into<Option<Span>>) -> Diagnostic {
+        self.span = span.into();
+        self
+    }
+
+    /// Sets the text next to the underline, which usually says what was expected.
+    pub fn with_label(mut self, label: impl Into<String>) -> Diagnostic {
+        self.label = Some(label.into().into());
+        self
+    }
+
+    /// Sets the `help:` line.
+    pub fn with_help(mut self, help: impl Into<String>) -> Diagnostic {
+        self.help = Some(help.into().into());
+        self
+    }
+
+    /// Sets the `help:` line if there is a suggestion, such as one from [`did_you_mean`].
+    pub fn with_suggestion(self, suggestion: Option<String>) -> Diagnostic {
+        match suggestion {
+            Some(help) => self.with_help(help),
+            None => self,
+        }
+    }
+
+    /// Returns the severity.
+    #[must_use]
+    pub fn severity(&self) -> Severity {
+        self.severity
+    }
+
+    /// Returns the message, unescaped and without the location.
+    #[must_use]
+    pub fn message(&self) -> &str {
+        &self.message
+    }
+
+    /// Returns the span of the underlined text.
+    #[must_use]
+    pub fn span(&self) -> Option<Span> {
+        self.span.clone()
+    }
+
+    /// Returns the text next to the underline, unescaped.
+    #[must_use]
+    pub fn label(&self) -> Option<&str> {
+        self.label.as_deref()
+    }
+
+    /// Returns the text of the `help:` line, unescaped.
+    #[must_use]
+    pub fn help(&self) -> Option<&str> {
+        self.help.as_deref()
+    }
+
+    /// Renders the diagnostic as `file:line:column: message; label; help`, without the severity.
+    #[must_use]
+    pub fn to_line(&self) -> String {
+        let parts = [Some(self.message()), self.label(), self.help()];
+        let text = parts.into_iter().flatten().collect::<Vec<_>>().join("; ");
+        match self.location() {
+            Some(location) => escape(&format!("{location}: {text}")),
+            None => escape(&text),
+        }
+    }
+
+    fn location(&self) -> Option<String> {
+        let file = self.file.as_ref()?;
+        let before = file.text.get(..self.span()?.start)?;
+        let line = before.split('\n').count();
+        let column = before.chars().rev().take_while(|&c| c != '\n').count() + 1;
+        Some(format!("{}:{line}:{column}", file.name))
+    }
+}
+
+impl fmt::Display for Diagnostic {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let level = match self.severity {
+            Severity::Error => Level::ERROR,
+            Severity::Warning => Level::WARNING,
+        };
+        let label = self.label().map(escape);
+        let mut group = Group::with_title(level.primary_title(escape(&self.message)));
+        match (&self.file, self.span()) {
+            (Some(file), Some(span)) if file.text.get(span.clone()).is_some() => {
+                let annotation = AnnotationKind::Primary.span(span).label(label);
+                let snippet = Snippet::source(file.text()).path(escape(file.name()));
+                group = group.element(snippet.annotation(annotation));
+            }
+            (file, _) => {
+                group = group
+                    .elements(file.iter().map(|file| Origin::path(escape(file.name()))))
+                    .elements(label.map(|label| Level::NOTE.message(label)));
+            }
+        }
+        let help = self.help().map(|help| Level::HELP.message(escape(help)));
+        let rendered = Renderer::plain().render(&[group.elements(help)]);
+        // The renderer replaces ASCII control characters in source lines, but neither C1 control
+        // characters nor the markers that CI systems interpret as commands.
+        f.write_str(&printable(&rendered))
+    }
+}
+
+/// Escapes text that may quote user input, and keeps it on one line.
+fn escape(text: &str) -> String {
+    printable(text).replace('\n', "\\n")
+}
