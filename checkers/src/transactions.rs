@@ -48,6 +48,7 @@ use decide::{Decider, Status};
 use evidence::{Anomalies, Evidence};
 use graph::Graph;
 use log::TransactionLog;
+use models::Method;
 use versions::Versions;
 
 pub use log::Data;
@@ -87,13 +88,9 @@ impl Analysis<'_> {
         }
     }
 
-    /// Returns the models that the anomalies found so far violate, weakest first.
-    fn ruled_out(&self) -> Vec<Model> {
-        models::ruled_out(self.found.0.keys().copied())
-    }
-
+    /// Returns whether the anomalies found so far violate `model`.
     fn rules_out(&self, model: Model) -> bool {
-        self.ruled_out().contains(&model)
+        models::ruled_out(self.found.0.keys().copied()).contains(&model)
     }
 
     /// Returns whether any transaction read a value that another transaction wrote.
@@ -116,7 +113,7 @@ impl Analysis<'_> {
 /// only counted. The verdict is unknown if a model has no exact check and is not settled by
 /// stronger or weaker models, or if a value was written twice to one key.
 ///
-/// Each exact check has a deterministic budget of work and memory. If the budget runs out before
+/// The exact checks share a deterministic budget of work and memory. If the budget runs out before
 /// a violation is found, the verdict is valid, with an `incomplete-check` warning.
 ///
 /// Sets these metrics:
@@ -132,6 +129,15 @@ fn check_within(history: &History, data: Data, models: &[Model], budget: usize) 
     let (log, unreadable) = reading::read(history, data);
     let mut analysis = Analysis::new(&log);
     let mut decider = Decider::new(&mut analysis);
+    let checks = models
+        .iter()
+        .map(|model| model.checked_as())
+        .unique_by(|model| model.name());
+    let budget = budget
+        / checks
+            .filter(|model| model.method() != Method::Adya)
+            .count()
+            .max(1);
     // Strongest first, because a model that holds settles those that it implies.
     let statuses: Vec<(Model, Status)> = (models.iter().sorted().rev().dedup())
         .map(|&model| (model, decider.decide(model, budget)))
@@ -226,7 +232,9 @@ fn summary(
             names(models)
         )),
         (Validity::Invalid, _) => {
-            let weakest = names(&models::weakest(&analysis.ruled_out()));
+            let kinds = analysis.found.0.keys().copied();
+            let reported = kinds.filter(|kind| forbidden(models, kind));
+            let weakest = names(&models::weakest(&models::ruled_out(reported)));
             Some(format!(
                 "the history violates {weakest} and every stronger model"
             ))
@@ -285,6 +293,14 @@ fn anomaly(
     for &index in operations.iter().take(TOLD) {
         text.push('\n');
         text.push_str(&told(history, index));
+    }
+    if operations.len() > TOLD {
+        let more = counted(
+            (operations.len() - TOLD) as u64,
+            "more transaction",
+            "more transactions",
+        );
+        text += &format!("\nand {more}; the JSON results list all");
     }
     let mut anomaly = Anomaly::new(kind, text).shown_by(operations);
     if let Some(key) = evidence.key {

@@ -11,7 +11,7 @@ use super::proof::{Case, Failure, Proof};
 use super::saturation::Visibility;
 use super::{Analysis, polygraph, saturation, tell};
 
-/// The steps that one check may take. This amounts to about two seconds and at most 600 MB.
+/// The steps that the checks of one history may take: a few seconds, and less than 1 GB.
 pub(super) const BUDGET: usize = 600_000_000;
 
 /// The result for one model.
@@ -31,6 +31,8 @@ pub(super) struct Decider<'a, 'log> {
     accesses: OnceCell<Accesses>,
     /// The models that are known to hold.
     holding: Vec<Model>,
+    /// The checks that ran out of budget, with that budget.
+    exhausted: Vec<(Method, usize)>,
 }
 
 impl<'a, 'log> Decider<'a, 'log> {
@@ -39,6 +41,7 @@ impl<'a, 'log> Decider<'a, 'log> {
             analysis,
             accesses: OnceCell::new(),
             holding: Vec::new(),
+            exhausted: Vec::new(),
         }
     }
 
@@ -49,6 +52,9 @@ impl<'a, 'log> Decider<'a, 'log> {
         }
         if self.holding.iter().any(|stronger| stronger.implies(model)) {
             return Status::Holds;
+        }
+        if self.exhausted.contains(&(model.method(), budget)) {
+            return Status::Incomplete;
         }
         if model.method() == Method::Bracket {
             let status = self.decide(model.checked_as(), budget);
@@ -69,6 +75,7 @@ impl<'a, 'log> Decider<'a, 'log> {
                 Status::Holds
             }
             Err(Failure::Exhausted) => {
+                self.exhausted.push((model.method(), budget));
                 // A polynomial check can still succeed where the search gave up.
                 let searched = matches!(model.method(), Method::Polygraph(..));
                 if searched && self.decide_weaker(model, budget / 3) == Status::Violated {

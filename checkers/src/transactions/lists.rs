@@ -9,6 +9,8 @@
 //!   another        1 3          incompatible-order: no list grows into both
 //! ```
 
+use std::iter::successors;
+
 use crate::elements::Element;
 use crate::history::Outcome;
 
@@ -57,8 +59,16 @@ pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut A
             }
         }
     }
+    // For each key, the longest read so far in the current transaction.
+    let mut own_longest: Vec<Option<usize>> = vec![None; log.elements.len()];
     for step in 0..log.steps.len() {
-        within(log, versions, step, &places, found);
+        let longest = &mut own_longest[log.steps[step].key as usize];
+        *longest = longest.filter(|_| versions.earlier[step].is_some());
+        within(log, versions, step, &places, *longest, found);
+        let longer = longest.is_none_or(|read| log.values(read).len() < log.values(step).len());
+        if longer && !log.steps[step].writes {
+            *longest = Some(step);
+        }
     }
     versions.indices = places;
 }
@@ -174,7 +184,7 @@ fn append_unseen(
     if version == UNKNOWN || places[version as usize] != UNSEEN || versions.aborted(log, version) {
         return;
     }
-    let own = versions.own_write_before(log, step);
+    let own = versions.own_write_before(step);
     let own = own.map(|own| versions.seen[own]);
     let unseen = own.filter(|&own| own != UNKNOWN && places[own as usize] == UNSEEN);
     versions.before[version as usize] = unseen.unwrap_or(order.last);
@@ -195,7 +205,7 @@ fn in_order(
         UNKNOWN => UNSEEN,
         version => places[version as usize],
     };
-    let own = versions.own_write_before(log, step);
+    let own = versions.own_write_before(step);
     let Some(own) = own.filter(|&own| place(step) != UNSEEN && place(own) > place(step)) else {
         return;
     };
@@ -274,6 +284,7 @@ fn within(
     versions: &Versions,
     step: usize,
     places: &[u32],
+    longest_read: Option<usize>,
     found: &mut Anomalies,
 ) {
     let key = log.steps[step].key;
@@ -287,11 +298,9 @@ fn within(
     };
     if log.steps[step].writes {
         let version = versions.seen[step];
-        let shows_it = |&read: &usize| {
-            !log.steps[read].writes && (places[version as usize] as usize) < log.values(read).len()
-        };
         if version != UNKNOWN
-            && let Some(read) = versions.steps_before(step).find(shows_it)
+            && let Some(read) = longest_read
+            && (places[version as usize] as usize) < log.values(read).len()
         {
             found.add("future-read", || {
                 let (shown, value) = (log.shown(read), log.text(log.values(step)[0]));
@@ -303,28 +312,25 @@ fn within(
         }
         return;
     }
-    // The read must end with the transaction's own appends, and otherwise repeat its last read.
-    let (mut rest, mut changed) = (log.values(step), None);
-    for earlier in versions.steps_before(step) {
-        if !log.steps[earlier].writes {
-            if log.values(earlier) == rest {
-                break;
-            }
-            changed.get_or_insert(earlier);
-        } else if let Some(others) = rest.strip_suffix(log.values(earlier)) {
-            rest = others;
-        } else {
-            return found.add("internal", || {
-                let (key, shown) = (log.text(key), log.shown(step));
-                tell(format!(
-                    "read key {key} as {shown}, which does not end with its own appends"
-                ))
-            });
-        }
+    let result = log.values(step);
+    let previous_append = |&step: &usize| versions.own_write_before(step);
+    let mut own_appends = successors(previous_append(&step), previous_append);
+    let mut latest_first = result.iter().rev();
+    if !own_appends.all(|write| latest_first.next() == log.values(write).first()) {
+        return found.add("internal", || {
+            let (key, shown) = (log.text(key), log.shown(step));
+            tell(format!(
+                "read key {key} as {shown}, which does not end with its own appends"
+            ))
+        });
     }
-    if let Some(earlier) = changed {
+    // Apart from the appends since then, the read must repeat the previous one.
+    let mut earlier = versions.steps_before(step).enumerate();
+    if let Some((appends, read)) = earlier.find(|&(_, earlier)| !log.steps[earlier].writes)
+        && log.values(read) != &result[..result.len() - appends]
+    {
         found.add("non-repeatable-read", || {
-            let (key, then, now) = (log.text(key), log.shown(earlier), log.shown(step));
+            let (key, then, now) = (log.text(key), log.shown(read), log.shown(step));
             tell(format!("read key {key} as {then} and then as {now}"))
         });
     }

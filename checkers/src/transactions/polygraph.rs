@@ -81,8 +81,9 @@ pub(super) fn check(
     (isolation, order): (Isolation, u16),
     budget: &mut Budget,
 ) -> Result<(), Failure> {
+    // Building and sorting the graph takes a few passes over every access.
+    budget.spend(4 * EDGE * log.steps.len())?;
     let mut polygraph = Polygraph::new(log, versions, graph, accesses, isolation, order);
-    budget.spend(EDGE * (polygraph.dag.node_count() + polygraph.dag.edge_count()))?;
     polygraph.decide(budget).map_err(|failure| match failure {
         Failure::Refuted(cycles) => Failure::Refuted(polygraph.prove(versions, cycles)),
         Failure::Exhausted => Failure::Exhausted,

@@ -7,7 +7,7 @@
 
 use crate::elements::Element;
 
-use super::budget::{Budget, Exhausted};
+use super::budget::{Budget, EDGE, Exhausted};
 use super::dag::{Dag, Node};
 use super::versions::Id;
 
@@ -103,6 +103,7 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
         let index = |bound| targets.partition_point(|target| position(target.nodes[0]) < bound);
         for &target in &targets[index(start)..index(end)] {
             if of_key[target.key as usize] != 0 {
+                budget.spend(EDGE)?;
                 visit(&block, target, of_key[target.key as usize], budget)?;
             }
         }

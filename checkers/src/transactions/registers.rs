@@ -15,15 +15,33 @@ use super::visibility::aborted_read;
 
 /// Finds out what every read saw and what is known of the order of versions.
 pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
-    for reader in 0..log.transactions.len() {
-        for step in log.steps_of(reader) {
+    // For each version, whether the steps so far include its write.
+    let mut is_written = vec![false; versions.list.len()];
+    for transaction in 0..log.transactions.len() as u32 {
+        for step in log.steps_of(transaction as usize) {
             let key = log.steps[step].key;
             if versions.is_ambiguous(key) {
                 continue;
             }
-            match log.steps[step].writes {
-                true => follow(log, versions, step, found),
-                false => read(log, versions, step, found),
+            if log.steps[step].writes {
+                follow(log, versions, step);
+            } else {
+                read(log, versions, step, found);
+            }
+            let version = versions.seen[step];
+            if version == UNKNOWN || versions.writer(version) != transaction {
+                continue;
+            }
+            is_written[version as usize] |= log.steps[step].writes;
+            if !is_written[version as usize] {
+                found.add("future-read", || {
+                    let (key, value) = (log.text(key), shown(log, step));
+                    tell(
+                        log,
+                        step,
+                        &format!("read key {key} as {value} before it wrote that itself"),
+                    )
+                });
             }
         }
     }
@@ -70,7 +88,7 @@ fn read(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut 
     if let Some(version) = version.filter(|&version| versions.aborted(log, version)) {
         found.add("G1a", || aborted_read(log, versions, step, version));
     }
-    let own_write = versions.own_write_before(log, step);
+    let own_write = versions.own_write_before(step);
     let Some(earlier) = own_write.or(versions.steps_before(step).next()) else {
         return;
     };
@@ -93,25 +111,12 @@ fn read(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut 
 
 /// The last write of a key in its transaction comes after what that read of the key before it
 /// wrote there. Those before it are no versions that anyone else should see.
-fn follow(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut Anomalies) {
+fn follow(log: &TransactionLog, versions: &mut Versions, step: usize) {
     let (key, version) = (log.steps[step].key, versions.seen[step]);
     if version == UNKNOWN || versions.aborted(log, version) {
         return;
     }
     let seen = |step: usize| versions.seen[step];
-    if versions
-        .steps_before(step)
-        .any(|step| seen(step) == version)
-    {
-        found.add("future-read", || {
-            let (key, value) = (log.text(key), shown(log, step));
-            tell(
-                log,
-                step,
-                &format!("read key {key} as {value} before it wrote that itself"),
-            )
-        });
-    }
     if versions.list[version as usize].intermediate {
         return;
     }

@@ -12,6 +12,8 @@ use std::iter::successors;
 
 use rustc_hash::FxHashMap;
 
+use crate::elements::Element;
+
 use super::accesses::{Access, Accesses};
 use super::budget::{Budget, EDGE, RECORD};
 use super::dag::{Dag, Label, Node, WriteOrder};
@@ -73,6 +75,7 @@ pub(super) fn check(
     visibility: Visibility,
     budget: &mut Budget,
 ) -> Result<(), Failure> {
+    budget.spend(2 * EDGE * log.steps.len())?;
     let sessions = match visibility {
         Visibility::Causal { sessions: true } => kind::PROCESS,
         _ => 0,
@@ -129,7 +132,7 @@ impl Saturation<'_> {
             return if contained { Ok(()) } else { stale };
         }
         if earlier != later && !self.reasons.contains_key(&(write, read)) {
-            budget.spend(2 * RECORD)?;
+            budget.spend(4 * RECORD)?;
             self.reasons.insert((write, read), reason);
             (self.commits).add_edge(earlier, later, Label::Assumed((write, read)));
         }
@@ -161,6 +164,12 @@ impl Saturation<'_> {
             by_key.clear();
             by_key.extend(reads.iter().enumerate().map(|(i, read)| (read.key, i)));
             by_key.sort_unstable();
+            // Of consecutive reads of one version, the last sees the most.
+            by_key.dedup_by(|next, kept| {
+                let repeats = reads[next.1].version == reads[kept.1].version;
+                kept.1 = if repeats { next.1 } else { kept.1 };
+                repeats
+            });
             for (index, read) in reads.iter().enumerate() {
                 let first_affected = match visibility {
                     Visibility::EarlierReads => index + 1,
@@ -175,8 +184,15 @@ impl Saturation<'_> {
                         continue;
                     }
                     last_observer[writer as usize] = read.transaction;
-                    for (write, affected) in overlap(accesses, writer, &by_key) {
-                        if affected >= first_affected {
+                    for (key, write) in overlap(accesses, writer, &by_key) {
+                        // The first affected read may be of this write. Reads after the second
+                        // follow by transitivity, because they see the writers of earlier ones.
+                        let first = by_key.partition_point(|&entry| entry < (key, first_affected));
+                        for &(_, affected) in by_key[first..]
+                            .iter()
+                            .take(2)
+                            .filter(|entry| entry.0 == key)
+                        {
                             let reason = Superseded {
                                 write,
                                 read: reads[affected],
@@ -267,7 +283,7 @@ impl Saturation<'_> {
                                 read,
                                 observed: None,
                             };
-                            budget.spend(EDGE)?;
+                            budget.spend(4 * EDGE)?;
                             self.require(reason, budget)?;
                         }
                     }
@@ -324,18 +340,16 @@ impl Saturation<'_> {
     }
 }
 
-/// Pairs the versions that `writer` installed with the reads of the same keys, given as sorted
-/// `(key, index)`. Iterates over the smaller side, which gives AWDIT's O(n^1.5) bound.
-fn overlap(accesses: &Accesses, writer: u32, reads: &[(u32, usize)]) -> Vec<(Id, usize)> {
+/// Returns the keys and versions that `writer` installed, at least those that occur in `reads`.
+/// Iterates over the smaller side, which gives AWDIT's O(n^1.5) bound.
+fn overlap(accesses: &Accesses, writer: u32, reads: &[(Element, usize)]) -> Vec<(Element, Id)> {
     let writes = accesses.writes_of(writer);
-    if reads.len() <= writes.len() {
-        let written = |&(key, index)| Some((accesses.written(writer, key)?, index));
-        return reads.iter().filter_map(written).collect();
+    if writes.len() <= reads.len() {
+        return writes
+            .iter()
+            .map(|write| (write.key, write.version))
+            .collect();
     }
-    let pairs = writes.iter().flat_map(|write| {
-        let first = reads.partition_point(|&(key, _)| key < write.key);
-        let same_key = reads[first..].iter().take_while(|read| read.0 == write.key);
-        same_key.map(|&(_, index)| (write.version, index))
-    });
-    pairs.collect()
+    let written = |&(key, _): &(Element, usize)| Some((key, accesses.written(writer, key)?));
+    reads.iter().filter_map(written).collect()
 }

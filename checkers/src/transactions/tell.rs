@@ -47,11 +47,7 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
         line
     };
     let assumptions = proof.iter().flat_map(|case| &case.assumptions);
-    let keys: Vec<_> = assumptions
-        .clone()
-        .map(|&(id, _)| key(id))
-        .unique()
-        .collect();
+    let keys: Vec<_> = assumptions.map(|&(id, _)| key(id)).unique().collect();
     let names: Vec<String> = keys.iter().map(|&key| log.text(key)).collect();
     let mut text = format!(
         "every order of the writes to {} {} leads to a forbidden cycle:\n{}",
@@ -62,15 +58,19 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
     if proof.len() > CASES {
         text += &format!("\nand {} more cases", proof.len() - CASES);
     }
-    let in_cycles = proof
-        .iter()
-        .flat_map(|case| &case.cycle)
-        .map(|step| step.from);
-    let writers = assumptions.flat_map(|&(a, b)| [a, b].map(|id| versions.writer(id)));
+    let cited = proof.iter().flat_map(|case| {
+        let writers = case.assumptions.iter().flat_map(|&(a, b)| [a, b]);
+        let writers = writers.map(|version| versions.writer(version));
+        writers.chain(case.cycle.iter().map(|step| step.from))
+    });
+    // Only the first few are shown, and those should explain the first cases.
+    let mut transactions: Vec<u32> = cited.unique().collect();
+    let shown = transactions.len().min(TOLD);
+    transactions[..shown].sort_unstable();
     Evidence {
         text,
         key: keys.first().copied(),
-        transactions: in_cycles.chain(writers).sorted().dedup().collect(),
+        transactions,
     }
 }
 

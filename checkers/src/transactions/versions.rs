@@ -55,6 +55,8 @@ pub(super) struct Versions {
     pub seen: Vec<Id>,
     /// Per step: the one before it in its transaction that concerns the same key.
     pub earlier: Vec<Option<u32>>,
+    /// For each step, its transaction's last earlier write of the same key.
+    own_writes: Vec<Option<u32>>,
     /// For each version of a list, its index in the key's longest read, or [`UNSEEN`].
     /// Empty for registers.
     pub indices: Vec<u32>,
@@ -71,6 +73,7 @@ impl Versions {
         let mut touched = vec![false; log.elements.len()];
         let mut last = vec![(NOBODY, 0); log.elements.len()];
         let mut earlier = vec![None; log.steps.len()];
+        let mut own_writes = vec![None; log.steps.len()];
         for (writer, _) in (0..).zip(&log.transactions) {
             for step in log.steps_of(writer as usize) {
                 let key = log.steps[step].key;
@@ -85,6 +88,11 @@ impl Versions {
                 }
                 let before = std::mem::replace(&mut last[key as usize], (writer, step as u32));
                 earlier[step] = (before.0 == writer).then_some(before.1);
+                own_writes[step] =
+                    earlier[step].and_then(|earlier| match log.steps[earlier as usize].writes {
+                        true => Some(earlier),
+                        false => own_writes[earlier as usize],
+                    });
                 if log.steps[step].writes {
                     list.push(Version {
                         key,
@@ -110,6 +118,7 @@ impl Versions {
             seen: vec![UNKNOWN; log.steps.len()],
             list,
             earlier,
+            own_writes,
             indices: Vec::new(),
             ambiguous,
             first,
@@ -125,7 +134,7 @@ impl Versions {
                 let version = self.find(log.steps[step].key, log.values(step)[0]);
                 let own = |&id: &Id| self.list[id as usize].writer as usize == writer;
                 self.seen[step] = version.filter(own).unwrap_or(UNKNOWN);
-                if let Some(replaced) = self.own_write_before(log, step)
+                if let Some(replaced) = self.own_write_before(step)
                     && self.seen[replaced] != UNKNOWN
                 {
                     self.list[self.seen[replaced] as usize].intermediate = true;
@@ -135,8 +144,8 @@ impl Versions {
     }
 
     /// The step that last wrote the same key in the same transaction before this one.
-    pub fn own_write_before(&self, log: &TransactionLog, step: usize) -> Option<usize> {
-        self.steps_before(step).find(|&step| log.steps[step].writes)
+    pub fn own_write_before(&self, step: usize) -> Option<usize> {
+        self.own_writes[step].map(|step| step as usize)
     }
 
     /// Returns the earlier steps of a step's transaction that have the same key, latest first.

@@ -119,3 +119,16 @@ fn finds_violations_between_distant_transactions() {
         assert_eq!(verdict(&transactions, violated).validity, Validity::Invalid);
     }
 }
+
+#[test]
+fn many_reads_in_one_transaction_need_linear_work() {
+    let writes = (1..=2_000).map(|value| format!("x+{value}")).join("|");
+    let reads = (1..=2_000).map(|value| format!("x={value}")).join(" ");
+    let models = [model("monotonic-atomic-view")];
+    let check = |last| {
+        let history = history(&format!("{writes} | {reads} x={last}"));
+        check_within(&history, Data::Registers, &models, 2_000_000)
+    };
+    assert!(check(2_000).validity == Validity::Valid && is_complete(&check(2_000)));
+    assert_eq!(check(1_000).validity, Validity::Invalid);
+}
