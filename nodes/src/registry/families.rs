@@ -55,7 +55,6 @@ strategies! {
     anti_entropy::Entropy<anti_entropy::Bloom> => "large sets, and news that is wanted soon",
     anti_entropy::Entropy<anti_entropy::Merkle> => "large sets of which little differs",
     anti_entropy::Entropy<anti_entropy::Scuttlebutt> => "a cluster without a centre: few messages, few bytes",
-    anti_entropy::Entropy<anti_entropy::Iblt> => "huge sets of which little differs, in the fewest bytes",
     flood::Flood => "the first node to write",
     flood::Forever => "seeing what a storm looks like",
     flood::OwnFile => "seeing on disk what each node knows",
@@ -75,5 +74,4 @@ strategies! {
     tree::Hub => "the fewest messages, as long as the centre lives",
     tree::HubAcked => "the fewest messages that survive everything",
     tree::Plumtree => "large clusters whose members come and go",
-    tree::Spanning => "a given network whose links are dear",
 }

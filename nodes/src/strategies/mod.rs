@@ -10,7 +10,7 @@
 //! | [`hierarchy`] | tell the leader, who tells the team and the leaders above |
 //! | [`shared_with`] | the store says who was told |
 //! | [`state`] | the message says where it was |
-//! | [`tree`] | along a tree: hubs, spanning trees |
+//! | [`tree`] | along a tree: hubs, Plumtree |
 //!
 //! Each file says what the idea is, where it comes from, its parameters, what it costs
 //! in messages and what it survives. [`strategy`](crate::strategy) is the contract.

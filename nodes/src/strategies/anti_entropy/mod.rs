@@ -3,18 +3,17 @@
 //! Once per `interval` a node picks a peer, and the two find out in which rumors they
 //! differ and hand those over. [`exchange`] is what all have in common: rounds, whom to
 //! ask, which way rumors go, how large a message may be. How a node says what it has is
-//! the [`Digest`], one file each. Bytes of an exchange (push-pull, as JSON, the rumors
+//! the [`Digest`]. Bytes of an exchange (push-pull, as JSON, the rumors
 //! included, two origins) between sets of N = 10,000 of which d more differ; the test
 //! `bytes_of_an_exchange_grow_as_the_digest_says` prints them:
 //!
 //! | strategy | says | grows as | d = 0 | 1 | 10 | 100 |
 //! |---|---|---|---|---|---|---|
-//! | [`full_set`] | all keys | 8 N | 107,510 | 107,702 | 108,200 | 110,057 |
-//! | [`set_hash`] | one hash; all keys if it differs | 8 N | 60 | 107,615 | 108,300 | 110,201 |
+//! | [`FullSet`] | all keys | 8 N | 107,510 | 107,702 | 108,200 | 110,057 |
+//! | [`SetHash`] | one hash; all keys if it differs | 8 N | 60 | 107,615 | 108,300 | 110,201 |
 //! | [`bloom`] | a Bloom filter, newly salted in every round | 1.25 N | 16,948 | 27,806 | 34,095 | 34,814 |
 //! | [`merkle`] | a hash tree, from the root down where it differs | d log N | 60 | 1,070 | 4,365 | 24,196 |
 //! | [`scuttlebutt`] | how far it knows each origin's rumors | origins, d | 134 | 398 | 468 | 1,010 |
-//! | [`iblt`] | one hash; an invertible lookup table if it differs | d | 60 | 1,052 | 1,201 | 5,856 |
 //!
 //! - Source: Demers et al., "Epidemic Algorithms for Replicated Database Maintenance",
 //!   PODC 1987 (CSL-89-1), section 1.3: anti-entropy, push, pull and push-pull, and that a
@@ -29,14 +28,12 @@ pub mod bloom;
 pub mod exchange;
 pub mod full_set;
 mod hash;
-pub mod iblt;
 mod listing;
 pub mod merkle;
 mod message;
 #[cfg(test)]
 mod net;
 pub mod scuttlebutt;
-pub mod set_hash;
 #[cfg(test)]
 mod tests;
 
@@ -44,14 +41,12 @@ use crate::parameters::{Kind, Parameter};
 
 pub use bloom::Bloom;
 pub use exchange::{Config, Digest, DigestReply, Entropy};
-pub use full_set::FullSet;
+pub use full_set::{FullSet, KeyList, SetHash};
 pub use hash::Summary;
-pub use iblt::Iblt;
 pub use listing::{Listing, Span};
 pub use merkle::Merkle;
 pub use message::{Flow, Message};
 pub use scuttlebutt::Scuttlebutt;
-pub use set_hash::SetHash;
 
 /// What all digests' strategies let one set, to be listed with the digest's own.
 const INTERVAL: Parameter = Parameter {

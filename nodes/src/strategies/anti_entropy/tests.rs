@@ -4,7 +4,7 @@ use rand::RngExt as _;
 use swelkie_protocol::Seed;
 
 use super::net::Net;
-use super::{Bloom, Digest, Entropy, FullSet, Iblt, Merkle, Message, Scuttlebutt, SetHash};
+use super::{Bloom, Digest, Entropy, FullSet, Merkle, Message, Scuttlebutt, SetHash};
 use crate::registry;
 use crate::strategy::probe::Probe;
 use crate::strategy::{Peer, Rumor, Strategy, StrategyNode};
@@ -18,7 +18,6 @@ macro_rules! with_every_digest {
         $test::<Bloom>($($argument),*);
         $test::<Merkle>($($argument),*);
         $test::<Scuttlebutt>($($argument),*);
-        $test::<Iblt>($($argument),*);
     };
 }
 
@@ -304,7 +303,6 @@ fn bytes_of_an_exchange_grow_as_the_digest_says() {
     let bloom = row::<Bloom>();
     let merkle = row::<Merkle>();
     let scuttlebutt = row::<Scuttlebutt>();
-    let iblt = row::<Iblt>();
     // All keys, whatever differs: ten times as many, ten times as much.
     for (small, large) in full[0].into_iter().zip(full[1]) {
         assert!((8..12).contains(&(large / small)));
@@ -327,12 +325,6 @@ fn bytes_of_an_exchange_grow_as_the_digest_says() {
     for [none, one, _, hundred] in scuttlebutt {
         assert!(none < 150 && one < none + 300 && hundred < one + 100 * 8);
     }
-    // Tables cost what differs, whatever N: the same but for the rumors' digits.
-    assert!(iblt[1][0] < 100);
-    for (small, large) in iblt[0].into_iter().zip(iblt[1]) {
-        assert!(large < small + 4 * 100, "{small}, {large}");
-    }
-    // A tree is better for one difference, a table for many.
-    assert!(iblt[1][3] < merkle[1][3] / 3 && iblt[1][2] < merkle[1][2] / 2);
-    assert!(scuttlebutt[1][3] < iblt[1][3]);
+    // Version vectors are the cheapest digest when many rumors differ.
+    assert!(scuttlebutt[1][3] < merkle[1][3] / 3);
 }
