@@ -50,12 +50,7 @@ impl Roster {
     /// Where a member stands in the list.
     #[must_use]
     pub fn place(&self, id: &NodeId) -> Option<u32> {
-        // Nodes are mostly called n0, n1, … in order.
-        let digits = id.as_str().as_bytes().get(1..).unwrap_or_default();
-        match crate::values::small_integer(digits) {
-            Some(at) if self.names.get(at) == Some(id) => Some(at as u32),
-            _ => self.places.get(id).copied(),
-        }
+        self.places.get(id).copied()
     }
 }
 

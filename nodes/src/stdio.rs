@@ -46,7 +46,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use swelkie_protocol::{Body, Message, NodeId, Seed, Time};
+use swelkie_protocol::{Message, Seed, Time};
 use tracing::info_span;
 
 use crate::host::{self, Host};
@@ -183,8 +183,6 @@ struct StdioNode {
     data: Option<PathBuf>,
     store: Option<NodeStore>,
     output: Vec<u8>,
-    /// What every line of the node of this name begins with, up to the destination.
-    opening: (NodeId, Vec<u8>),
     lines: u64,
 }
 
@@ -197,7 +195,6 @@ impl StdioNode {
             data,
             store: None,
             output: Vec::new(),
-            opening: Default::default(),
             lines: 0,
         }
     }
@@ -250,17 +247,11 @@ impl StdioNode {
     }
 
     fn carry_out(&mut self) {
-        if self.opening.0 != *self.host.id() {
-            self.opening = (self.host.id().clone(), opening(self.host.id()));
-        }
+        let id = self.host.id().clone();
         for effect in self.host.drain() {
             match effect {
                 Effect::Send { dest, body } => {
-                    self.output.extend_from_slice(&self.opening.1);
-                    write_name(&mut self.output, &dest);
-                    self.output.extend_from_slice(b",\"body\":");
-                    write_body(&mut self.output, &body);
-                    self.output.extend_from_slice(b"}\n");
+                    envelope::write(id.clone(), dest, &body, &mut self.output);
                 }
                 Effect::SetTimer { timer, at } => self.timers.push(Reverse((at, timer))),
                 Effect::Store(line) => {
@@ -298,7 +289,7 @@ impl StdioNode {
 }
 
 /// Says on stderr what is wrong with a line of input.
-fn complain(number: u64, line: &[u8], what: &str) {
+fn complain(number: u64, line: &[u8], what: &serde_json::Error) {
     let shown = String::from_utf8_lossy(&line[..line.len().min(200)]);
     let cut = if line.len() > 200 { "…" } else { "" };
     // Nobody may be listening; then there is nobody to tell that either.
@@ -309,39 +300,4 @@ fn complain(number: u64, line: &[u8], what: &str) {
         line.len(),
         shown.escape_debug()
     );
-}
-
-/// `{"src":"n1","dest":` for the node of this name.
-fn opening(id: &NodeId) -> Vec<u8> {
-    let mut text = b"{\"src\":".to_vec();
-    write_name(&mut text, id);
-    text.extend_from_slice(b",\"dest\":");
-    text
-}
-
-fn write_name(text: &mut Vec<u8>, id: &NodeId) {
-    let name = id.as_str().as_bytes();
-    if name
-        .iter()
-        .all(|byte| byte.is_ascii_alphanumeric() || *byte == b'-')
-    {
-        text.push(b'"');
-        text.extend_from_slice(name);
-        text.push(b'"');
-    } else {
-        serde_json::to_writer(text, id.as_str()).expect("a string serialises");
-    }
-}
-
-/// Inside JSON text a newline is white space; inside a line it would be its end.
-fn write_body(text: &mut Vec<u8>, body: &Body) {
-    let body = body.as_bytes();
-    let start = text.len();
-    text.extend_from_slice(body);
-    if memchr::memchr(b'\n', body).is_some() {
-        text[start..]
-            .iter_mut()
-            .filter(|byte| **byte == b'\n')
-            .for_each(|byte| *byte = b' ');
-    }
 }

@@ -36,10 +36,9 @@ mod names;
 mod neighbours;
 #[cfg(test)]
 pub(crate) mod probe;
-mod reader;
 mod sample;
 mod spread;
-mod wire;
+pub mod wire;
 
 use std::fmt;
 
@@ -50,11 +49,10 @@ pub use effects::{Effects, Multicast, Payloads};
 pub use known::Known;
 pub use names::Names;
 pub use neighbours::Neighbours;
-pub use reader::Reader;
 pub use sample::Scratch;
 pub use spread::StrategyNode;
 pub use swelkie_protocol::{Peer, Priority, Sensitivity};
-pub use wire::{Wire, Writer};
+pub use wire::{NoRecord, Wire};
 
 /// A broadcast value. In a process each node numbers the values it hears of by itself;
 /// in the lab all nodes use the same numbers. Between nodes only the value travels, so
@@ -121,8 +119,7 @@ pub trait Strategy: Sized + Send {
     /// What nodes say to each other.
     type Message: Wire + fmt::Debug + Send;
 
-    /// What a node stores beside the rumors it delivers;
-    /// [`Infallible`](std::convert::Infallible) if nothing.
+    /// What a node stores beside the rumors it delivers; [`NoRecord`] if nothing.
     type Record: Wire + fmt::Debug + Send;
 
     /// The parameters as a spec gives them.

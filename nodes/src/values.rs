@@ -40,7 +40,7 @@ impl Values {
     /// changes nothing.
     pub fn insert(&mut self, json: &str) -> Inserted {
         let next = Index::try_from(self.ends.len() + 1).expect("fewer than 2^32 values");
-        let slot = match small_integer(json.as_bytes()) {
+        let slot = match small_integer(json) {
             Some(number) => {
                 if self.integers.len() <= number {
                     self.integers.resize(number + 1, 0);
@@ -63,7 +63,7 @@ impl Values {
     /// Where a value stands, if it is here.
     #[must_use]
     pub fn find(&self, json: &str) -> Option<Index> {
-        let slot = match small_integer(json.as_bytes()) {
+        let slot = match small_integer(json) {
             Some(number) => self.integers.get(number),
             None => self.others.get(&canonical(json)),
         };
@@ -97,19 +97,9 @@ impl Values {
 /// Integers looked up by index: 16 MiB at most.
 const SMALL: usize = 1 << 22;
 
-/// The number, if it is one of those and written plainly.
-pub(super) fn small_integer(digits: &[u8]) -> Option<usize> {
-    if !matches!(digits, [b'0'] | [b'1'..=b'9', ..]) || digits.len() > 7 {
-        return None;
-    }
-    let mut number = 0;
-    for digit in digits {
-        if !digit.is_ascii_digit() {
-            return None;
-        }
-        number = number * 10 + usize::from(digit - b'0');
-    }
-    (number < SMALL).then_some(number)
+/// Returns the value of `json` if it is an integer that is looked up by index.
+fn small_integer(json: &str) -> Option<usize> {
+    json.parse().ok().filter(|&number| number < SMALL)
 }
 
 /// Deeper values than this are compared as written, so that no value can overflow

@@ -1,7 +1,9 @@
 //! What rumors and peers are called in the lab.
 
+use std::borrow::Cow;
+
 use swelkie_nodes::strategy::{Attributes, Names, Rumor};
-use swelkie_protocol::{Peer, Seed};
+use swelkie_protocol::{NodeId, Peer, Seed};
 
 /// Rumor 7 is the value `7`, peer 7 is `n7`, as in a run of the broadcast workload: so
 /// messages have the sizes and rumors the keys that they have there.
@@ -30,14 +32,12 @@ impl Numbered {
 }
 
 impl Names for Numbered {
-    fn write_rumor(&self, rumor: Rumor, out: &mut Vec<u8>) {
-        out.extend_from_slice(itoa::Buffer::new().format(rumor.0).as_bytes());
+    fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str> {
+        rumor.0.to_string().into()
     }
 
-    fn write_peer(&self, peer: Peer, out: &mut Vec<u8>) {
-        out.extend_from_slice(b"\"n");
-        out.extend_from_slice(itoa::Buffer::new().format(peer.0).as_bytes());
-        out.push(b'"');
+    fn peer_id(&self, peer: Peer) -> NodeId {
+        format!("n{}", peer.0).into()
     }
 
     fn read_rumor(&mut self, json: &str) -> Rumor {

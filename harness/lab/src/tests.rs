@@ -133,10 +133,8 @@ fn five_nodes_with_fan_out_three_are_all_reached_63_times_of_64() {
 fn names_in_the_lab_are_those_of_the_broadcast_workload() {
     use swelkie_nodes::strategy::{Names, Rumor};
     let mut names = names::Numbered::new(12, 3);
-    let mut text = Vec::new();
-    names.write_rumor(Rumor(2), &mut text);
-    names.write_peer(Peer(11), &mut text);
-    assert_eq!(text, b"2\"n11\"");
+    assert_eq!(names.rumor_json(Rumor(2)), "2");
+    assert_eq!(names.peer_id(Peer(11)).as_str(), "n11");
     assert_eq!(names.read_rumor("2"), Rumor(2));
     assert_eq!(names.read_peer("n11"), Some(Peer(11)));
     assert_eq!(names.read_peer("n12"), None);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use swelkie_nodes::registry::{self, SpecError, Visitor};
 use swelkie_nodes::strategy::{
-    Context, Neighbours, Payloads, Reader, SharedContext, Strategy, Surroundings, Wire, Writer,
+    Context, Neighbours, Payloads, SharedContext, Strategy, Surroundings, Wire, wire,
 };
 use swelkie_protocol::Peer;
 
@@ -41,7 +41,6 @@ pub struct Typed<S: Strategy> {
     messages: Vec<SharedMessage<S::Message>>,
     /// Numbers of messages that have arrived everywhere, to be used again.
     free: Vec<u32>,
-    text: Vec<u8>,
 }
 
 /// A message, once however many it is for.
@@ -62,7 +61,6 @@ impl<S: Strategy> Typed<S> {
             payloads: Payloads::default(),
             messages: Vec::new(),
             free: Vec::new(),
-            text: Vec::new(),
         }
     }
 
@@ -87,10 +85,9 @@ impl<S: Strategy> Typed<S> {
             let carried = message.carried() as u32;
             let mut bytes = 0;
             if shared.sizes {
-                self.text.clear();
-                Writer::write(&message, &shared.names, &mut self.text);
+                let text = wire::encode(&message, &shared.names);
                 let payload = carried.saturating_mul(shared.payload);
-                bytes = payload.saturating_add(self.text.len() as u32);
+                bytes = payload.saturating_add(text.len() as u32);
             }
             let underway = SharedMessage {
                 message,
@@ -116,10 +113,7 @@ impl<S: Strategy> Typed<S> {
             });
         }
         for record in &payloads.records {
-            let mut text = Vec::new();
-            Writer::write(record, &shared.names, &mut text);
-            let text = String::from_utf8(text).expect("JSON is UTF-8");
-            shared.records.push(text);
+            shared.records.push(wire::encode(record, &shared.names));
         }
         payloads.records.clear();
     }
@@ -165,9 +159,7 @@ impl<S: Strategy> Nodes for Typed<S> {
         self.nodes[node.index()] = S::new(&self.config);
         for record in records {
             let mut names = shared.names.clone();
-            let mut reader = Reader::new(record, &mut names);
-            let kind = reader.kind().unwrap_or_default();
-            let record = S::Record::read(&kind, &mut reader);
+            let record = wire::decode(record, &mut names);
             let record = record.expect("a strategy reads the records that it writes");
             self.call(shared, node, |strategy, cx| strategy.on_record(record, cx));
         }

@@ -1,41 +1,35 @@
-//! Reading a message from its line.
+//! Conversion between messages and lines of JSON.
 
 use bytes::Bytes;
-use swelkie_protocol::envelope::{self, Envelope};
+use serde::de::Error as _;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use swelkie_protocol::{Body, Message, NodeId};
 
-/// Reads one line.
-///
-/// # Errors
-/// If it is no message; what is wrong with it.
-pub fn read(line: &[u8]) -> Result<Message, String> {
-    if let Some(message) = read_plain(line) {
-        return Ok(message);
-    }
-    let text = std::str::from_utf8(line).map_err(|error| error.to_string())?;
-    let envelope: Envelope = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let body = envelope.body.get().as_bytes();
-    if body.first() != Some(&b'{') {
-        return Err("the body is not an object".to_owned());
-    }
-    Ok(message(&envelope.src, &envelope.dest, body))
+/// One line of input or output. Other top-level keys are ignored.
+#[derive(Serialize, Deserialize)]
+struct Envelope<'a> {
+    src: NodeId,
+    dest: NodeId,
+    #[serde(borrow)]
+    body: &'a RawValue,
 }
 
-fn message(src: &str, dest: &str, body: &[u8]) -> Message {
-    Message {
-        src: NodeId::from(src),
-        dest: NodeId::from(dest),
-        body: Body::from_json(Bytes::copy_from_slice(body)),
+/// Parses one line of input.
+pub fn read(line: &[u8]) -> serde_json::Result<Message> {
+    let Envelope { src, dest, body } = serde_json::from_slice(line)?;
+    if !body.get().starts_with('{') {
+        return Err(serde_json::Error::custom("the body is not an object"));
     }
+    let body = Body::from_json(Bytes::copy_from_slice(body.get().as_bytes()));
+    Ok(Message { src, dest, body })
 }
 
-/// A line in the usual shape with nothing nested or escaped in the body: a third of
-/// the time. What is between the body's braces is left to the node's own parser.
-fn read_plain(line: &[u8]) -> Option<Message> {
-    let (src, dest, body) = envelope::split(line)?;
-    let inside = body.strip_prefix(b"{")?.strip_suffix(b"}")?;
-    let flat = memchr::memchr3(b'{', b'}', b'\\', inside).is_none();
-    flat.then(|| message(src, dest, body))
+/// Appends a message to `output` as one line. `body` must not contain a newline.
+pub fn write(src: NodeId, dest: NodeId, body: &Body, output: &mut Vec<u8>) {
+    let body = body.parse().expect("a body is JSON");
+    serde_json::to_writer(&mut *output, &Envelope { src, dest, body }).expect("writing to memory");
+    output.push(b'\n');
 }
 
 #[cfg(test)]
@@ -49,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_read_alike_in_the_plain_shape_and_in_any_other() {
+    fn key_order_whitespace_and_unknown_keys_are_accepted() {
         for body in [
             "{}",
             r#"{"type":"a","n":[1, 2]}"#,

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
-use swelkie_protocol::Message;
+use swelkie_protocol::{Body, Message, NodeId};
 
 use super::*;
 use crate::builtin::echo::Echo;

@@ -1,15 +1,19 @@
 //! What rumors and peers are called outside a strategy.
 
+use std::borrow::Cow;
+
+use swelkie_protocol::NodeId;
+
 use super::{Attributes, Peer, Rumor};
 
 /// The texts behind the numbers: in a process what clients and the harness called them,
 /// in the lab made up.
 pub trait Names {
-    /// Appends the rumor's JSON.
-    fn write_rumor(&self, rumor: Rumor, out: &mut Vec<u8>);
+    /// Returns the JSON text of the rumor's value.
+    fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str>;
 
-    /// Appends the peer's name, a JSON string.
-    fn write_peer(&self, peer: Peer, out: &mut Vec<u8>);
+    /// Returns the peer's node id.
+    fn peer_id(&self, peer: Peer) -> NodeId;
 
     /// The number of a rumor given as JSON, a new one if it was not heard of before.
     fn read_rumor(&mut self, json: &str) -> Rumor;

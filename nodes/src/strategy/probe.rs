@@ -1,9 +1,10 @@
 //! One node of a strategy under test, without a driver: say something, see the effects.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use swelkie_protocol::{Rng, Seed, Time};
+use swelkie_protocol::{NodeId, Rng, Seed, Time};
 
 use super::{
     Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
@@ -19,12 +20,12 @@ pub struct Plain {
 }
 
 impl Names for Plain {
-    fn write_rumor(&self, rumor: Rumor, out: &mut Vec<u8>) {
-        out.extend_from_slice(rumor.0.to_string().as_bytes());
+    fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str> {
+        rumor.0.to_string().into()
     }
 
-    fn write_peer(&self, peer: Peer, out: &mut Vec<u8>) {
-        out.extend_from_slice(format!("\"n{}\"", peer.0).as_bytes());
+    fn peer_id(&self, peer: Peer) -> NodeId {
+        format!("n{}", peer.0).into()
     }
 
     fn read_rumor(&mut self, json: &str) -> Rumor {

@@ -70,13 +70,22 @@ enum Topology {
     Told(Vec<Peer>),
 }
 
-/// The stored line that says that there is no topology.
-const ABSENT: &str = r#"{"neighbours":"everybody"}"#;
-
-/// The stored line that says who the neighbours are in the topology.
+/// A stored line other than the strategy's own records.
 #[derive(Deserialize, Serialize)]
-struct StoredTopology {
-    neighbours: Vec<NodeId>,
+#[serde(rename_all = "lowercase")]
+enum StoredLine<'a> {
+    /// A delivered value.
+    Rumor(#[serde(borrow)] &'a RawValue),
+    Neighbours(StoredNeighbours),
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum StoredNeighbours {
+    /// The workload has no topology.
+    Everybody,
+    #[serde(untagged)]
+    Listed(Vec<NodeId>),
 }
 
 impl<S: Strategy> fmt::Debug for StrategyNode<S> {
@@ -160,7 +169,8 @@ impl Shared {
         for rumor in self.effects.delivered.drain(..) {
             self.heard.show(rumor);
             if self.stores {
-                cx.store_line(heard::record(self.heard.text(rumor)));
+                let value = serde_json::from_str(self.heard.text(rumor)).expect("a value is JSON");
+                cx.store(&StoredLine::Rumor(value));
             }
         }
         if !self.effects.withdrawn.is_empty() {
@@ -217,14 +227,16 @@ impl Shared {
             if let Some(neighbours) = requests::neighbours(cx, message, msg_id, request.topology)
                 && self.is_news(&neighbours)
             {
-                cx.store(&StoredTopology { neighbours });
+                cx.store(&StoredLine::Neighbours(StoredNeighbours::Listed(
+                    neighbours,
+                )));
                 self.meet(strategy, cx);
             }
             return;
         }
         if matches!(self.topology, Topology::Unknown) {
             self.topology = Topology::Absent;
-            cx.store_line(ABSENT.into());
+            cx.store(&StoredLine::Neighbours(StoredNeighbours::Everybody));
             self.meet(strategy, cx);
         }
         match (kind, request.message, request.element) {
@@ -269,23 +281,22 @@ impl Shared {
             let Ok(line) = std::str::from_utf8(&line) else {
                 continue;
             };
-            if line == ABSENT {
-                self.topology = Topology::Absent;
-                continue;
-            }
-            if let Some(value) = heard::recorded(line) {
-                let rumor = self.heard.read_rumor(value);
-                self.make_room();
-                if self.known.insert(ROW, rumor) {
-                    self.heard.show(rumor);
+            match serde_json::from_str(line) {
+                Ok(StoredLine::Rumor(value)) => {
+                    let rumor = self.heard.read_rumor(value.get());
+                    self.make_room();
+                    if self.known.insert(ROW, rumor) {
+                        self.heard.show(rumor);
+                    }
                 }
-                continue;
+                Ok(StoredLine::Neighbours(StoredNeighbours::Everybody)) => {
+                    self.topology = Topology::Absent
+                }
+                Ok(StoredLine::Neighbours(StoredNeighbours::Listed(neighbours))) => {
+                    self.is_news(&neighbours);
+                }
+                Err(_) => self.call(strategy, cx, StrategyInput::Record(line)),
             }
-            if let Ok(noted) = serde_json::from_str::<StoredTopology>(line) {
-                self.is_news(&noted.neighbours);
-                continue;
-            }
-            self.call(strategy, cx, StrategyInput::Record(line));
         }
     }
 

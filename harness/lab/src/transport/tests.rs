@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use rand::RngExt;
+use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, faults};
 use swelkie_nodes::registry::{Promises, Settings};
 use swelkie_nodes::strategies::flood::Flood;
-use swelkie_nodes::strategy::{About, Context, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use swelkie_nodes::strategy::{About, Context, Rumor, Strategy, Tag, Wire, wire};
 use swelkie_protocol::{NodeId, Peer, Seed, Time};
 
 use super::*;
@@ -40,27 +41,15 @@ fn note<S: Strategy<Config = Log>>(cx: &Context<S>, event: Event) {
     log.push((cx.now(), cx.id(), event));
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename = "talk")]
 struct Talk {
+    #[serde(with = "wire::rumor")]
     rumor: Rumor,
     again: bool,
 }
 
 impl Wire for Talk {
-    fn write(&self, out: &mut Writer) {
-        out.kind("talk");
-        out.rumor("rumor", self.rumor);
-        out.flag("again", self.again);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "talk").then_some(())?;
-        Some(Talk {
-            rumor: body.rumor("rumor")?,
-            again: body.flag("again")?,
-        })
-    }
-
     fn carried(&self) -> usize {
         1
     }

@@ -24,31 +24,35 @@
 //! has to be the same for every program, and the crates for filters keep that to
 //! themselves.
 
-use std::convert::Infallible;
 use std::f64::consts::LN_2;
 
 use rand::Rng as _;
+use serde::{Deserialize, Serialize};
 
 use super::hash::mix;
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
 };
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Rumor, Wire, wire};
 
 /// The digest that is a Bloom filter. See the module.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Bloom;
 
 /// The filter of what a node has in a span of the key space.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "filter")]
 pub struct Filter {
     span: Span,
     /// The hash of the keys in it.
+    #[serde(with = "wire::key")]
     hash: u64,
+    #[serde(with = "wire::key")]
     salt: u64,
     /// How many bits each key sets.
     hashes: u32,
+    #[serde(with = "wire::bytes")]
     bits: Vec<u8>,
 }
 
@@ -94,29 +98,8 @@ impl Filter {
 }
 
 impl Wire for Filter {
-    fn write(&self, out: &mut Writer) {
-        out.kind("filter");
-        out.keys("span", &[self.span.from, self.span.to]);
-        out.keys("hash", &[self.hash]);
-        out.keys("salt", &[self.salt]);
-        out.number("hashes", self.hashes.into());
-        out.bytes("bits", &self.bits);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "filter").then_some(())?;
-        let [from, to] = body.keys("span")?[..] else {
-            return None;
-        };
-        Some(Filter {
-            span: Span { from, to },
-            hash: *body.keys("hash")?.first()?,
-            salt: *body.keys("salt")?.first()?,
-            hashes: u32::try_from(body.number("hashes")?)
-                .ok()
-                .filter(|&hashes| hashes <= MOST_HASHES)?,
-            bits: body.bytes("bits")?,
-        })
+    fn is_valid(&self) -> bool {
+        self.hashes <= MOST_HASHES
     }
 }
 
@@ -160,7 +143,7 @@ impl Digest for Bloom {
 
     type Config = usize;
     type Message = Filter;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<usize, String> {
         let bits = settings.number("bits");

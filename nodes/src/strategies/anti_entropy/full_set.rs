@@ -21,13 +21,11 @@
 //!   equal. Otherwise three or four messages and 8 N bytes, however small the difference.
 //! - Survives loss, partitions, kills and wiped stores.
 
-use std::convert::Infallible;
-
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary,
 };
 use crate::parameters::{Promises, Settings};
-use crate::strategy::{About, Context};
+use crate::strategy::{About, Context, NoRecord};
 
 /// The digest that lists all keys. With `HASH_FIRST`, the keys are sent only if the hashes of the
 /// two sets differ.
@@ -57,7 +55,7 @@ impl<const HASH_FIRST: bool> Digest for KeyList<HASH_FIRST> {
 
     type Config = ();
     type Message = Listing;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(_settings: &Settings) -> Result<(), String> {
         Ok(())

@@ -1,7 +1,9 @@
 //! A list of keys: the exact digest, and what cleverer ones end with.
 
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
 use super::{Digest, DigestReply, Entropy, Flow};
-use crate::strategy::{Context, Reader, Rumor, Wire, Writer};
+use crate::strategy::{Context, Rumor, Wire, wire};
 
 /// A span of the key space, both ends included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,12 +53,29 @@ impl Span {
     }
 }
 
+impl Serialize for Span {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        wire::keys::serialize(&[self.from, self.to], serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Span {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Span, D::Error> {
+        match wire::keys::deserialize(deserializer)?[..] {
+            [from, to] => Ok(Span { from, to }),
+            ref keys => Err(de::Error::invalid_length(keys.len(), &"two keys")),
+        }
+    }
+}
+
 /// All keys that a node has in a span of the key space.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "have")]
 pub struct Listing {
     /// Where.
     pub span: Span,
     /// The keys, ascending.
+    #[serde(with = "wire::keys")]
     pub keys: Vec<u64>,
 }
 
@@ -104,24 +123,8 @@ pub(super) fn differences<M>(
 }
 
 impl Wire for Listing {
-    fn write(&self, out: &mut Writer) {
-        out.kind("have");
-        out.keys("span", &[self.span.from, self.span.to]);
-        out.keys("keys", &self.keys);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "have").then_some(())?;
-        let [from, to] = body.keys("span")?[..] else {
-            return None;
-        };
-        let mut keys = body.keys("keys")?;
-        keys.sort_unstable();
-        keys.dedup();
-        Some(Listing {
-            span: Span { from, to },
-            keys,
-        })
+    fn is_valid(&self) -> bool {
+        self.keys.is_sorted()
     }
 }
 

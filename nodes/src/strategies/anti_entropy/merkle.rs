@@ -25,13 +25,13 @@
 //!   and 8 bytes for each of `leaf` keys.
 //! - Survives loss, cuts, kills and wiped stores.
 
-use std::convert::Infallible;
+use serde::{Deserialize, Serialize};
 
 use super::hash::{mix, weight};
 use super::listing::differences;
 use super::{AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Summary};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Rumor, Wire, wire};
 
 /// The digest that is a tree of hashes. See the module.
 #[derive(Clone, Debug)]
@@ -52,26 +52,32 @@ const BITS: u32 = 4;
 const DEEPEST: u32 = u64::BITS / BITS;
 
 /// What is said of some parts of one level; a part is the bits its hashed keys begin with.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Parts {
     /// The hashes of each one's 16 parts.
+    #[serde(rename = "hashes")]
     Hashes {
         /// Their level, 0 for the whole set.
         level: u32,
         /// Which ones.
+        #[serde(with = "wire::keys")]
         parts: Vec<u64>,
         /// 16 each.
+        #[serde(with = "wire::keys")]
         hashes: Vec<u64>,
     },
     /// The keys in each one.
+    #[serde(rename = "have")]
     Keys {
         /// Their level.
         level: u32,
         /// Which ones.
+        #[serde(with = "wire::keys")]
         parts: Vec<u64>,
         /// How many keys are in each.
         counts: Vec<u64>,
         /// One part's after the other's.
+        #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
 }
@@ -218,7 +224,7 @@ impl Digest for Merkle {
 
     type Config = usize;
     type Message = Parts;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<usize, String> {
         Ok(settings.number("leaf"))
@@ -292,53 +298,14 @@ impl Digest for Merkle {
 }
 
 impl Wire for Parts {
-    fn write(&self, out: &mut Writer) {
-        match self {
-            Parts::Hashes {
-                level,
-                parts,
-                hashes,
-            } => {
-                out.kind("hashes");
-                out.number("level", (*level).into());
-                out.keys("parts", parts);
-                out.keys("hashes", hashes);
-            }
-            Parts::Keys {
-                level,
-                parts,
-                counts,
-                keys,
-            } => {
-                out.kind("have");
-                out.number("level", (*level).into());
-                out.keys("parts", parts);
-                out.numbers("counts", counts);
-                out.keys("keys", keys);
-            }
-        }
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        matches!(kind, "hashes" | "have").then_some(())?;
-        let level = u32::try_from(body.number("level")?).ok()?;
-        let parts = body.keys("parts")?;
-        let sound = |&spot: &u64| level < DEEPEST && spot >> (BITS * level) == 0;
-        parts.iter().all(sound).then_some(())?;
-        if kind == "hashes" {
-            let hashes = body.keys("hashes")?;
-            return (level + 1 < DEEPEST).then_some(Parts::Hashes {
-                level,
-                parts,
-                hashes,
-            });
-        }
-        Some(Parts::Keys {
-            level,
-            parts,
-            counts: body.numbers("counts")?,
-            keys: body.keys("keys")?,
-        })
+    /// Checks that every part exists in the tree.
+    fn is_valid(&self) -> bool {
+        let (level, parts, levels) = match self {
+            // The hashes belong to the next level, which must exist too.
+            Parts::Hashes { level, parts, .. } => (*level, parts, DEEPEST - 1),
+            Parts::Keys { level, parts, .. } => (*level, parts, DEEPEST),
+        };
+        level < levels && parts.iter().all(|part| part >> (BITS * level) == 0)
     }
 }
 
@@ -401,9 +368,7 @@ mod tests {
             r#"{"type":"have","level":99,"parts":"AQAAAAAAAAA=","counts":[1],"keys":""}"#,
             r#"{"type":"have","level":1,"parts":"EAAAAAAAAAA=","counts":[1],"keys":""}"#,
         ] {
-            let mut reader = Reader::new(text, &mut names);
-            let kind = reader.kind().expect("a type");
-            assert_eq!(Parts::read(&kind, &mut reader), None, "{text}");
+            assert!(wire::decode::<Parts>(text, &mut names).is_err(), "{text}");
         }
     }
 }

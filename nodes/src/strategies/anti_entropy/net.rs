@@ -1,16 +1,17 @@
 //! Typed nodes that all know each other, in rounds: every message takes the same time,
 //! far less than a round.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
-use swelkie_protocol::{Rng, Seed, Time};
+use swelkie_protocol::{NodeId, Rng, Seed, Time};
 
 use super::{Config, Digest, Entropy, Message};
 use crate::node::Clocks;
 use crate::registry;
 use crate::strategy::{
     Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
-    Strategy, Surroundings, Tag, Wire, Writer,
+    Strategy, Surroundings, Tag, Wire, wire,
 };
 
 /// Rumors are called by their numbers, and keyed by a hash of them.
@@ -32,12 +33,12 @@ impl Numbers {
 }
 
 impl Names for Numbers {
-    fn write_rumor(&self, rumor: Rumor, out: &mut Vec<u8>) {
-        out.extend_from_slice(rumor.0.to_string().as_bytes());
+    fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str> {
+        rumor.0.to_string().into()
     }
 
-    fn write_peer(&self, peer: Peer, out: &mut Vec<u8>) {
-        out.extend_from_slice(format!("\"n{}\"", peer.0).as_bytes());
+    fn peer_id(&self, peer: Peer) -> NodeId {
+        format!("n{}", peer.0).into()
     }
 
     fn read_rumor(&mut self, json: &str) -> Rumor {
@@ -178,15 +179,11 @@ impl<D: Digest> Net<D> {
     }
 
     pub fn text(&self, message: &impl Wire) -> String {
-        let mut text = Vec::new();
-        Writer::write(message, &self.names, &mut text);
-        String::from_utf8(text).expect("JSON is text")
+        wire::encode(message, &self.names)
     }
 
     fn parse<W: Wire>(&mut self, text: &str) -> W {
-        let mut reader = crate::strategy::Reader::new(text, &mut self.names);
-        let kind = reader.kind().expect("a type");
-        W::read(&kind, &mut reader).unwrap_or_else(|| panic!("reads what it wrote: {text}"))
+        wire::decode(text, &mut self.names).expect(text)
     }
 
     pub fn count(&self, rumor: u32) -> usize {

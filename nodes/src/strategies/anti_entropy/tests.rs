@@ -211,7 +211,7 @@ fn who_can_only_give_and_has_nothing_says_nothing() {
     let mut probe = probe::<FullSet>("full-set:flow=push");
     assert_eq!(probe.wait(), []);
     probe.broadcast(3);
-    let said = "Ask { flow: Flow { give: true, take: false }, hash: None }";
+    let said = "Ask { hash: None, flow: Flow { give: true, take: false } }";
     assert_eq!(probe.wait()[0].1, said);
 }
 

@@ -19,11 +19,9 @@
 //! - Promises nothing: a run is over when a queue is full or the time is up. Until then it
 //!   answers every read, and rather survives loss, because everything is told so often.
 
-use std::convert::Infallible;
-
 use super::once::Push;
 use crate::parameters::{Promises, Settings};
-use crate::strategy::{About, Context, Peer, Rumor, Strategy};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy};
 
 /// The flood-forever strategy. See the module.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,7 +39,7 @@ impl Strategy for Forever {
 
     type Config = ();
     type Message = Push;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(_settings: &Settings) -> Result<(), String> {
         Ok(())
@@ -52,12 +50,12 @@ impl Strategy for Forever {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Push(rumor));
+        cx.tell(cx.neighbours(), None, Push { rumor });
     }
 
-    fn on_receive(&mut self, _from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, _from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
         cx.deliver(rumor);
-        cx.tell(cx.neighbours(), None, Push(rumor));
+        cx.tell(cx.neighbours(), None, Push { rumor });
     }
 }
 
@@ -72,9 +70,9 @@ mod tests {
     fn everything_heard_is_told_to_all_neighbours_known_or_not() {
         let mut probe = Probe::<Forever>::new("flood-forever", 9);
         probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = vec![(vec![2, 3], "Push(Rumor(7))".to_owned())];
+        let told = vec![(vec![2, 3], "Push { rumor: Rumor(7) }".to_owned())];
         for _ in 0..3 {
-            assert_eq!(probe.receive(2, Push(Rumor(7))), told);
+            assert_eq!(probe.receive(2, Push { rumor: Rumor(7) }), told);
         }
         assert_eq!(probe.known(), [7]);
     }

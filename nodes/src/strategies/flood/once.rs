@@ -15,30 +15,25 @@
 //! - Survives delay and reordering. Does not survive loss, cuts or kills: nothing
 //!   is repeated and nothing is stored.
 
-use std::convert::Infallible;
+use serde::{Deserialize, Serialize};
 
 use crate::parameters::{Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The flood strategy. See the module.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Flood;
 
 /// What nodes say: here is a rumor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Push(pub Rumor);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "broadcast")]
+pub struct Push {
+    /// The rumor.
+    #[serde(rename = "message", with = "wire::rumor")]
+    pub rumor: Rumor,
+}
 
 impl Wire for Push {
-    fn write(&self, out: &mut Writer) {
-        out.kind("broadcast");
-        out.rumor("message", self.0);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "broadcast").then_some(())?;
-        body.rumor("message").map(Push)
-    }
-
     fn carried(&self) -> usize {
         1
     }
@@ -55,7 +50,7 @@ impl Strategy for Flood {
 
     type Config = ();
     type Message = Push;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(_settings: &Settings) -> Result<(), String> {
         Ok(())
@@ -66,12 +61,12 @@ impl Strategy for Flood {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Push(rumor));
+        cx.tell(cx.neighbours(), None, Push { rumor });
     }
 
-    fn on_receive(&mut self, from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
-            cx.tell(cx.neighbours(), Some(from), Push(rumor));
+            cx.tell(cx.neighbours(), Some(from), Push { rumor });
         }
     }
 }
@@ -91,10 +86,12 @@ mod tests {
     fn what_is_new_is_told_once_to_the_neighbours_except_its_sender() {
         let mut probe = Probe::<Flood>::new("flood", 9);
         probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = |to: &[u32], rumor: u32| vec![(to.to_vec(), format!("Push(Rumor({rumor}))"))];
+        let told = |to: &[u32], rumor: u32| {
+            vec![(to.to_vec(), format!("Push {{ rumor: Rumor({rumor}) }}"))]
+        };
         assert_eq!(probe.broadcast(5), told(&[2, 3], 5));
-        assert_eq!(probe.receive(2, Push(Rumor(7))), told(&[3], 7));
-        assert_eq!(probe.receive(3, Push(Rumor(7))), []);
+        assert_eq!(probe.receive(2, Push { rumor: Rumor(7) }), told(&[3], 7));
+        assert_eq!(probe.receive(3, Push { rumor: Rumor(7) }), []);
         assert_eq!(probe.known(), [5, 7]);
     }
 

@@ -20,33 +20,28 @@
 //!   Does not survive loss or cuts, nor a kill amid traffic: what is sent to a node that is
 //!   down is lost like any message, nobody repeats it, and the node does not ask.
 
-use std::convert::Infallible;
+use serde::{Deserialize, Serialize};
 
 use super::replica::BATCH;
 use crate::parameters::{Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The own-file strategy. See the module.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OwnFile;
 
 /// What nodes say: here are rumors.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Batch(pub Vec<Rumor>);
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "gossip")]
+pub struct Batch {
+    /// The rumors.
+    #[serde(rename = "messages", with = "wire::rumors")]
+    pub rumors: Vec<Rumor>,
+}
 
 impl Wire for Batch {
-    fn write(&self, out: &mut Writer) {
-        out.kind("gossip");
-        out.rumors("messages", &self.0);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "gossip").then_some(())?;
-        body.rumors("messages").map(Batch)
-    }
-
     fn carried(&self) -> usize {
-        self.0.len()
+        self.rumors.len()
     }
 }
 
@@ -67,7 +62,7 @@ impl Strategy for OwnFile {
     /// Rumors in a message.
     type Config = usize;
     type Message = Batch;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<usize, String> {
         Ok(settings.number(BATCH.name))
@@ -80,19 +75,21 @@ impl Strategy for OwnFile {
     fn on_neighbours(&mut self, cx: &mut Context<Self>) {
         let stored: Vec<Rumor> = cx.known().collect();
         for batch in stored.chunks(*cx.config()) {
-            cx.tell(cx.neighbours(), None, Batch(batch.to_vec()));
+            let rumors = batch.to_vec();
+            cx.tell(cx.neighbours(), None, Batch { rumors });
         }
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Batch(vec![rumor]));
+        let rumors = vec![rumor];
+        cx.tell(cx.neighbours(), None, Batch { rumors });
     }
 
     fn on_receive(&mut self, from: Peer, message: &Batch, cx: &mut Context<Self>) {
-        let mut new = message.0.clone();
+        let mut new = message.rumors.clone();
         new.retain(|&rumor| cx.deliver(rumor));
         if !new.is_empty() {
-            cx.tell(cx.neighbours(), Some(from), Batch(new));
+            cx.tell(cx.neighbours(), Some(from), Batch { rumors: new });
         }
     }
 }

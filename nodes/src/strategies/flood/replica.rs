@@ -22,11 +22,12 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 use crate::parameters::{Kind, Parameter, Settings};
 use crate::strategy::{
-    About, Context, Neighbours, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer,
+    About, Context, Neighbours, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire,
 };
 
 /// What distinguishes one strategy with this machinery from another.
@@ -73,36 +74,29 @@ pub(super) const BATCH: Parameter = Parameter {
 const MAX_DOUBLINGS: u32 = 2;
 
 /// What replicas say to each other.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplicaMessage {
     /// Here are rumors.
-    Told(Vec<Rumor>),
+    #[serde(rename = "gossip")]
+    Told {
+        /// The rumors.
+        #[serde(rename = "messages", with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
     /// I have stored these.
-    Stored(Vec<Rumor>),
+    #[serde(rename = "gossip_ok")]
+    Stored {
+        /// The rumors.
+        #[serde(rename = "messages", with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
 }
 
 impl Wire for ReplicaMessage {
-    fn write(&self, out: &mut Writer) {
-        let (kind, rumors) = match self {
-            ReplicaMessage::Told(rumors) => ("gossip", rumors),
-            ReplicaMessage::Stored(rumors) => ("gossip_ok", rumors),
-        };
-        out.kind(kind);
-        out.rumors("messages", rumors);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        match kind {
-            "gossip" => body.rumors("messages").map(ReplicaMessage::Told),
-            "gossip_ok" => body.rumors("messages").map(ReplicaMessage::Stored),
-            _ => None,
-        }
-    }
-
     fn carried(&self) -> usize {
         match self {
-            ReplicaMessage::Told(rumors) => rumors.len(),
-            ReplicaMessage::Stored(_) => 0,
+            ReplicaMessage::Told { rumors } => rumors.len(),
+            ReplicaMessage::Stored { .. } => 0,
         }
     }
 }
@@ -172,7 +166,7 @@ impl<M: Policy> Replica<M> {
             new.iter().for_each(|&rumor| entry.lacks(rumor, told));
         }
         if M::AT_ONCE {
-            cx.tell(peers, from, ReplicaMessage::Told(new));
+            cx.tell(peers, from, ReplicaMessage::Told { rumors: new });
         }
     }
 
@@ -252,7 +246,7 @@ impl Lagging {
         self.more = rumors.len() == batch;
         let any = !rumors.is_empty();
         if any {
-            cx.send(self.peer, ReplicaMessage::Told(rumors));
+            cx.send(self.peer, ReplicaMessage::Told { rumors });
         }
         any
     }
@@ -287,7 +281,7 @@ impl<M: Policy> Strategy for Replica<M> {
 
     type Config = Pace;
     type Message = ReplicaMessage;
-    type Record = std::convert::Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Pace, String> {
         Ok(Pace {
@@ -321,7 +315,7 @@ impl<M: Policy> Strategy for Replica<M> {
 
     fn on_receive(&mut self, from: Peer, message: &ReplicaMessage, cx: &mut Context<Self>) {
         match message {
-            ReplicaMessage::Told(rumors) => {
+            ReplicaMessage::Told { rumors } => {
                 let mut new = Vec::new();
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
@@ -336,9 +330,10 @@ impl<M: Policy> Strategy for Replica<M> {
                 if !new.is_empty() {
                     self.pass_on(new, Some(from), cx);
                 }
-                cx.send(from, ReplicaMessage::Stored(rumors.clone()));
+                let rumors = rumors.clone();
+                cx.send(from, ReplicaMessage::Stored { rumors });
             }
-            ReplicaMessage::Stored(rumors) => {
+            ReplicaMessage::Stored { rumors } => {
                 if let Ok(at) = self.find(from) {
                     self.lagging[at].acknowledged(rumors, cx);
                 }

@@ -131,9 +131,14 @@ mod tests {
         }
         assert_eq!(probe.now.nanos(), 600_000_000, "next at 1400 ms");
         probe.now = Time(900_000_000);
-        let rest = vec![(vec![1], "Told([Rumor(2)])".to_owned())];
+        let rest = vec![(vec![1], "Told { rumors: [Rumor(2)] }".to_owned())];
         assert_eq!(
-            probe.receive(1, ReplicaMessage::Stored(vec![Rumor(1)])),
+            probe.receive(
+                1,
+                ReplicaMessage::Stored {
+                    rumors: vec![Rumor(1)]
+                }
+            ),
             rest
         );
         for millis in [1400, 1600, 2000] {
@@ -192,10 +197,18 @@ mod tests {
         }
         for peer in [1, 2] {
             let all = [3, 4, 5, 9].map(Rumor).to_vec();
-            assert_eq!(probe.receive(peer, ReplicaMessage::Stored(all)), []);
+            assert_eq!(
+                probe.receive(peer, ReplicaMessage::Stored { rumors: all }),
+                []
+            );
         }
         // Who tells of a rumor has it, and is told that it arrived.
-        let told = probe.receive(3, ReplicaMessage::Told([9, 5, 3, 4].map(Rumor).to_vec()));
+        let told = probe.receive(
+            3,
+            ReplicaMessage::Told {
+                rumors: [9, 5, 3, 4].map(Rumor).to_vec(),
+            },
+        );
         assert_eq!(told.len(), 1);
         for _ in 0..3 {
             assert_eq!(probe.wait(), []);
@@ -211,7 +224,7 @@ mod tests {
         probe.broadcast(7);
         probe.neighbours = vec![Peer(2), Peer(3)];
         let told = probe.call(Strategy::on_neighbours);
-        assert_eq!(told, [(vec![3], "Told([Rumor(7)])".to_owned())]);
+        assert_eq!(told, [(vec![3], "Told { rumors: [Rumor(7)] }".to_owned())]);
         for _ in 0..9 {
             let told = probe.wait();
             assert!(told.iter().all(|(to, _)| *to != [1]), "{told:?}");

@@ -56,13 +56,12 @@ mod message;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use swelkie_protocol::hierarchy::{HierarchyShape, Organisation, Unit};
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Priority, Rumor, Strategy, Tag};
+use crate::strategy::{About, Context, NoRecord, Peer, Priority, Rumor, Strategy, Tag};
 use care::arm;
 use link::PeerLink;
 
@@ -233,7 +232,7 @@ impl Leader {
 
     fn hear_news(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let keys = rumors.iter().map(|&rumor| cx.key(rumor)).collect();
-        cx.send(from, Message::Stored(keys));
+        cx.send(from, Message::Stored { keys });
         let link = self.links.entry(from).or_default();
         let mut new = Vec::new();
         for &rumor in rumors {
@@ -309,7 +308,7 @@ impl Strategy for Leader {
 
     type Config = Config;
     type Message = Message;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {
@@ -343,7 +342,7 @@ impl Strategy for Leader {
                 self.hear_news(from, rumors, cx);
                 self.hear_of_suspects(suspected, cx);
             }
-            Message::Stored(keys) => {
+            Message::Stored { keys } => {
                 self.acknowledged(from, keys, cx);
             }
             Message::Ping => cx.send(from, Message::Pong),

@@ -25,13 +25,13 @@
 //! - Survives single losses and cuts shorter than the lifetime: one that lasts longer it
 //!   does not, by design, nor kills, as nothing is stored.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy of messages that expire. See the module.
 #[derive(Debug, Default)]
@@ -60,25 +60,19 @@ pub struct Config {
 }
 
 /// What nodes say: this is alive, and so old.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "aging")]
 pub struct Aging {
     /// The rumors.
+    #[serde(rename = "messages", with = "wire::rumors")]
     pub rumors: Vec<Rumor>,
     /// How old each is when this is sent, in microseconds.
     pub ages: Vec<u64>,
 }
 
 impl Wire for Aging {
-    fn write(&self, out: &mut Writer) {
-        out.kind("aging");
-        out.rumors("messages", &self.rumors);
-        out.numbers("ages", &self.ages);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "aging").then_some(())?;
-        let (rumors, ages) = (body.rumors("messages")?, body.numbers("ages")?);
-        (rumors.len() == ages.len()).then_some(Aging { rumors, ages })
+    fn is_valid(&self) -> bool {
+        self.rumors.len() == self.ages.len()
     }
 
     fn carried(&self) -> usize {
@@ -128,7 +122,7 @@ impl Strategy for Expiring {
 
     type Config = Config;
     type Message = Aging;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         let lifetime = settings.period("lifetime");

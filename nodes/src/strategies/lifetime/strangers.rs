@@ -21,13 +21,13 @@
 //! - Survives loss, cuts, an overlay in parts, and kills: what is delivered is stored
 //!   before it is acknowledged or passed on.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use serde::{Deserialize, Serialize};
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy that talks to strangers. See the module.
 #[derive(Clone, Copy, Debug, Default)]
@@ -44,56 +44,37 @@ pub struct Config {
 }
 
 /// What nodes say.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Message {
     /// This is new, or you lack it; and I lack those.
     News {
         /// What is told.
+        #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
         /// Keys.
+        #[serde(with = "wire::keys")]
         wanted: Vec<u64>,
     },
     /// This is the digest of what I know.
-    Greet(u64),
+    Greet {
+        /// The digest of the sender's set.
+        #[serde(with = "wire::key")]
+        digest: u64,
+    },
     /// Mine is another: these are the keys of what I know.
-    Have(Vec<u64>),
+    Have {
+        /// The keys of the rumors.
+        #[serde(with = "wire::keys")]
+        keys: Vec<u64>,
+    },
 }
 
 impl Wire for Message {
-    fn write(&self, out: &mut Writer) {
-        match self {
-            Message::News { rumors, wanted } => {
-                out.kind("news");
-                out.rumors("messages", rumors);
-                out.keys("wanted", wanted);
-            }
-            Message::Greet(digest) => {
-                out.kind("greet");
-                out.keys("digest", &[*digest]);
-            }
-            Message::Have(keys) => {
-                out.kind("have");
-                out.keys("keys", keys);
-            }
-        }
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        match kind {
-            "news" => Some(Message::News {
-                rumors: body.rumors("messages")?,
-                wanted: body.keys("wanted")?,
-            }),
-            "greet" => body.keys("digest")?.first().copied().map(Message::Greet),
-            "have" => body.keys("keys").map(Message::Have),
-            _ => None,
-        }
-    }
-
     fn carried(&self) -> usize {
         match self {
             Message::News { rumors, .. } => rumors.len(),
-            Message::Greet(_) | Message::Have(_) => 0,
+            Message::Greet { .. } | Message::Have { .. } => 0,
         }
     }
 }
@@ -124,7 +105,7 @@ impl Strategy for Strangers {
 
     type Config = Config;
     type Message = Message;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {
@@ -163,12 +144,12 @@ impl Strategy for Strangers {
                 let rumors: Vec<Rumor> = wanted.filter(|&rumor| cx.has(rumor)).collect();
                 Strangers::news(from, rumors, Vec::new(), cx);
             }
-            Message::Greet(digest) if *digest == self.digest => {}
-            Message::Greet(_) => {
+            Message::Greet { digest } if *digest == self.digest => {}
+            Message::Greet { .. } => {
                 let keys = cx.known().map(|rumor| cx.key(rumor)).collect();
-                cx.send(from, Message::Have(keys));
+                cx.send(from, Message::Have { keys });
             }
-            Message::Have(theirs) => {
+            Message::Have { keys: theirs } => {
                 let mut theirs = theirs.clone();
                 theirs.sort_unstable();
                 let lacks = |rumor: &Rumor| theirs.binary_search(&cx.key(*rumor)).is_err();
@@ -182,7 +163,8 @@ impl Strategy for Strangers {
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
         if let Some(peer) = cx.pick(cx.others()) {
-            cx.send(peer, Message::Greet(self.digest));
+            let digest = self.digest;
+            cx.send(peer, Message::Greet { digest });
         }
         self.tick(cx);
     }
@@ -258,17 +240,27 @@ mod tests {
         probe.broadcast(2);
         let [one, two, three] = [1, 2, 3].map(|rumor| probe.names.key(Rumor(rumor)));
         let same = one.wrapping_add(two);
-        assert_eq!(probe.wait()[0].1, format!("Greet({same})"));
-        assert_eq!(probe.receive(4, Message::Greet(same)), []);
+        assert_eq!(probe.wait()[0].1, format!("Greet {{ digest: {same} }}"));
+        assert_eq!(probe.receive(4, Message::Greet { digest: same }), []);
         let to = |peer: u32, say: Message| (vec![peer], format!("{say:?}"));
-        let have = to(4, Message::Have(vec![one, two]));
-        assert_eq!(probe.receive(4, Message::Greet(7)), [have]);
-        let answer = probe.receive(4, Message::Have(vec![three, two]));
+        let have = to(
+            4,
+            Message::Have {
+                keys: vec![one, two],
+            },
+        );
+        assert_eq!(probe.receive(4, Message::Greet { digest: 7 }), [have]);
+        let answer = probe.receive(
+            4,
+            Message::Have {
+                keys: vec![three, two],
+            },
+        );
         assert_eq!(answer, [to(4, news(&[1], &[three]))]);
         let answer = probe.receive(4, news(&[3], &[two]));
         assert_eq!(answer, [to(2, news(&[3], &[])), to(4, news(&[2], &[]))]);
         let all = same.wrapping_add(three);
-        assert_eq!(probe.wait()[0].1, format!("Greet({all})"));
+        assert_eq!(probe.wait()[0].1, format!("Greet {{ digest: {all} }}"));
     }
 
     #[test]

@@ -32,13 +32,11 @@
 //!   promises nothing; the paper backs it up by anti-entropy. With k = 0 it is the SI
 //!   epidemic that reaches everybody and never rests.
 
-use std::convert::Infallible;
-
 use super::config::{Config, PARAMETERS};
 use super::hot::{ContactOutcome, HotList};
 use super::message::{Contact, Feedback};
 use crate::parameters::{Promises, Settings};
-use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag};
 
 /// The rumor mongering strategy. See the module.
 #[derive(Debug, Default)]
@@ -65,7 +63,7 @@ impl Strategy for Monger {
 
     type Config = Config;
     type Message = Contact;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         let config = Config::from_settings(settings);

@@ -12,11 +12,9 @@
 //! - Survives single losses and dead peers with a probability, like everything else:
 //!   nothing is repeated, so it promises nothing.
 
-use std::convert::Infallible;
-
 use crate::parameters::{Kind, Parameter, Promises, Settings};
 use crate::strategies::flood::once::Push;
-use crate::strategy::{About, Context, Peer, Rumor, Strategy};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy};
 
 /// The sampling strategy. See the module.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,8 +47,8 @@ impl Sample {
         };
         let except = from.filter(|_| !config.back);
         match config.size {
-            Size::Fixed(count) => cx.tell_some(among, count, except, Push(rumor)),
-            Size::Each(probability) => cx.tell_each(among, probability, except, Push(rumor)),
+            Size::Fixed(count) => cx.tell_some(among, count, except, Push { rumor }),
+            Size::Each(probability) => cx.tell_each(among, probability, except, Push { rumor }),
         }
     }
 }
@@ -91,7 +89,7 @@ impl Strategy for Sample {
 
     type Config = Config;
     type Message = Push;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         let share = settings.share("share");
@@ -114,7 +112,7 @@ impl Strategy for Sample {
         Sample::tell(rumor, None, cx);
     }
 
-    fn on_receive(&mut self, from: Peer, &Push(rumor): &Push, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
             Sample::tell(rumor, Some(from), cx);
         }
@@ -136,18 +134,31 @@ mod tests {
             let sent = if rumor % 2 == 0 {
                 probe.broadcast(rumor)
             } else {
-                probe.receive(3, Push(Rumor(rumor)))
+                probe.receive(
+                    3,
+                    Push {
+                        rumor: Rumor(rumor),
+                    },
+                )
             };
             let [(dests, said)] = &sent[..] else {
                 panic!("one message: {sent:?}")
             };
-            assert_eq!(said, &format!("Push(Rumor({rumor}))"));
+            assert_eq!(said, &format!("Push {{ rumor: Rumor({rumor}) }}"));
             let mut dests = dests.clone();
             dests.sort_unstable();
             dests.dedup();
             assert_eq!(dests.len(), 7);
             assert!(dests.iter().all(|&dest| dest > 0 && dest < 25));
-            assert_eq!(probe.receive(5, Push(Rumor(rumor))), []);
+            assert_eq!(
+                probe.receive(
+                    5,
+                    Push {
+                        rumor: Rumor(rumor)
+                    }
+                ),
+                []
+            );
         }
     }
 
@@ -156,8 +167,8 @@ mod tests {
         let spec = "sample:share=100%,among=neighbours,back=no";
         let mut probe = Probe::<Sample>::new(spec, 25);
         probe.neighbours = vec![Peer(4), Peer(8), Peer(2)];
-        let sent = probe.receive(8, Push(Rumor(1)));
-        assert_eq!(sent, [(vec![4, 2], "Push(Rumor(1))".to_owned())]);
+        let sent = probe.receive(8, Push { rumor: Rumor(1) });
+        assert_eq!(sent, [(vec![4, 2], "Push { rumor: Rumor(1) }".to_owned())]);
     }
 
     /// The share of broadcasts from node 0 that reach everybody.

@@ -13,12 +13,11 @@
 //! - Survives delay; nothing else, and promises nothing: a node whose neighbours all keep
 //!   silent misses the rumor, on a line any one of them.
 
-use std::convert::Infallible;
-
 use rand::RngExt as _;
+use serde::{Deserialize, Serialize};
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The strategy of forwarding by a coin. See the module.
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,29 +31,17 @@ pub struct Config {
 }
 
 /// What nodes say: here is a rumor, so many hops from its origin.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "gossip")]
 pub struct Gossiped {
     /// The rumor.
+    #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
     /// 1 from its origin; counted no further than `sure`.
     pub hops: u32,
 }
 
 impl Wire for Gossiped {
-    fn write(&self, out: &mut Writer) {
-        out.kind("gossip");
-        out.rumor("message", self.rumor);
-        out.number("hops", self.hops.into());
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "gossip").then_some(())?;
-        Some(Gossiped {
-            rumor: body.rumor("message")?,
-            hops: body.number("hops")?.try_into().ok()?,
-        })
-    }
-
     fn carried(&self) -> usize {
         1
     }
@@ -84,7 +71,7 @@ impl Strategy for Gossip {
 
     type Config = Config;
     type Message = Gossiped;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {

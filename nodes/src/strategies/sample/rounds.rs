@@ -20,13 +20,13 @@
 //! - Survives what `sample` does, nothing for sure. A draw that is unlucky misses the same
 //!   nodes for all rumors of its round: less messages, not less risk.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use serde::{Deserialize, Serialize};
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy of a sample per round. See the module.
 #[derive(Debug, Default)]
@@ -47,22 +47,17 @@ pub struct Config {
 }
 
 /// What nodes say: here is what is new.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Batch(pub Vec<Rumor>);
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "news")]
+pub struct Batch {
+    /// The rumors.
+    #[serde(rename = "messages", with = "wire::rumors")]
+    pub rumors: Vec<Rumor>,
+}
 
 impl Wire for Batch {
-    fn write(&self, out: &mut Writer) {
-        out.kind("news");
-        out.rumors("messages", &self.0);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "news").then_some(())?;
-        body.rumors("messages").map(Batch)
-    }
-
     fn carried(&self) -> usize {
-        self.0.len()
+        self.rumors.len()
     }
 }
 
@@ -108,7 +103,7 @@ impl Strategy for SampleRounds {
 
     type Config = Config;
     type Message = Batch;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {
@@ -128,7 +123,7 @@ impl Strategy for SampleRounds {
         self.note(rumor, cx);
     }
 
-    fn on_receive(&mut self, _from: Peer, Batch(rumors): &Batch, cx: &mut Context<Self>) {
+    fn on_receive(&mut self, _from: Peer, Batch { rumors }: &Batch, cx: &mut Context<Self>) {
         for &rumor in rumors {
             if cx.deliver(rumor) {
                 self.note(rumor, cx);
@@ -159,13 +154,13 @@ impl Strategy for SampleRounds {
                     .filter(|_| cx.rng().random_bool(config.subset))
                     .collect();
                 if !told.is_empty() {
-                    cx.send(peer, Batch(told));
+                    cx.send(peer, Batch { rumors: told });
                 }
             }
         } else if config.share > 0.0 {
-            cx.tell_each(among, config.share, None, Batch(news));
+            cx.tell_each(among, config.share, None, Batch { rumors: news });
         } else {
-            cx.tell_some(among, config.fanout, None, Batch(news));
+            cx.tell_some(among, config.fanout, None, Batch { rumors: news });
         }
     }
 }
@@ -190,15 +185,23 @@ mod tests {
     fn a_sample_is_drawn_per_round_and_told_all_that_is_new_since_the_last() {
         let mut probe = Probe::<SampleRounds>::new("sample-rounds:fanout=3", 25);
         assert_eq!(probe.broadcast(1), []);
-        assert_eq!(probe.receive(4, Batch(vec![Rumor(1), Rumor(2)])), []);
+        assert_eq!(
+            probe.receive(
+                4,
+                Batch {
+                    rumors: vec![Rumor(1), Rumor(2)]
+                }
+            ),
+            []
+        );
         assert_eq!(probe.timers.len(), 1);
         let sent = probe.wait();
         assert_eq!(sent.len(), 1);
         assert_eq!(sent[0].0.len(), 3);
-        assert_eq!(sent[0].1, "Batch([Rumor(1), Rumor(2)])");
+        assert_eq!(sent[0].1, "Batch { rumors: [Rumor(1), Rumor(2)] }");
         assert!(probe.timers.is_empty(), "silent when idle");
         probe.broadcast(3);
-        assert_eq!(probe.wait()[0].1, "Batch([Rumor(3)])");
+        assert_eq!(probe.wait()[0].1, "Batch { rumors: [Rumor(3)] }");
     }
 
     #[test]

@@ -28,13 +28,13 @@
 //!   miss whoever nobody drew, and as long as they are not redrawn the same nodes for
 //!   every message.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy of random views. See the module.
 #[derive(Debug, Default)]
@@ -69,54 +69,39 @@ pub struct Config {
 }
 
 /// What nodes say.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     /// Here is a rumor.
-    Told(Rumor),
+    #[serde(rename = "broadcast")]
+    Told {
+        /// The rumor.
+        #[serde(rename = "message", with = "wire::rumor")]
+        rumor: Rumor,
+    },
     /// I drew you: tell me what is new.
+    #[serde(rename = "view_link")]
     Link {
         /// I have no links yet, so tell me what there is too.
         joins: bool,
     },
     /// I will; and this is what there is.
-    Linked(Vec<Rumor>),
+    #[serde(rename = "view_linked")]
+    Linked {
+        /// The rumors.
+        #[serde(rename = "messages", with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
 }
 
 const REDRAW: Tag = Tag(0);
 const RETRY: Tag = Tag(1);
 
 impl Wire for Message {
-    fn write(&self, out: &mut Writer) {
-        match self {
-            Message::Told(rumor) => {
-                out.kind("broadcast");
-                out.rumor("message", *rumor);
-            }
-            Message::Link { joins } => {
-                out.kind("view_link");
-                out.flag("joins", *joins);
-            }
-            Message::Linked(rumors) => {
-                out.kind("view_linked");
-                out.rumors("messages", rumors);
-            }
-        }
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        match kind {
-            "broadcast" => body.rumor("message").map(Message::Told),
-            "view_link" => body.flag("joins").map(|joins| Message::Link { joins }),
-            "view_linked" => body.rumors("messages").map(Message::Linked),
-            _ => None,
-        }
-    }
-
     fn carried(&self) -> usize {
         match self {
-            Message::Told(_) => 1,
+            Message::Told { .. } => 1,
             Message::Link { .. } => 0,
-            Message::Linked(rumors) => rumors.len(),
+            Message::Linked { rumors } => rumors.len(),
         }
     }
 }
@@ -157,7 +142,7 @@ impl Strategy for RandomViews {
 
     type Config = Config;
     type Message = Message;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {
@@ -182,13 +167,13 @@ impl Strategy for RandomViews {
 
     fn on_receive(&mut self, from: Peer, say: &Message, cx: &mut Context<Self>) {
         match say {
-            Message::Told(rumor) => self.hear(*rumor, from, cx),
+            Message::Told { rumor } => self.hear(*rumor, from, cx),
             Message::Link { joins } => {
                 self.accept(from, cx);
                 let rumors = cx.known().filter(|_| *joins).collect();
-                cx.send(from, Message::Linked(rumors));
+                cx.send(from, Message::Linked { rumors });
             }
-            Message::Linked(rumors) => {
+            Message::Linked { rumors } => {
                 self.unconfirmed.retain(|&peer| peer != from);
                 self.joined |= self.unconfirmed.is_empty();
                 for &rumor in rumors {
@@ -262,7 +247,7 @@ impl RandomViews {
         let view = drawn.iter().copied().chain(only_offered);
         cx.send_to(
             view.filter(|&peer| Some(peer) != except),
-            Message::Told(rumor),
+            Message::Told { rumor },
         );
     }
 }

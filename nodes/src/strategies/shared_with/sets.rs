@@ -33,12 +33,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{
-    About, Context, Neighbours, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer,
-};
+use crate::strategy::{About, Context, Neighbours, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The shared-with strategy. See the module.
 #[derive(Debug, Default)]
@@ -71,64 +70,46 @@ pub struct Config {
 }
 
 /// What nodes say.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     /// Here are rumors.
-    Told(Vec<Rumor>),
+    #[serde(rename = "gossip")]
+    Told {
+        /// The rumors.
+        #[serde(rename = "messages", with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
     /// I have stored these.
-    Stored(Vec<Rumor>),
+    #[serde(rename = "gossip_ok")]
+    Stored {
+        /// The rumors.
+        #[serde(rename = "messages", with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
 }
 
 impl Wire for Message {
-    fn write(&self, out: &mut Writer) {
-        let (kind, rumors) = match self {
-            Message::Told(rumors) => ("gossip", rumors),
-            Message::Stored(rumors) => ("gossip_ok", rumors),
-        };
-        out.kind(kind);
-        out.rumors("messages", rumors);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        match kind {
-            "gossip" => body.rumors("messages").map(Message::Told),
-            "gossip_ok" => body.rumors("messages").map(Message::Stored),
-            _ => None,
-        }
-    }
-
     fn carried(&self) -> usize {
         match self {
-            Message::Told(rumors) => rumors.len(),
-            Message::Stored(_) => 0,
+            Message::Told { rumors } => rumors.len(),
+            Message::Stored { .. } => 0,
         }
     }
 }
 
 /// A stored line: this peer came into the sets of these rumors.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "shared")]
 pub struct SetUpdate {
     /// The peer.
+    #[serde(with = "wire::peer")]
     pub with: Peer,
     /// The rumors.
+    #[serde(rename = "messages", with = "wire::rumors")]
     pub rumors: Vec<Rumor>,
 }
 
-impl Wire for SetUpdate {
-    fn write(&self, out: &mut Writer) {
-        out.kind("shared");
-        out.peer("with", self.with);
-        out.rumors("messages", &self.rumors);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "shared").then_some(())?;
-        Some(SetUpdate {
-            with: body.peer("with")?,
-            rumors: body.rumors("messages")?,
-        })
-    }
-}
+impl Wire for SetUpdate {}
 
 impl Holders {
     fn contains(&self, peer: Peer) -> bool {
@@ -219,7 +200,7 @@ impl SharedWith {
         if !config.acknowledged {
             self.grow(peer, &rumors, cx);
         }
-        cx.send(peer, Message::Told(rumors));
+        cx.send(peer, Message::Told { rumors });
     }
 }
 
@@ -314,7 +295,7 @@ impl Strategy for SharedWith {
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         match message {
-            Message::Told(rumors) => {
+            Message::Told { rumors } => {
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
                         self.open.insert(rumor, Holders::default());
@@ -324,11 +305,12 @@ impl Strategy for SharedWith {
                     }
                 }
                 if cx.config().acknowledged {
-                    cx.send(from, Message::Stored(rumors.clone()));
+                    let rumors = rumors.clone();
+                    cx.send(from, Message::Stored { rumors });
                 }
                 self.await_round(cx);
             }
-            Message::Stored(rumors) => self.grow(from, rumors, cx),
+            Message::Stored { rumors } => self.grow(from, rumors, cx),
         }
     }
 

@@ -21,11 +21,11 @@
 //!   `hops` of the number of nodes − 1 always suffices. Does not survive loss, cuts or
 //!   kills: nothing is repeated and nothing is stored.
 
-use std::convert::Infallible;
+use serde::{Deserialize, Serialize};
 
 use super::reach::{AMONG, FANOUT, MEMORY, Reach};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The hop-limit strategy. See the module.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,29 +39,17 @@ pub struct Config {
 }
 
 /// What nodes say: here is a rumor, which may travel on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "broadcast")]
 pub struct Limited {
     /// The rumor.
+    #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
     /// How many hops are left after this one.
     pub hops: u32,
 }
 
 impl Wire for Limited {
-    fn write(&self, out: &mut Writer) {
-        out.kind("broadcast");
-        out.rumor("message", self.rumor);
-        out.number("hops", u64::from(self.hops));
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "broadcast").then_some(())?;
-        Some(Limited {
-            rumor: body.rumor("message")?,
-            hops: u32::try_from(body.number("hops")?).ok()?,
-        })
-    }
-
     fn carried(&self) -> usize {
         1
     }
@@ -98,7 +86,7 @@ impl Strategy for HopLimit {
 
     type Config = Config;
     type Message = Limited;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {

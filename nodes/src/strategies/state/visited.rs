@@ -30,11 +30,11 @@
 //!   of it. Does not survive loss, cuts or kills: whoever was told is believed to have it,
 //!   nothing is repeated and nothing is stored. With `fanout` it leaves things to chance.
 
-use std::convert::Infallible;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::reach::{AMONG, FANOUT, MEMORY, Reach};
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The visited strategy. See the module.
 #[derive(Clone, Copy, Debug, Default)]
@@ -51,39 +51,31 @@ pub struct Config {
 }
 
 /// What nodes say: here is a rumor, and these need not be told.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "broadcast")]
 pub struct Listed {
     /// The rumor.
+    #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
     /// Who need not be told, ascending.
+    #[serde(
+        serialize_with = "wire::peers::serialize",
+        deserialize_with = "sorted_peers"
+    )]
     pub visited: Vec<Peer>,
     /// How many hops are left after this one, if they are limited.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub hops: Option<u32>,
 }
 
+/// Deserializes a list of peers in ascending order, whatever order the sender used.
+fn sorted_peers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Peer>, D::Error> {
+    let mut peers = wire::peers::deserialize(deserializer)?;
+    peers.sort_unstable();
+    Ok(peers)
+}
+
 impl Wire for Listed {
-    fn write(&self, out: &mut Writer) {
-        out.kind("broadcast");
-        out.rumor("message", self.rumor);
-        out.peers("visited", &self.visited);
-        if let Some(hops) = self.hops {
-            out.number("hops", u64::from(hops));
-        }
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "broadcast").then_some(())?;
-        let rumor = body.rumor("message")?;
-        let mut visited = body.peers("visited")?;
-        visited.sort_unstable();
-        let hops = body.number("hops");
-        Some(Listed {
-            rumor,
-            visited,
-            hops: hops.map(|hops| u32::try_from(hops).unwrap_or(u32::MAX)),
-        })
-    }
-
     fn carried(&self) -> usize {
         1
     }
@@ -137,7 +129,7 @@ impl Strategy for Visited {
 
     type Config = Config;
     type Message = Listed;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         let hops = settings.number("hops");

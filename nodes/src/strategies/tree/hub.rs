@@ -40,13 +40,13 @@
 //! With a latency that varies by more than `down` a node's guess is worth nothing and its
 //! rumors wait twice: `timed` is for networks that are steady.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Reader, Rumor, Strategy, Tag, Wire, Writer};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The hub.
 const HUB: Peer = Peer(0);
@@ -80,7 +80,8 @@ pub struct Config {
 }
 
 /// What nodes say. Times are microseconds of the node's clock that is no hub.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "WireMessage", into = "WireMessage")]
 pub enum Message {
     /// To the hub: these are new, sent at this time if timed.
     Up(Vec<Rumor>, Option<u64>),
@@ -88,46 +89,66 @@ pub enum Message {
     Down(Vec<Rumor>, Vec<(Peer, u64)>),
 }
 
-impl Wire for Message {
-    fn write(&self, out: &mut Writer) {
-        match self {
-            Message::Up(rumors, None) => {
-                out.kind("up");
-                out.rumors("rumors", rumors);
-            }
-            Message::Up(rumors, Some(sent)) => {
-                out.kind("up-timed");
-                out.rumors("rumors", rumors);
-                out.number("sent", *sent);
-            }
-            Message::Down(rumors, told) if told.is_empty() => {
-                out.kind("down");
-                out.rumors("rumors", rumors);
-            }
-            Message::Down(rumors, told) => {
-                let (from, times): (Vec<_>, Vec<_>) = told.iter().copied().unzip();
-                out.kind("down-timed");
-                out.rumors("rumors", rumors);
-                out.peers("from", &from);
-                out.numbers("times", &times);
+/// The wire format of a [`Message`], in which timed messages have their own types.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum WireMessage {
+    Up {
+        #[serde(with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
+    UpTimed {
+        #[serde(with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+        sent: u64,
+    },
+    Down {
+        #[serde(with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+    },
+    DownTimed {
+        #[serde(with = "wire::rumors")]
+        rumors: Vec<Rumor>,
+        #[serde(with = "wire::peers")]
+        from: Vec<Peer>,
+        times: Vec<u64>,
+    },
+}
+
+impl From<Message> for WireMessage {
+    fn from(message: Message) -> Self {
+        match message {
+            Message::Up(rumors, None) => Self::Up { rumors },
+            Message::Up(rumors, Some(sent)) => Self::UpTimed { rumors, sent },
+            Message::Down(rumors, times) if times.is_empty() => Self::Down { rumors },
+            Message::Down(rumors, times) => {
+                let (from, times) = times.into_iter().unzip();
+                Self::DownTimed {
+                    rumors,
+                    from,
+                    times,
+                }
             }
         }
     }
+}
 
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        Some(match kind {
-            "up" => Message::Up(body.rumors("rumors")?, None),
-            "up-timed" => Message::Up(body.rumors("rumors")?, Some(body.number("sent")?)),
-            "down" => Message::Down(body.rumors("rumors")?, Vec::new()),
-            "down-timed" => {
-                let (rumors, from) = (body.rumors("rumors")?, body.peers("from")?);
-                let told = from.into_iter().zip(body.numbers("times")?);
-                Message::Down(rumors, told.collect())
-            }
-            _ => return None,
-        })
+impl From<WireMessage> for Message {
+    fn from(message: WireMessage) -> Self {
+        match message {
+            WireMessage::Up { rumors } => Self::Up(rumors, None),
+            WireMessage::UpTimed { rumors, sent } => Self::Up(rumors, Some(sent)),
+            WireMessage::Down { rumors } => Self::Down(rumors, Vec::new()),
+            WireMessage::DownTimed {
+                rumors,
+                from,
+                times,
+            } => Self::Down(rumors, from.into_iter().zip(times).collect()),
+        }
     }
+}
 
+impl Wire for Message {
     fn carried(&self) -> usize {
         match self {
             Message::Up(rumors, _) | Message::Down(rumors, _) => rumors.len(),
@@ -206,7 +227,7 @@ impl Strategy for Hub {
 
     type Config = Config;
     type Message = Message;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {

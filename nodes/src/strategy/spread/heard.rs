@@ -115,13 +115,12 @@ impl RumorTable {
 }
 
 impl Names for RumorTable {
-    fn write_rumor(&self, rumor: Rumor, out: &mut Vec<u8>) {
-        out.extend_from_slice(self.text(rumor).as_bytes());
+    fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str> {
+        self.text(rumor).into()
     }
 
-    fn write_peer(&self, peer: Peer, out: &mut Vec<u8>) {
-        let name = self.name(peer).as_str();
-        serde_json::to_writer(out, name).expect("writing to memory");
+    fn peer_id(&self, peer: Peer) -> NodeId {
+        self.name(peer).clone()
     }
 
     fn read_rumor(&mut self, json: &str) -> Rumor {
@@ -178,18 +177,6 @@ fn attributes(json: &str) -> Option<Attributes> {
         sensitivity: sensitivity.unwrap_or_default(),
     };
     (attributes != Attributes::default()).then_some(attributes)
-}
-
-const RECORD: &str = "{\"rumor\":";
-
-/// The stored line of a delivered value.
-pub fn record(json: &str) -> Vec<u8> {
-    [RECORD, json, "}"].concat().into_bytes()
-}
-
-/// The value in such a line.
-pub fn recorded(line: &str) -> Option<&str> {
-    line.strip_prefix(RECORD)?.strip_suffix('}')
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use swelkie_protocol::{Rng, Time};
 use super::{ROW, Shared, Topology};
 use crate::node::Clocks;
 use crate::strategy::{
-    Context, Neighbours, Payloads, Peer, Reader, Rumor, Strategy, Surroundings, Tag, Wire, Writer,
+    Context, Neighbours, Payloads, Peer, Rumor, Strategy, Surroundings, Tag, Wire, wire,
 };
 
 /// What a strategy is told.
@@ -55,13 +55,12 @@ impl<S: Strategy> Typed<S> {
     /// Hands over what the strategy asked for.
     fn hand_over(&mut self, shared: &mut Shared) {
         for record in self.payloads.records.drain(..) {
-            let mut line = Vec::new();
-            Writer::write(&record, &shared.heard, &mut line);
-            shared.records.push(line);
+            shared
+                .records
+                .push(wire::encode(&record, &shared.heard).into_bytes());
         }
         for multicast in self.payloads.multicasts.drain(..) {
-            let mut text = Vec::with_capacity(64);
-            Writer::write(&multicast.message, &shared.heard, &mut text);
+            let text = wire::encode(&multicast.message, &shared.heard).into_bytes();
             shared.messages.push((text, multicast.count));
         }
     }
@@ -69,9 +68,7 @@ impl<S: Strategy> Typed<S> {
 
 /// Reads a message or a record.
 fn read<T: Wire>(text: &str, shared: &mut Shared) -> Option<T> {
-    let mut reader = Reader::new(text, &mut shared.heard);
-    let kind = reader.kind();
-    let read = T::read(kind.as_deref().unwrap_or_default(), &mut reader);
+    let read = wire::decode(text, &mut shared.heard).ok();
     shared.make_room();
     read
 }

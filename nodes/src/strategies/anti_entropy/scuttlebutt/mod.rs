@@ -40,12 +40,13 @@ use std::collections::BTreeMap;
 use rand::Rng as _;
 use rand::RngExt as _;
 use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
 
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
 };
 use crate::parameters::{Promises, Settings};
-use crate::strategy::{About, Context, Reader, Rumor, Wire, Writer};
+use crate::strategy::{About, Context, Rumor, Wire, wire};
 
 /// The digest that is a version vector. See the module.
 #[derive(Clone, Debug, Default)]
@@ -57,28 +58,34 @@ pub struct Scuttlebutt {
 }
 
 /// What is said of logs, in lists side by side.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Versions {
     /// How long logs are.
+    #[serde(rename = "versions")]
     Vector {
         /// No others whose lives are in this span are there.
         span: Span,
         /// Which ones.
+        #[serde(with = "wire::keys")]
         lives: Vec<u64>,
         /// How long each is.
         lengths: Vec<u64>,
     },
     /// Parts of logs.
+    #[serde(rename = "deltas")]
     Deltas {
         /// Which ones.
+        #[serde(with = "wire::keys")]
         lives: Vec<u64>,
         /// From where on.
         firsts: Vec<u64>,
         /// How many of each.
         counts: Vec<u64>,
         /// One log's after the other's.
+        #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
         /// Lives whose logs the sender knows to be longer at the receiver.
+        #[serde(with = "wire::keys")]
         behind: Vec<u64>,
         /// How long each is at the sender.
         lengths: Vec<u64>,
@@ -86,10 +93,13 @@ pub enum Versions {
 }
 
 /// What a node stores: these rumors come next in a log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "numbered")]
 pub struct Numbered {
+    #[serde(with = "wire::key")]
     life: u64,
     first: u64,
+    #[serde(with = "wire::keys")]
     keys: Vec<u64>,
 }
 
@@ -292,59 +302,6 @@ impl Digest for Scuttlebutt {
 }
 
 impl Wire for Versions {
-    fn write(&self, out: &mut Writer) {
-        match self {
-            Versions::Vector {
-                span,
-                lives,
-                lengths,
-            } => {
-                out.kind("versions");
-                out.keys("span", &[span.from, span.to]);
-                out.keys("lives", lives);
-                out.numbers("lengths", lengths);
-            }
-            Versions::Deltas {
-                lives,
-                firsts,
-                counts,
-                rumors,
-                behind,
-                lengths,
-            } => {
-                out.kind("deltas");
-                out.keys("lives", lives);
-                out.numbers("firsts", firsts);
-                out.numbers("counts", counts);
-                out.rumors("rumors", rumors);
-                out.keys("behind", behind);
-                out.numbers("lengths", lengths);
-            }
-        }
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        if kind == "versions" {
-            let [from, to] = body.keys("span")?[..] else {
-                return None;
-            };
-            return Some(Versions::Vector {
-                span: Span { from, to },
-                lives: body.keys("lives")?,
-                lengths: body.numbers("lengths")?,
-            });
-        }
-        (kind == "deltas").then_some(())?;
-        Some(Versions::Deltas {
-            lives: body.keys("lives")?,
-            firsts: body.numbers("firsts")?,
-            counts: body.numbers("counts")?,
-            rumors: body.rumors("rumors")?,
-            behind: body.keys("behind")?,
-            lengths: body.numbers("lengths")?,
-        })
-    }
-
     fn carried(&self) -> usize {
         match self {
             Versions::Vector { .. } => 0,
@@ -353,20 +310,4 @@ impl Wire for Versions {
     }
 }
 
-impl Wire for Numbered {
-    fn write(&self, out: &mut Writer) {
-        out.kind("numbered");
-        out.keys("life", &[self.life]);
-        out.number("first", self.first);
-        out.keys("keys", &self.keys);
-    }
-
-    fn read(kind: &str, body: &mut Reader) -> Option<Self> {
-        (kind == "numbered").then_some(())?;
-        Some(Numbered {
-            life: *body.keys("life")?.first()?,
-            first: body.number("first")?,
-            keys: body.keys("keys")?,
-        })
-    }
-}
+impl Wire for Numbered {}

@@ -42,7 +42,9 @@ fn told(sent: &Sent) -> Vec<u32> {
 fn stored(probe: &Probe<Leader>, rumors: &[u32]) -> Message {
     use crate::strategy::Names;
     let keys = rumors.iter().map(|&rumor| probe.names.key(Rumor(rumor)));
-    Message::Stored(keys.collect())
+    Message::Stored {
+        keys: keys.collect(),
+    }
 }
 
 /// Fires timers until this time in milliseconds; what was sent when.

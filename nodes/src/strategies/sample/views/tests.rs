@@ -16,14 +16,14 @@ fn a_link_is_asked_for_until_confirmed_and_then_used_both_ways() {
     let mut probe = Probe::<RandomViews>::new("views:picks=3", 25);
     let drawn: Vec<u32> = probe.node.drawn.iter().map(|peer| peer.0).collect();
     assert_eq!(drawn.len(), 3);
-    probe.receive(drawn[1], Message::Linked(Vec::new()));
+    probe.receive(drawn[1], Message::Linked { rumors: Vec::new() });
     let asked = (vec![drawn[0], drawn[2]], "Link { joins: true }".to_owned());
     assert_eq!(probe.wait(), std::slice::from_ref(&asked));
     assert_eq!(probe.now.since(Time::ZERO), Duration::from_millis(100));
     assert_eq!(probe.wait(), [asked]);
     assert_eq!(probe.now.since(Time::ZERO), Duration::from_millis(300));
-    probe.receive(drawn[0], Message::Linked(Vec::new()));
-    probe.receive(drawn[2], Message::Linked(Vec::new()));
+    probe.receive(drawn[0], Message::Linked { rumors: Vec::new() });
+    probe.receive(drawn[2], Message::Linked { rumors: Vec::new() });
     assert_eq!(probe.wait(), []);
     assert!(probe.timers.is_empty(), "silent when linked");
 
@@ -31,20 +31,28 @@ fn a_link_is_asked_for_until_confirmed_and_then_used_both_ways() {
     for from in [other, drawn[0], other] {
         assert_eq!(
             probe.receive(from, Message::Link { joins: false }),
-            [(vec![from], "Linked([])".to_owned())]
+            [(vec![from], "Linked { rumors: [] }".to_owned())]
         );
     }
-    let told = |to: &[u32]| vec![(to.to_vec(), "Told(Rumor(7))".to_owned())];
+    let told = |to: &[u32]| vec![(to.to_vec(), "Told { rumor: Rumor(7) }".to_owned())];
     assert_eq!(
-        probe.receive(drawn[1], Message::Told(Rumor(7))),
+        probe.receive(drawn[1], Message::Told { rumor: Rumor(7) }),
         told(&[drawn[0], drawn[2], other])
     );
-    assert_eq!(probe.receive(other, Message::Told(Rumor(7))), []);
+    assert_eq!(probe.receive(other, Message::Told { rumor: Rumor(7) }), []);
     let joins = probe.receive(drawn[0], Message::Link { joins: true });
-    assert_eq!(joins, [(vec![drawn[0]], "Linked([Rumor(7)])".to_owned())]);
-    let told = "Told(Rumor(8))".to_owned();
+    assert_eq!(
+        joins,
+        [(vec![drawn[0]], "Linked { rumors: [Rumor(7)] }".to_owned())]
+    );
+    let told = "Told { rumor: Rumor(8) }".to_owned();
     let view = vec![drawn[1], drawn[2], other];
-    let heard = probe.receive(drawn[0], Message::Linked(vec![Rumor(7), Rumor(8)]));
+    let heard = probe.receive(
+        drawn[0],
+        Message::Linked {
+            rumors: vec![Rumor(7), Rumor(8)],
+        },
+    );
     assert_eq!(heard, [(view, told)]);
 }
 

@@ -4,11 +4,15 @@ use crate::strategy::probe::Probe;
 use crate::testing::{Cluster, line};
 
 fn told(rumors: &[u32]) -> Message {
-    Message::Told(rumors.iter().copied().map(Rumor).collect())
+    Message::Told {
+        rumors: rumors.iter().copied().map(Rumor).collect(),
+    }
 }
 
 fn stored(rumors: &[u32]) -> Message {
-    Message::Stored(rumors.iter().copied().map(Rumor).collect())
+    Message::Stored {
+        rumors: rumors.iter().copied().map(Rumor).collect(),
+    }
 }
 
 /// Whom the node tells in its rounds, as long as it has something to say, up to a limit.
@@ -55,7 +59,10 @@ fn on_acknowledgement_who_is_silent_is_told_again_when_the_retry_has_passed() {
     );
     // Who tells of it has it, and hears that it arrived.
     let sent = probe.receive(1, told(&[5]));
-    assert_eq!(sent, [(vec![1], "Stored([Rumor(5)])".to_owned())]);
+    assert_eq!(
+        sent,
+        [(vec![1], "Stored { rumors: [Rumor(5)] }".to_owned())]
+    );
     probe.receive(3, stored(&[5]));
     assert_eq!(rounds(&mut probe, 99), [silence]);
     assert!(probe.node.open.is_empty());

@@ -61,11 +61,7 @@ fn without_memory_a_known_rumor_is_passed_on_to_those_the_copy_does_not_list() {
 
 #[test]
 fn a_list_costs_bytes_and_comes_back_as_it_was_written() {
-    let text = |message: &Listed| {
-        let mut text = Vec::new();
-        Writer::write(message, &Plain::default(), &mut text);
-        String::from_utf8(text).unwrap()
-    };
+    let text = |message: &Listed| wire::encode(message, &Plain::default());
     let (short, long) = (listed(7, &[], None), listed(7, &[0, 12, 3], Some(4)));
     assert_eq!(
         text(&short),
@@ -76,10 +72,7 @@ fn a_list_costs_bytes_and_comes_back_as_it_was_written() {
         r#"{"type":"broadcast","message":7,"visited":["n0","n12","n3"],"hops":4}"#
     );
     for message in [short, long] {
-        let (text, mut names) = (text(&message), Plain::default());
-        let mut reader = Reader::new(&text, &mut names);
-        let kind = reader.kind().unwrap();
-        let read = Listed::read(&kind, &mut reader).unwrap();
+        let read: Listed = wire::decode(&text(&message), &mut Plain::default()).unwrap();
         assert_eq!(read.hops, message.hops);
         let mut visited = message.visited.clone();
         visited.sort_unstable();

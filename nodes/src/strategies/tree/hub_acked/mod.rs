@@ -132,7 +132,7 @@ impl HubAcked {
             heard.owed = None;
             heard.upto
         });
-        cx.send(hub, Message::Up(rumors, upto));
+        cx.send(hub, Message::Up { rumors, upto });
     }
 
     /// How long to wait for the hub's batch; longer after each that was missed.
@@ -391,7 +391,7 @@ impl Strategy for HubAcked {
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         self.hear(from, cx);
         match message {
-            Message::Up(rumors, upto) => {
+            Message::Up { rumors, upto } => {
                 let (mut new, mut known) = (Vec::new(), Vec::new());
                 for &rumor in rumors {
                     let to = if cx.deliver(rumor) {
@@ -405,12 +405,12 @@ impl Strategy for HubAcked {
                     self.take(new, cx);
                 }
                 if !known.is_empty() {
-                    cx.send(from, Message::Taken(known));
+                    cx.send(from, Message::Taken { rumors: known });
                 }
                 self.acknowledged(from, *upto, false, cx);
             }
             Message::Ack { upto, more } => self.acknowledged(from, *upto, *more, cx),
-            Message::Taken(rumors) => self.let_go(rumors),
+            Message::Taken { rumors } => self.let_go(rumors),
             Message::Down { .. } => self.told(from, message, cx),
         }
     }

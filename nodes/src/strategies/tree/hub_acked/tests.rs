@@ -7,7 +7,10 @@ fn rumors(numbers: &[u32]) -> Vec<Rumor> {
 }
 
 fn up(numbers: &[u32]) -> Message {
-    Message::Up(rumors(numbers), LogPosition::default())
+    Message::Up {
+        rumors: rumors(numbers),
+        upto: LogPosition::default(),
+    }
 }
 
 fn down(from: u64, numbers: &[u32], flushed: u64) -> Message {
@@ -44,7 +47,13 @@ fn a_hub_tells_all_in_a_batch_and_those_again_who_do_not_acknowledge() {
         epoch: hub.node.epoch,
         have: 2,
     };
-    hub.receive(2, Message::Up(Vec::new(), upto));
+    hub.receive(
+        2,
+        Message::Up {
+            rumors: Vec::new(),
+            upto,
+        },
+    );
     hub.receive(1, Message::Ack { upto, more: false });
     let [(dests, batch)] = &hub.wait()[..] else {
         panic!("one is behind")
@@ -62,7 +71,7 @@ fn an_acknowledgement_goes_with_the_next_rumor_or_by_itself_after_a_second() {
     let mut node = leaf(2);
     assert_eq!(node.receive(0, down(0, &[1, 2], 2)), []);
     let sent = node.broadcast(3);
-    let with = "Up([Rumor(3)], LogPosition { epoch: 9, have: 2 })".to_owned();
+    let with = "Up { rumors: [Rumor(3)], upto: LogPosition { epoch: 9, have: 2 } }".to_owned();
     assert_eq!(sent, [(vec![0], with)]);
     node.now = Time::ZERO + Duration::from_millis(400);
     assert_eq!(node.receive(0, down(2, &[3], 3)), []);
@@ -99,7 +108,7 @@ fn a_hub_that_does_not_answer_twice_is_replaced_by_the_next_until_it_is_heard_ag
     let told = |hub: u32| {
         vec![(
             vec![hub],
-            "Up([Rumor(5)], LogPosition { epoch: 0, have: 0 })".into(),
+            "Up { rumors: [Rumor(5)], upto: LogPosition { epoch: 0, have: 0 } }".into(),
         )]
     };
     assert_eq!(node.broadcast(5), told(0));
@@ -107,7 +116,15 @@ fn a_hub_that_does_not_answer_twice_is_replaced_by_the_next_until_it_is_heard_ag
     assert_eq!(node.wait(), told(1));
     assert_eq!(node.wait(), told(1));
     assert_eq!(node.wait(), told(2));
-    assert_eq!(node.receive(2, Message::Taken(rumors(&[5]))), []);
+    assert_eq!(
+        node.receive(
+            2,
+            Message::Taken {
+                rumors: rumors(&[5])
+            }
+        ),
+        []
+    );
     assert_eq!(node.wait(), []);
     assert!(node.timers.is_empty());
     node.receive(0, down(0, &[6], 1));
@@ -141,7 +158,7 @@ fn a_restarted_node_hands_over_what_it_knows_but_one_that_was_a_hub_tells_all_it
     let mut node = leaf(2);
     node.known.insert(Peer(2), Rumor(4));
     let sent = node.call(|node, cx| node.start(cx));
-    let told = "Up([Rumor(4)], LogPosition { epoch: 0, have: 0 })".to_owned();
+    let told = "Up { rumors: [Rumor(4)], upto: LogPosition { epoch: 0, have: 0 } }".to_owned();
     assert_eq!(sent, [(vec![0], told)]);
 
     // The others let go of what it took over; the first knows it, and would take it for told.

@@ -37,13 +37,12 @@ mod overlay;
 mod tests;
 mod views;
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use swelkie_protocol::Time;
 
 use crate::parameters::{Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
+use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag};
 use views::{PartialViews, Sizes};
 
 pub use message::Message;
@@ -133,7 +132,7 @@ impl Plumtree {
                 .filter(|(_, from)| *from != Some(link.peer));
             let keys: Vec<u64> = unknown.map(|(key, _)| *key).collect();
             if !keys.is_empty() {
-                cx.send(link.peer, Message::IHave(keys));
+                cx.send(link.peer, Message::IHave { keys });
             }
         }
     }
@@ -145,7 +144,7 @@ impl Plumtree {
             self.root_heard = cx.now();
         }
         if cx.deliver(rumor) {
-            self.pass_on(Some(from), &[rumor], Message::Gossip(rumor, origin), cx);
+            self.pass_on(Some(from), &[rumor], Message::Gossip { rumor, origin }, cx);
         } else if self.root == Some(origin)
             && let Some(link) = self.views.link(from)
         {
@@ -207,14 +206,15 @@ impl Plumtree {
             if let Some(link) = self.views.link(source) {
                 link.lazy = false;
             }
-            cx.send(source, Message::Graft(keys));
+            cx.send(source, Message::Graft { keys });
         }
         self.graft_later(cx);
     }
 
     fn tell_all(to: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         for batch in rumors.chunks(BATCH) {
-            cx.send(to, Message::Missed(batch.to_vec()));
+            let rumors = batch.to_vec();
+            cx.send(to, Message::Missed { rumors });
         }
     }
 
@@ -231,7 +231,9 @@ impl Plumtree {
     }
 
     fn inventory(&self, cx: &Context<Self>) -> Message {
-        Message::Inventory(cx.known().map(|rumor| cx.key(rumor)).collect())
+        Message::Inventory {
+            keys: cx.known().map(|rumor| cx.key(rumor)).collect(),
+        }
     }
 
     fn alive(&self, linked: bool, cx: &Context<Self>) -> Message {
@@ -288,7 +290,7 @@ impl Strategy for Plumtree {
 
     type Config = Config;
     type Message = Message;
-    type Record = Infallible;
+    type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, String> {
         Ok(Config {
@@ -314,7 +316,11 @@ impl Strategy for Plumtree {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.pass_on(None, &[rumor], Message::Gossip(rumor, cx.id()), cx);
+        let message = Message::Gossip {
+            rumor,
+            origin: cx.id(),
+        };
+        self.pass_on(None, &[rumor], message, cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
@@ -323,16 +329,19 @@ impl Strategy for Plumtree {
             link.heard = now;
         }
         match message {
-            &Message::Gossip(rumor, origin) => self.gossip(from, rumor, origin, cx),
-            Message::Missed(rumors) => {
+            &Message::Gossip { rumor, origin } => self.gossip(from, rumor, origin, cx),
+            Message::Missed { rumors } => {
                 let new = rumors.iter().copied().filter(|&rumor| cx.deliver(rumor));
                 let new: Vec<Rumor> = new.collect();
                 if !new.is_empty() {
-                    self.pass_on(Some(from), &new, Message::Missed(new.clone()), cx);
+                    let message = Message::Missed {
+                        rumors: new.clone(),
+                    };
+                    self.pass_on(Some(from), &new, message, cx);
                 }
             }
-            Message::IHave(keys) => self.expect(from, keys, cx.config().wait, cx),
-            Message::Graft(keys) => {
+            Message::IHave { keys } => self.expect(from, keys, cx.config().wait, cx),
+            Message::Graft { keys } => {
                 if let Some(link) = self.views.link(from) {
                     link.lazy = false;
                 }
@@ -348,7 +357,7 @@ impl Strategy for Plumtree {
             &Message::Alive { sum, quiet, linked } => {
                 self.alive_from(from, (sum, quiet, linked), cx);
             }
-            Message::Inventory(keys) => self.compare(from, keys, cx),
+            Message::Inventory { keys } => self.compare(from, keys, cx),
             _ => self.arrange(from, message, cx),
         }
     }

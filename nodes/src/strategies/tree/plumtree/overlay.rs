@@ -98,7 +98,12 @@ impl Plumtree {
             return;
         };
         let sample = self.views.sample(SHUFFLE_ACTIVE, SHUFFLE_PASSIVE, cx.rng());
-        cx.send(peer, Message::Shuffle(cx.id(), sample, WALK));
+        let message = Message::Shuffle {
+            origin: cx.id(),
+            nodes: sample,
+            steps: WALK,
+        };
+        cx.send(peer, message);
     }
 
     /// A link to a peer from now on. The earlier member says what it knows.
@@ -134,18 +139,22 @@ impl Plumtree {
                 self.connect(from, cx);
                 let all = self.views.active.iter().map(|link| link.peer);
                 let all: Vec<Peer> = all.filter(|&peer| peer != from).collect();
-                cx.send_to(all, Message::ForwardJoin(from, WALK));
+                let message = Message::ForwardJoin {
+                    node: from,
+                    steps: WALK,
+                };
+                cx.send_to(all, message);
             }
-            &Message::ForwardJoin(node, steps) => self.forward_join(from, node, steps, cx),
+            &Message::ForwardJoin { node, steps } => self.forward_join(from, node, steps, cx),
             Message::Neighbour { urgent } => {
                 let room = self.views.active.len() < cx.config().sizes.active;
                 let yes = *urgent || room || self.views.has(from);
                 if yes {
                     self.connect(from, cx);
                 }
-                cx.send(from, Message::Accept(yes));
+                cx.send(from, Message::Accept { yes });
             }
-            Message::Accept(yes) => {
+            Message::Accept { yes } => {
                 self.asked = self.asked.filter(|(peer, _)| *peer != from);
                 if *yes {
                     self.connect(from, cx);
@@ -155,10 +164,12 @@ impl Plumtree {
                 let had = self.views.disconnect(from).then_some(from);
                 self.spare(had.as_slice(), cx);
             }
-            Message::Shuffle(origin, nodes, steps) => {
-                self.pass_shuffle(from, *origin, nodes, *steps, cx)
-            }
-            Message::ShuffleReply(nodes) => self.spare(nodes, cx),
+            Message::Shuffle {
+                origin,
+                nodes,
+                steps,
+            } => self.pass_shuffle(from, *origin, nodes, *steps, cx),
+            Message::ShuffleReply { nodes } => self.spare(nodes, cx),
             _ => {}
         }
     }
@@ -178,7 +189,11 @@ impl Plumtree {
         if steps == SPARE_AT {
             self.spare(&[node], cx);
         }
-        cx.send(next, Message::ForwardJoin(node, steps.min(WALK) - 1));
+        let message = Message::ForwardJoin {
+            node,
+            steps: steps.min(WALK) - 1,
+        };
+        cx.send(next, message);
     }
 
     fn pass_shuffle(
@@ -195,11 +210,16 @@ impl Plumtree {
         let next = self.views.any(&[from, origin], cx.rng());
         if let Some(next) = next.filter(|_| steps > 0) {
             let steps = steps.min(WALK) - 1;
-            cx.send(next, Message::Shuffle(origin, nodes.to_vec(), steps));
+            let message = Message::Shuffle {
+                origin,
+                nodes: nodes.to_vec(),
+                steps,
+            };
+            cx.send(next, message);
             return;
         }
         let others = self.views.sample(0, nodes.len(), cx.rng());
-        cx.send(origin, Message::ShuffleReply(others));
+        cx.send(origin, Message::ShuffleReply { nodes: others });
         self.spare(nodes, cx);
         self.spare(&[origin], cx);
     }

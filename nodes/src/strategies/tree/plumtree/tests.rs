@@ -11,7 +11,10 @@ fn probe(neighbours: &[u32]) -> Probe<Plumtree> {
 }
 
 fn gossip(rumor: u32, origin: u32) -> Message {
-    Message::Gossip(Rumor(rumor), Peer(origin))
+    Message::Gossip {
+        rumor: Rumor(rumor),
+        origin: Peer(origin),
+    }
 }
 
 fn key(probe: &Probe<Plumtree>, rumor: u32) -> u64 {
@@ -69,15 +72,20 @@ fn what_was_announced_and_does_not_come_is_asked_for_and_the_link_is_eager_again
     let mut node = probe(&[1, 2, 3]);
     node.receive(2, Message::Prune);
     let key = key(&node, 8);
-    assert_eq!(node.receive(2, Message::IHave(vec![key])), []);
-    assert_eq!(node.receive(3, Message::IHave(vec![key])), []);
+    assert_eq!(node.receive(2, Message::IHave { keys: vec![key] }), []);
+    assert_eq!(node.receive(3, Message::IHave { keys: vec![key] }), []);
     let (at, sent) = wait_for(&mut node, "Graft");
     assert_eq!(at, Time::ZERO + Duration::from_millis(600));
     assert_eq!(dests(&sent, "Graft"), [2]);
     let (at, sent) = wait_for(&mut node, "Graft");
     assert_eq!(at, Time::ZERO + Duration::from_millis(1200));
     assert_eq!(dests(&sent, "Graft"), [3], "the next one that has it");
-    let sent = node.receive(3, Message::Missed(vec![Rumor(8)]));
+    let sent = node.receive(
+        3,
+        Message::Missed {
+            rumors: vec![Rumor(8)],
+        },
+    );
     assert_eq!(dests(&sent, "Missed"), [1, 2]);
 }
 
@@ -87,17 +95,28 @@ fn a_graft_is_answered_and_an_inventory_filled_up() {
     node.receive(1, gossip(5, 4));
     node.receive(2, gossip(5, 4));
     let key = key(&node, 5);
-    let sent = node.receive(2, Message::Graft(vec![key]));
-    assert_eq!(sent, [(vec![2], "Missed([Rumor(5)])".to_owned())]);
+    let sent = node.receive(2, Message::Graft { keys: vec![key] });
+    assert_eq!(
+        sent,
+        [(vec![2], "Missed { rumors: [Rumor(5)] }".to_owned())]
+    );
     assert_eq!(dests(&node.receive(1, gossip(6, 4)), "Gossip"), [2]);
-    let sent = node.receive(7, Message::Inventory(vec![key]));
-    assert_eq!(sent, [(vec![7], "Missed([Rumor(6)])".to_owned())]);
+    let sent = node.receive(7, Message::Inventory { keys: vec![key] });
+    assert_eq!(
+        sent,
+        [(vec![7], "Missed { rumors: [Rumor(6)] }".to_owned())]
+    );
 }
 
 #[test]
 fn a_silent_neighbour_is_given_up_and_a_spare_asked() {
     let mut node = probe(&[1, 2, 3, 4, 5]);
-    node.receive(1, Message::ShuffleReply(vec![Peer(8)]));
+    node.receive(
+        1,
+        Message::ShuffleReply {
+            nodes: vec![Peer(8)],
+        },
+    );
     let alive = || Message::Alive {
         sum: 0,
         quiet: true,
