@@ -120,42 +120,30 @@ fn serve(
                 if let Some(rest) = lines.rest() {
                     process.line(now, rest)?;
                 }
-                process.flush(&mut output)?;
-                return tracer.map_or(Ok(()), |tracer| tracer.flush(true));
+                return process.flush(&mut output);
             }
         }
         if process.next_timer().is_some() {
             process.fire(clock());
         }
         process.flush(&mut output)?;
-        if let Some(tracer) = &tracer {
-            tracer.flush(false)?;
-        }
     }
 }
 
-/// Waits for input as [`readable`] does. A trace tells waiting from reading, and is
-/// written before a long wait.
+/// Waits for input like [`readable`]. A traced node flushes its trace first, and records the wait
+/// as idle time.
 fn wait(
     input: BorrowedFd,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     tracer: Option<&SpanRecorder>,
 ) -> io::Result<bool> {
     let Some(tracer) = tracer else {
-        return readable(input, patience);
+        return readable(input, timeout);
     };
     let _span = info_span!(trace::IDLE).entered();
-    let brief = patience.map_or(trace::PATIENCE, |patience| patience.min(trace::PATIENCE));
-    if readable(input, Some(brief))? {
-        return Ok(true);
-    }
-    if tracer.is_dirty() {
-        tracer.flush(true)?;
-    }
-    match patience {
-        Some(patience) => readable(input, Some(patience - brief)),
-        None => readable(input, Some(Duration::MAX)),
-    }
+    tracer.flush()?;
+    // Block here even without a timer, so that the wait does not count as reading.
+    readable(input, Some(timeout.unwrap_or(Duration::MAX)))
 }
 
 /// Waits for input, for so long at most; whether there is some (or its end).

@@ -125,7 +125,7 @@ fn a_chrome_trace_has_events_of_every_node_in_the_time_of_the_run() {
     let report = run.report();
     let json: serde_json::Value = serde_json::from_slice(&run.bytes("trace.json")).expect("JSON");
     let events = json["traceEvents"].as_array().expect("a list");
-    let of = |event: &&serde_json::Value| event["ph"] == "X";
+    let of = |event: &&serde_json::Value| event["ph"] == "B";
     let nodes: BTreeSet<u64> = (events.iter().filter(of))
         .filter_map(|event| event["pid"].as_u64())
         .collect();

@@ -67,9 +67,7 @@ impl NodeCommand {
             (DATA.into(), data.as_os_str().to_owned()),
             (SHARED.into(), shared.as_os_str().to_owned()),
         ];
-        env.extend(
-            trace.map(|trace| trace.variable(life.node, &name.file_name(), life.incarnation)),
-        );
+        env.extend(trace.map(|trace| trace.variable(&name.file_name(), life.incarnation)));
         if self.home {
             env.push(("HOME".into(), data.as_os_str().to_owned()));
         }

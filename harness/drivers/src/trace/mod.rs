@@ -5,10 +5,9 @@
 //!                                   trace/n0.1.events, … ─► trace.json
 //! ```
 //!
-//! Each life of each node writes a file of its own while it runs
-//! ([`swelkie_nodes::stdio::trace`] says how); when the run is over they become one file
-//! in the run's directory. A node that was killed leaves at most half a line, which is
-//! passed over.
+//! Each incarnation of a node writes its own file while it runs (see
+//! [`swelkie_nodes::stdio::trace`]). After the run, the files are merged into one file in the run's
+//! directory. The incomplete last line of a killed node is skipped.
 
 mod chrome;
 mod flame;
@@ -18,7 +17,9 @@ use std::fmt;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use swelkie_nodes::stdio::trace::{MAX_FILE_SIZE, VARIABLE, monotonic_time};
 use swelkie_protocol::NodeId;
 use swelkie_store::report::Traced;
 
@@ -46,8 +47,8 @@ pub struct Trace {
     format: TraceFormat,
     /// Where the nodes write.
     directory: PathBuf,
-    /// The monotonic clock at the start of the run, nanoseconds.
-    origin: u64,
+    /// The monotonic clock at the start of the run.
+    origin: Duration,
 }
 
 /// What one life of a node recorded.
@@ -56,7 +57,7 @@ struct Recording {
     node: usize,
     /// Which life, from 1.
     life: u32,
-    /// Whole lines.
+    /// The file's contents.
     text: String,
 }
 
@@ -68,21 +69,18 @@ impl Trace {
     pub fn begin(format: TraceFormat, run_dir: &Path) -> io::Result<Trace> {
         let directory = std::path::absolute(run_dir)?.join("trace");
         fs::create_dir_all(&directory).map_err(|error| about(&directory, &error))?;
-        let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
         Ok(Trace {
             format,
             directory,
-            origin: now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64,
+            origin: monotonic_time(),
         })
     }
 
     /// The environment variable that makes one life of a node record its spans.
-    pub(crate) fn variable(&self, node: usize, file: &str, life: u32) -> (OsString, OsString) {
-        let Trace { format, origin, .. } = self;
-        let (process, life) = (node + 1, life + 1);
-        let mut value = OsString::from(format!("{format},{process},{life},{origin},"));
-        value.push(self.file(file, life));
-        (swelkie_nodes::stdio::trace::VARIABLE.into(), value)
+    pub(crate) fn variable(&self, file: &str, life: u32) -> (OsString, OsString) {
+        let mut value = OsString::from(format!("{},", self.format));
+        value.push(self.file(file, life + 1));
+        (VARIABLE.into(), value)
     }
 
     fn file(&self, node: &str, life: u32) -> PathBuf {
@@ -99,17 +97,23 @@ impl Trace {
     /// If a file cannot be read or written, or nobody recorded anything.
     pub fn finish(&self, names: &[NodeId], run_dir: &Path) -> io::Result<Traced> {
         let recordings = self.recordings(names)?;
-        let (file, story) = match self.format {
+        let (file, mut story) = match self.format {
             TraceFormat::Flame => {
                 let (svg, story) = flame::graph(&recordings, names.len())?;
                 (self.write(run_dir, "flame.svg", &svg)?, story)
             }
             TraceFormat::Chrome => {
-                let json = chrome::merge(&recordings, names);
+                let json = chrome::merge(&recordings, names, self.origin);
                 let story = "open it with ui.perfetto.dev".to_owned();
-                (self.write(run_dir, "trace.json", json.as_bytes())?, story)
+                (self.write(run_dir, "trace.json", &json)?, story)
             }
         };
+        if recordings
+            .iter()
+            .any(|recording| recording.text.len() >= MAX_FILE_SIZE)
+        {
+            story += &format!(" (truncated at {} MiB per node)", MAX_FILE_SIZE >> 20);
+        }
         Ok(Traced { file, story })
     }
 
@@ -121,8 +125,7 @@ impl Trace {
             let Some((node, life)) = self.whose(&path, names) else {
                 continue;
             };
-            let mut text = fs::read_to_string(&path).map_err(|error| about(&path, &error))?;
-            text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
+            let text = fs::read_to_string(&path).map_err(|error| about(&path, &error))?;
             recordings.push(Recording { node, life, text });
         }
         recordings.sort_by_key(|recording| (recording.node, recording.life));
