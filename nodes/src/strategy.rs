@@ -28,8 +28,6 @@
 //! ```
 
 mod context;
-#[cfg(test)]
-pub(crate) mod crowd;
 mod effects;
 mod known;
 mod names;

@@ -361,7 +361,7 @@ mod tests {
     fn counters_converge_under_loss_and_restarts_and_a_wiped_node_still_counts() {
         for seed in 0..10 {
             let mut cluster = Cluster::new(seed, 5, || Box::new(node()));
-            cluster.loss(0.5);
+            cluster.set_loss(0.5);
             let mut sum = 0;
             for step in 0..40 {
                 let delta = i64::try_from(step % 10).unwrap() - 5;
@@ -369,18 +369,18 @@ mod tests {
                 let added =
                     cluster.request(step % 5, &format!(r#"{{"type":"add","delta":{delta}}}"#));
                 assert!(added.is_some());
-                cluster.run_for(30);
+                cluster.run_for(Duration::from_millis(30));
                 if step % 10 == 9 {
                     cluster.restart(step % 4, false);
                 }
             }
-            cluster.run_for(30_000);
+            cluster.run_for(Duration::from_secs(30));
             for node in 0..5 {
                 assert_eq!(cluster.read_value(node, "value"), sum, "n{node}");
             }
             cluster.restart(2, true);
             cluster.request(2, r#"{"type":"add","delta":1}"#);
-            cluster.run_for(30_000);
+            cluster.run_for(Duration::from_secs(30));
             for node in [0, 1, 3, 4] {
                 assert_eq!(cluster.read_value(node, "value"), sum + 1, "n{node}");
             }

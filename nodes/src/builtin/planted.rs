@@ -418,7 +418,7 @@ mod tests {
                 &format!(r#"{{"type":"broadcast","message":{value}}}"#),
             );
             assert!(acknowledged.is_some());
-            cluster.run_for(10);
+            cluster.run_for(Duration::from_millis(10));
         }
         cluster
     }
@@ -426,7 +426,7 @@ mod tests {
     #[test]
     fn never_gossip_keeps_what_it_acknowledged_to_itself() {
         let mut cluster = broadcasts(3, || Box::new(NeverGossip::default()));
-        assert_eq!(cluster.sent_between_nodes(), 0);
+        assert_eq!(cluster.sent(), 0);
         assert_eq!(cluster.read(1, "messages").len(), 10);
     }
 
@@ -452,7 +452,7 @@ mod tests {
             });
             let value = r#"{"id":0,"sensitivity":"team"}"#;
             cluster.request(0, &format!(r#"{{"type":"broadcast","message":{value}}}"#));
-            cluster.run_for(5000);
+            cluster.run_for(Duration::from_secs(5));
             let list = |value: serde_json::Value| value.as_array().unwrap().len();
             assert_eq!(list(cluster.read_value(2, "value")), 1);
             assert_eq!(list(cluster.read_value(4, "value")), shown);
@@ -462,7 +462,7 @@ mod tests {
     #[test]
     fn skips_second_leaves_n1_alone_ignorant() {
         let mut cluster = broadcasts(5, || Box::new(SkipsSecond(leader())));
-        cluster.run_for(5000);
+        cluster.run_for(Duration::from_secs(5));
         assert_eq!(cluster.read(1, "messages").len(), 6);
         assert_eq!(cluster.read(4, "messages").len(), 30);
     }
@@ -470,7 +470,7 @@ mod tests {
     #[test]
     fn forgets_on_kill_is_sound_until_it_is_killed() {
         let mut cluster = broadcasts(3, || Box::new(ForgetsOnKill::default()));
-        cluster.run_for(10_000);
+        cluster.run_for(Duration::from_secs(10));
         assert_eq!(cluster.read(2, "messages").len(), 30);
         cluster.restart(2, false);
         assert_eq!(cluster.read(2, "messages").len(), 0);

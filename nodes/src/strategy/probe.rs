@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use swelkie_protocol::{NodeId, Rng, Seed, Time};
@@ -42,7 +43,13 @@ impl Names for Plain {
     }
 
     fn find(&self, key: u64) -> Option<Rumor> {
-        (0..10_000).map(Rumor).find(|&rumor| self.key(rumor) == key)
+        static BY_KEY: LazyLock<BTreeMap<u64, Rumor>> = LazyLock::new(|| {
+            let rumors = (0..20_000).map(Rumor);
+            rumors
+                .map(|rumor| (Plain::default().key(rumor), rumor))
+                .collect()
+        });
+        BY_KEY.get(&key).copied()
     }
 
     fn attributes(&self, rumor: Rumor) -> Attributes {

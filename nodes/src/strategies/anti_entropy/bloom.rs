@@ -196,9 +196,9 @@ impl Digest for Bloom {
 
 #[cfg(test)]
 mod tests {
-    use super::super::net::Net;
     use super::*;
     use crate::strategy::Peer;
+    use crate::testing::StrategyCluster;
     use swelkie_protocol::Seed;
 
     fn keyed(range: std::ops::Range<u32>) -> Vec<(u64, Rumor)> {
@@ -248,15 +248,15 @@ mod tests {
 
     #[test]
     fn even_a_filter_of_one_bit_per_rumor_hides_none_for_ever() {
-        let mut net = Net::<Bloom>::new("bloom:bits=1,flow=pull", 8, 2, 1_000);
-        net.start();
+        let mut cluster =
+            StrategyCluster::<Entropy<Bloom>>::from_spec("bloom:bits=1,flow=pull", 2, Seed(8));
         for rumor in 0..1_000 {
-            net.broadcast(u32::from(rumor % 2 == 0), rumor);
+            cluster.broadcast(u32::from(rumor % 2 == 0), rumor);
         }
         let mut left = Vec::new();
         for _ in 0..40 {
-            net.exchange(0);
-            left.push(1_000 - net.known.count(Peer(0)));
+            cluster.exchange(0);
+            left.push(1_000 - cluster.nodes.known.count(Peer(0)));
         }
         assert!(left[0] > 200, "the first filter hides many: {left:?}");
         assert_eq!(left[39], 0, "{left:?}");

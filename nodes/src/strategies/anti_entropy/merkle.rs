@@ -311,8 +311,11 @@ impl Wire for Parts {
 
 #[cfg(test)]
 mod tests {
-    use super::super::net::Net;
+    use swelkie_protocol::Seed;
+
     use super::*;
+    use crate::strategy::probe::Plain;
+    use crate::testing::StrategyCluster;
 
     fn tree(keys: std::ops::Range<u64>, leaf: usize) -> Merkle {
         let mut tree = Merkle::new(&leaf);
@@ -348,19 +351,19 @@ mod tests {
     #[test]
     fn trees_of_different_depth_find_what_differs() {
         for (here, there) in [(3_000, 3), (3, 3_000), (0, 700), (520, 500)] {
-            let mut net = Net::<Merkle>::new("merkle:batch=10000", 3, 2, 15_000);
-            net.start();
-            (0..here).for_each(|rumor| net.broadcast(0, rumor));
-            (0..there).for_each(|rumor| net.broadcast(1, rumor * 5));
-            net.exchange(0);
+            let mut cluster =
+                StrategyCluster::<Entropy<Merkle>>::from_spec("merkle:batch=10000", 2, Seed(3));
+            (0..here).for_each(|rumor| cluster.broadcast(0, rumor));
+            (0..there).for_each(|rumor| cluster.broadcast(1, rumor * 5));
+            cluster.exchange(0);
             let both = (0..there).filter(|rumor| rumor * 5 < here).count() as u32;
-            assert!(net.all_know(here + there - both), "{here}, {there}");
+            assert!(cluster.all_know(here + there - both), "{here}, {there}");
         }
     }
 
     #[test]
     fn messages_that_name_no_part_are_not_read() {
-        let mut names = Net::<Merkle>::new("merkle", 1, 1, 1).names;
+        let mut names = Plain::default();
         for text in [
             r#"{"type":"hashes","level":16,"parts":"","hashes":""}"#,
             r#"{"type":"hashes","level":15,"parts":"","hashes":""}"#,

@@ -31,8 +31,6 @@ mod hash;
 mod listing;
 pub mod merkle;
 mod message;
-#[cfg(test)]
-mod net;
 pub mod scuttlebutt;
 #[cfg(test)]
 mod tests;

@@ -1,14 +1,15 @@
 //! What all anti-entropy strategies have in common, and how their digests compare.
 
+use std::time::Duration;
+
 use rand::RngExt as _;
 use swelkie_protocol::Seed;
 
-use super::net::Net;
 use super::{Bloom, Digest, Entropy, FullSet, Merkle, Message, Scuttlebutt, SetHash};
 use crate::registry;
 use crate::strategy::probe::Probe;
 use crate::strategy::{Peer, Rumor, Strategy, StrategyNode};
-use crate::testing::{Cluster, line};
+use crate::testing::{Cluster, StrategyCluster, line};
 
 /// Calls a generic function with every digest's type.
 macro_rules! with_every_digest {
@@ -38,18 +39,18 @@ fn shrunk(flow: &str, share: f64, nodes: f64) -> f64 {
 fn tail_is_as_theory_says<D: Digest>(nodes: u32) {
     for flow in FLOWS {
         let spec = format!("{}:flow={flow}", D::ABOUT.name);
-        let mut net = Net::<D>::new(&spec, 3, nodes, 1);
+        let mut cluster = StrategyCluster::<Entropy<D>>::from_spec(&spec, nodes, Seed(3));
         for node in 0..nodes - nodes / 10 {
-            net.known.insert(Peer(node), Rumor(0));
+            cluster.nodes.known.insert(Peer(node), Rumor(0));
+            cluster.restart(node, false);
         }
-        net.start();
         let mut share = 0.1;
         let mut counts = Vec::new();
         while share > 0.0 {
-            net.round(|_| false);
+            cluster.round(|_| false);
             let n = f64::from(nodes);
             let expected = n * shrunk(flow, share, n);
-            let left = nodes as usize - net.count(0);
+            let left = nodes as usize - cluster.reached(0);
             // At most Poisson's variance; 4.5 standard deviations, and half a node.
             let bound = 4.5 * expected.sqrt() + 0.5;
             assert!(
@@ -75,16 +76,15 @@ fn all_get_everything<D: Digest>() {
     for flow in FLOWS {
         for peer in ["random", "round-robin"] {
             let spec = format!("{}:flow={flow},peer={peer}", D::ABOUT.name);
-            let mut net = Net::<D>::new(&spec, 5, 12, 600);
-            net.measures = true;
-            net.start();
+            let mut cluster = StrategyCluster::<Entropy<D>>::from_spec(&spec, 12, Seed(5));
+            cluster.nodes.message_sizes = Some(Vec::new());
             for rumor in 0..600 {
-                net.broadcast(rumor * 7 % 12, rumor);
+                cluster.broadcast(rumor * 7 % 12, rumor);
             }
             let mut chance = Seed(6).rng();
             let mut rounds = 0;
-            while !net.all_know(600) {
-                net.round(|_| chance.random_bool(0.25));
+            while !cluster.all_know(600) {
+                cluster.round(|_| chance.random_bool(0.25));
                 rounds += 1;
                 assert!(rounds < 60, "{spec}: not in {rounds} rounds");
             }
@@ -102,14 +102,13 @@ fn all_get_everything_whichever_way_rumors_go_although_a_fourth_of_all_messages_
 fn no_message_is_larger_than_its_bound<D: Digest>() {
     for batch in [1, 16, 200] {
         let spec = format!("{}:batch={batch}", D::ABOUT.name);
-        let mut net = Net::<D>::new(&spec, 5, 2, 2_000);
-        net.measures = true;
-        net.start();
+        let mut cluster = StrategyCluster::<Entropy<D>>::from_spec(&spec, 2, Seed(5));
+        cluster.nodes.message_sizes = Some(Vec::new());
         for rumor in 0..2_000 {
-            net.broadcast(0, rumor);
+            cluster.broadcast(0, rumor);
         }
         for _ in 0..20 {
-            net.round(|said| {
+            cluster.round(|said| {
                 assert!(!matches!(said, Message::Rumors { rumors, .. } if rumors.len() > batch));
                 assert!(!matches!(said, Message::Rumors { wants, .. } if wants.len() > batch));
                 false
@@ -117,8 +116,9 @@ fn no_message_is_larger_than_its_bound<D: Digest>() {
         }
         // Words take 11 characters of base 64; small digests have a least size.
         let bound = 300 + 14 * batch.max(60);
-        assert!(net.largest <= bound, "{spec}: {} > {bound}", net.largest);
-        let moved = net.known.count(Peer(1)) as usize;
+        let largest = cluster.nodes.message_sizes.iter().flatten().max().unwrap();
+        assert!(*largest <= bound, "{spec}: {largest} > {bound}");
+        let moved = cluster.nodes.known.count(Peer(1)) as usize;
         assert!(moved >= 15 * batch.min(100), "{spec}: {moved} moved");
     }
 }
@@ -131,20 +131,18 @@ fn however_large_sets_are_messages_are_not() {
 /// Bytes of one exchange, rumors included, between sets of `count` and `differences` more
 /// that only one of the two has, half of them here and half there.
 fn bytes<D: Digest>(count: u32, differences: u32) -> usize {
-    let mut net = Net::<D>::new(D::ABOUT.name, 1, 2, count + differences);
-    let batch = std::mem::replace(&mut net.config.batch, 100_000);
-    net.start();
-    (0..count).for_each(|rumor| net.broadcast(rumor % 2, rumor));
-    (0..3).for_each(|_| net.exchange(0));
-    assert!(net.all_know(count));
+    let mut cluster = StrategyCluster::<Entropy<D>>::from_spec(D::ABOUT.name, 2, Seed(1));
+    let batch = std::mem::replace(&mut cluster.nodes.config.batch, 100_000);
+    (0..count).for_each(|rumor| cluster.broadcast(rumor % 2, rumor));
+    (0..3).for_each(|_| cluster.exchange(0));
+    assert!(cluster.all_know(count));
     for rumor in count..count + differences {
-        net.broadcast(rumor % 2, rumor);
+        cluster.broadcast(rumor % 2, rumor);
     }
-    net.config.batch = batch;
-    net.measures = true;
-    (net.bytes, net.messages) = (0, 0);
-    net.exchange(0);
-    net.bytes
+    cluster.nodes.config.batch = batch;
+    cluster.nodes.message_sizes = Some(Vec::new());
+    cluster.exchange(0);
+    cluster.nodes.message_sizes.unwrap().iter().sum()
 }
 
 const DIFFERENCES: [u32; 4] = [0, 1, 10, 100];
@@ -248,13 +246,13 @@ fn survives<D: Digest + 'static>() {
         (0..5).for_each(|_| broadcast(&mut cluster, node));
         cluster.restart(node, false);
     }
-    cluster.run_for(2_000);
+    cluster.run_for(Duration::from_secs(2));
     all_read(&mut cluster, D::ABOUT.name, 35);
     // The origin of some forgets everything, numbers of its own included.
     for round in 0..3 {
         cluster.restart(2, round != 1);
         (0..5).for_each(|_| broadcast(&mut cluster, 2));
-        cluster.run_for(2_000);
+        cluster.run_for(Duration::from_secs(2));
         all_read(&mut cluster, D::ABOUT.name, 40 + round * 5);
     }
 }
@@ -266,19 +264,18 @@ fn what_was_acknowledged_survives_kills_and_a_wiped_node_gets_everything_back() 
 
 /// Once all are equal, nothing but questions or digests is said.
 fn says_little_when_equal<D: Digest>() {
-    let mut net = Net::<D>::new(D::ABOUT.name, 7, 5, 50);
-    net.start();
+    let mut cluster = StrategyCluster::<Entropy<D>>::from_spec(D::ABOUT.name, 5, Seed(7));
     for rumor in 0..50 {
-        net.broadcast(rumor % 5, rumor);
+        cluster.broadcast(rumor % 5, rumor);
     }
     for _ in 0..40 {
-        net.round(|_| false);
+        cluster.round(|_| false);
     }
-    assert!(net.all_know(50));
-    (net.messages, net.carried) = (0, 0);
-    net.round(|_| false);
+    assert!(cluster.all_know(50));
+    let (sent, carried) = (cluster.sent(), cluster.nodes.carried);
+    cluster.round(|_| false);
     assert_eq!(
-        (net.messages, net.carried),
+        (cluster.sent() - sent, cluster.nodes.carried - carried),
         (5, 0),
         "{}: one message per node and round",
         D::ABOUT.name

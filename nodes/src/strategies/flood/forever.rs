@@ -61,6 +61,8 @@ impl Strategy for Forever {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::registry;
     use crate::strategy::probe::Probe;
@@ -82,8 +84,8 @@ mod tests {
         let mut cluster = Cluster::new(7, nodes, || registry::build("flood-forever").unwrap());
         cluster.topology(near);
         cluster.request(0, r#"{"type":"broadcast","message":1}"#);
-        cluster.run_for(hops);
-        let sent = cluster.sent_between_nodes();
+        cluster.run_for(Duration::from_millis(hops));
+        let sent = cluster.sent();
         assert!(!cluster.is_idle(), "it never ends");
         let read = |node| cluster.read(node, "messages").len();
         (sent, (0..nodes).map(read).sum())

@@ -100,17 +100,17 @@ mod tests {
     fn sets_converge_under_loss_and_across_restarts() {
         for seed in 0..10 {
             let mut cluster = Cluster::new(seed, 5, || Box::new(node()));
-            cluster.loss(0.5);
+            cluster.set_loss(0.5);
             for value in 0..40 {
                 let added =
                     cluster.request(value % 5, &format!(r#"{{"type":"add","element":{value}}}"#));
                 assert!(added.is_some());
-                cluster.run_for(30);
+                cluster.run_for(Duration::from_millis(30));
                 if value % 10 == 9 {
                     cluster.restart(value % 4, false);
                 }
             }
-            cluster.run_for(30_000);
+            cluster.run_for(Duration::from_secs(30));
             for node in 0..5 {
                 assert_eq!(
                     cluster.read(node, "value"),

@@ -73,6 +73,8 @@ impl Strategy for Flood {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::strategy::StrategyNode;
     use crate::strategy::probe::Probe;
@@ -143,7 +145,7 @@ mod tests {
                 &format!(r#"{{"type":"broadcast","message":{value}}}"#),
             );
         }
-        cluster.run_for(1000);
+        cluster.run_for(Duration::from_secs(1));
         for node in 0..6 {
             assert_eq!(
                 cluster.read(node, "messages"),
@@ -152,6 +154,6 @@ mod tests {
             );
         }
         // Each of the 5 links carries each message once: a line has no cycle.
-        assert_eq!(cluster.sent_between_nodes(), 30 * 5);
+        assert_eq!(cluster.sent(), 30 * 5);
     }
 }

@@ -96,6 +96,8 @@ impl Strategy for OwnFile {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::registry;
     use crate::strategy::StrategyNode;
@@ -141,13 +143,13 @@ mod tests {
     fn cut_off() -> Cluster {
         let mut cluster = Cluster::new(3, 5, || registry::build("own-file").unwrap());
         cluster.topology(&line(5));
-        cluster.cut(true);
+        cluster.set_partitioned(true);
         for value in 0..20 {
             let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
             assert!(cluster.request(value % 5, &body).is_some());
         }
-        cluster.run_for(100);
-        cluster.cut(false);
+        cluster.run_for(Duration::from_millis(100));
+        cluster.set_partitioned(false);
         cluster
     }
 
@@ -159,10 +161,10 @@ mod tests {
     #[test]
     fn what_was_lost_on_its_way_is_not_told_again_and_a_restarted_node_does_not_ask() {
         let mut cluster = cut_off();
-        cluster.run_for(60_000);
+        cluster.run_for(Duration::from_secs(60));
         assert_eq!(shown(&mut cluster), [4; 5]);
         cluster.restart(2, false);
-        cluster.run_for(60_000);
+        cluster.run_for(Duration::from_secs(60));
         // Everybody has heard what was in the file of n2, and it what is in no other's.
         assert_eq!(shown(&mut cluster), [8, 8, 4, 8, 8]);
     }

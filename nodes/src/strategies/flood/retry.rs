@@ -241,15 +241,15 @@ mod tests {
     fn every_node_hears_everything_although_half_of_all_messages_are_lost() {
         for seed in 0..10 {
             let mut cluster = cluster(seed);
-            cluster.loss(0.5);
+            cluster.set_loss(0.5);
             for value in 0..30 {
                 cluster.request(
                     value % 5,
                     &format!(r#"{{"type":"broadcast","message":{value}}}"#),
                 );
-                cluster.run_for(20);
+                cluster.run_for(Duration::from_millis(20));
             }
-            cluster.run_for(30_000);
+            cluster.run_for(Duration::from_secs(30));
             for node in 0..5 {
                 assert_eq!(
                     cluster.read(node, "messages"),

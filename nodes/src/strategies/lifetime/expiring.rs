@@ -233,9 +233,8 @@ fn aging(alive: &[Alive], cx: &Context<Expiring>) -> Aging {
 mod tests {
     use super::*;
     use crate::registry;
-    use crate::strategy::crowd::TestCluster;
     use crate::strategy::probe::Probe;
-    use crate::testing::{Cluster, line};
+    use crate::testing::{Cluster, StrategyCluster, line};
     use swelkie_protocol::Seed;
 
     fn said(rumors: &[u32], ages: &[u64]) -> Aging {
@@ -276,11 +275,11 @@ mod tests {
             let make = || registry::build("expiring:lifetime=3s").expect("a spec");
             let mut cluster = Cluster::new(7, 5, make);
             cluster.topology(&line(5));
-            cluster.cut(true);
+            cluster.set_partitioned(true);
             cluster.request(0, r#"{"type":"broadcast","message":7}"#);
-            cluster.run_for(cut);
-            cluster.cut(false);
-            cluster.run_for(10_000);
+            cluster.run_for(Duration::from_millis(cut));
+            cluster.set_partitioned(false);
+            cluster.run_for(Duration::from_secs(10));
             assert_eq!(!cluster.read(4, "messages").is_empty(), reached, "{cut} ms");
             assert_eq!(cluster.read(0, "messages"), [7]);
             assert!(cluster.is_idle());
@@ -293,10 +292,10 @@ mod tests {
         let mut cluster = Cluster::new(7, 5, make);
         for value in [1, 2] {
             cluster.request(0, &format!(r#"{{"type":"broadcast","message":{value}}}"#));
-            cluster.run_for(600);
+            cluster.run_for(Duration::from_millis(600));
         }
         assert_eq!(cluster.read(3, "value"), [2]);
-        cluster.run_for(600);
+        cluster.run_for(Duration::from_millis(600));
         assert_eq!(cluster.read(3, "value"), [0i64; 0]);
         // It is not news again, though.
         cluster.request(3, r#"{"type":"broadcast","message":1}"#);
@@ -305,14 +304,15 @@ mod tests {
 
     #[test]
     fn losses_are_made_up_for_during_the_lifetime() {
-        let mut crowd = TestCluster::<Expiring>::new("expiring:lifetime=5s", 30, Seed(2));
-        crowd.loss = 0.8;
+        let mut cluster =
+            StrategyCluster::<Expiring>::from_spec("expiring:lifetime=5s", 30, Seed(2));
+        cluster.set_loss(0.8);
         for rumor in 0..10 {
-            crowd.broadcast(rumor, rumor);
-            crowd.run_for(Duration::from_millis(70));
+            cluster.broadcast(rumor, rumor);
+            cluster.run_for(Duration::from_millis(70));
         }
-        crowd.run_for(Duration::from_secs(10));
-        assert!((0..10).all(|rumor| crowd.reached(rumor) == 30));
-        assert!(crowd.is_idle());
+        cluster.run_for(Duration::from_secs(10));
+        assert!((0..10).all(|rumor| cluster.reached(rumor) == 30));
+        assert!(cluster.is_idle());
     }
 }

@@ -220,9 +220,8 @@ mod tests {
     use super::*;
     use crate::registry;
     use crate::strategy::Names as _;
-    use crate::strategy::crowd::{LATENCY, Mean, TestCluster};
     use crate::strategy::probe::Probe;
-    use crate::testing::{Cluster, line};
+    use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster, line};
     use swelkie_protocol::Seed;
 
     fn news(rumors: &[u32], wanted: &[u64]) -> Message {
@@ -287,11 +286,16 @@ mod tests {
             let spec = format!("strangers:interval=never,leap={leap}");
             let hops: Vec<f64> = (0..50)
                 .map(|seed| {
-                    let mut crowd = TestCluster::<Strangers>::on(&spec, 400, ring(400), Seed(seed));
-                    crowd.broadcast(0, 0);
-                    crowd.run_for(Duration::from_secs(2));
-                    assert_eq!(crowd.reached(0), 400);
-                    let last = crowd.deliveries.last().unwrap().0;
+                    let mut cluster = StrategyCluster::<Strangers>::with_topology(
+                        &spec,
+                        400,
+                        ring(400),
+                        Seed(seed),
+                    );
+                    cluster.broadcast(0, 0);
+                    cluster.run_for(Duration::from_secs(2));
+                    assert_eq!(cluster.reached(0), 400);
+                    let last = cluster.nodes.deliveries.last().unwrap().0;
                     (last.nanos() / LATENCY.as_nanos() as u64) as f64
                 })
                 .collect();
@@ -312,37 +316,42 @@ mod tests {
                 .iter()
                 .map(|near| near.iter().map(|id| Peer(id.0 + 30)));
             parts.extend(there.map(Iterator::collect));
-            let mut crowd = TestCluster::<Strangers>::on(spec, 60, parts, Seed(5));
-            crowd.loss = if reached == 60 { 0.3 } else { 0.0 };
+            let mut cluster = StrategyCluster::<Strangers>::with_topology(spec, 60, parts, Seed(5));
+            cluster.set_loss(if reached == 60 { 0.3 } else { 0.0 });
             for rumor in 0..20 {
-                crowd.broadcast(rumor, rumor);
+                cluster.broadcast(rumor, rumor);
             }
-            crowd.run_for(Duration::from_secs(4));
+            cluster.run_for(Duration::from_secs(4));
             for rumor in 0..20 {
-                assert_eq!(crowd.reached(rumor), reached, "{spec}");
+                assert_eq!(cluster.reached(rumor), reached, "{spec}");
             }
         }
     }
 
     #[test]
     fn loss_a_cut_and_kills_are_survived_and_a_lost_store_is_not() {
+        (0..20).for_each(converges_after_faults);
+    }
+
+    fn converges_after_faults(seed: u64) {
         let make = || registry::build("strangers").expect("a spec");
-        let mut cluster = Cluster::new(7, 6, make);
+        let mut cluster = Cluster::new(seed, 6, make);
         cluster.topology(&line(6));
-        cluster.cut(true);
+        cluster.set_partitioned(true);
         for value in 0..20 {
             let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
             cluster.request(value % 6, &body);
         }
         cluster.request(0, r#"{"type":"broadcast","message":99}"#);
-        cluster.run_for(500);
+        cluster.run_for(Duration::from_millis(500));
         for node in 1..6 {
             cluster.restart(node, false);
         }
         cluster.restart(0, true);
-        cluster.cut(false);
-        cluster.loss(0.3);
-        cluster.run_for(3000);
+        cluster.set_partitioned(false);
+        cluster.set_loss(0.3);
+        // A pull takes four messages, so only 0.7^4 = 24% succeed. Allow 50 rounds.
+        cluster.run_for(Duration::from_secs(10));
         for node in 0..6 {
             let kept: Vec<i64> = (0..20).filter(|value| value % 6 != 0).collect();
             assert_eq!(cluster.read(node, "messages"), kept, "n{node}");

@@ -6,10 +6,9 @@ use swelkie_protocol::{Seed, Time};
 
 use super::message::Feedback;
 use super::{Contact, Monger};
-use crate::strategy::crowd::{Mean, TestCluster};
 use crate::strategy::probe::Probe;
 use crate::strategy::{Names as _, Rumor};
-use crate::testing::Cluster;
+use crate::testing::{Cluster, Mean, StrategyCluster};
 
 const CYCLE: Duration = Duration::from_millis(100);
 
@@ -123,18 +122,18 @@ fn too_many_calls_are_refused_and_the_refused_hunt_for_another() {
 
 #[test]
 fn many_rumors_spread_side_by_side_and_then_it_is_silent() {
-    let mut crowd = TestCluster::<Monger>::new("rumor:k=5", 100, Seed(3));
+    let mut cluster = StrategyCluster::<Monger>::from_spec("rumor:k=5", 100, Seed(3));
     for rumor in 0..60 {
-        crowd.broadcast(rumor * 7 % 100, rumor);
-        crowd.run_for(Duration::from_millis(37));
+        cluster.broadcast(rumor * 7 % 100, rumor);
+        cluster.run_for(Duration::from_millis(37));
     }
-    crowd.run_for(Duration::from_secs(60));
-    assert!(crowd.is_idle());
-    let reached: usize = (0..60).map(|rumor| crowd.reached(rumor)).sum();
+    cluster.run_for(Duration::from_secs(60));
+    assert!(cluster.is_idle());
+    let reached: usize = (0..60).map(|rumor| cluster.reached(rumor)).sum();
     assert!(reached > 5900, "{reached}");
     // One by one each takes about 6.7 messages per node; in company they share them.
-    assert!(crowd.carried > 30_000);
-    assert!(crowd.sent < 2 * 20_000, "{}", crowd.sent);
+    assert!(cluster.nodes.carried > 30_000);
+    assert!(cluster.sent() < 2 * 20_000, "{}", cluster.sent());
 }
 
 #[test]
@@ -142,18 +141,18 @@ fn values_travel_as_json_and_whoever_is_cut_off_too_long_misses_them() {
     let spec = "rumor:direction=push-pull,k=2";
     let make = || crate::registry::build(spec).expect("a spec");
     let mut cluster = Cluster::new(7, 9, make);
-    cluster.cut(true);
+    cluster.set_partitioned(true);
     cluster.request(0, r#"{"type":"broadcast","message":{"a":[1]}}"#);
-    cluster.run_for(3000);
-    cluster.cut(false);
-    cluster.run_for(5000);
+    cluster.run_for(Duration::from_secs(3));
+    cluster.set_partitioned(false);
+    cluster.run_for(Duration::from_secs(5));
     let all = serde_json::json!([{"a": [1]}]);
     assert!((0..9).all(|node| cluster.read_value(node, "value") == all));
     // Half of them forget what they told; nobody tells it again.
     for node in 0..5 {
         cluster.restart(node, false);
     }
-    cluster.run_for(5000);
+    cluster.run_for(Duration::from_secs(5));
     assert_eq!(cluster.read(0, "value"), [0i64; 0]);
 }
 
@@ -161,23 +160,23 @@ fn values_travel_as_json_and_whoever_is_cut_off_too_long_misses_them() {
 fn monger(spec: &str, size: u32) -> [Vec<f64>; 3] {
     let mut figures = [const { Vec::new() }; 3];
     for trial in 0..TRIALS {
-        let mut crowd = TestCluster::<Monger>::new(spec, size, Seed(trial).child(spec));
-        crowd.broadcast(0, 0);
+        let mut cluster = StrategyCluster::<Monger>::from_spec(spec, size, Seed(trial).child(spec));
+        cluster.broadcast(0, 0);
         // Quiet is when nothing was carried for 20 cycles.
         let mut quiet = 0;
-        while quiet < 20 && !crowd.is_idle() {
-            let before = crowd.carried;
-            crowd.run_for(CYCLE);
-            quiet = if crowd.carried == before {
+        while quiet < 20 && !cluster.is_idle() {
+            let before = cluster.nodes.carried;
+            cluster.run_for(CYCLE);
+            quiet = if cluster.nodes.carried == before {
                 quiet + 1
             } else {
                 0
             };
         }
         let n = f64::from(size);
-        let last = crowd.deliveries.last().expect("the origin").0;
-        figures[0].push(1.0 - crowd.reached(0) as f64 / n);
-        figures[1].push(crowd.carried as f64 / n);
+        let last = cluster.nodes.deliveries.last().expect("the origin").0;
+        figures[0].push(1.0 - cluster.reached(0) as f64 / n);
+        figures[1].push(cluster.nodes.carried as f64 / n);
         figures[2].push((last.nanos() / CYCLE.as_nanos() as u64) as f64);
     }
     figures
@@ -261,12 +260,13 @@ fn interest_that_is_never_lost_reaches_everybody_in_the_rounds_of_theory() {
             let spec = format!("rumor:direction={direction},k=0");
             let rounds: Vec<f64> = (0..TRIALS)
                 .map(|trial| {
-                    let mut crowd = TestCluster::<Monger>::new(&spec, size, Seed(trial));
-                    crowd.broadcast(0, 0);
-                    while crowd.deliveries.len() < size as usize {
-                        crowd.run_for(CYCLE);
+                    let mut cluster =
+                        StrategyCluster::<Monger>::from_spec(&spec, size, Seed(trial));
+                    cluster.broadcast(0, 0);
+                    while cluster.nodes.deliveries.len() < size as usize {
+                        cluster.run_for(CYCLE);
                     }
-                    let last = crowd.deliveries.last().expect("the origin").0;
+                    let last = cluster.nodes.deliveries.last().expect("the origin").0;
                     (last.nanos() / CYCLE.as_nanos() as u64) as f64
                 })
                 .collect();
@@ -286,14 +286,14 @@ fn a_node_that_accepts_one_call_per_cycle_makes_the_most_of_pushes_and_hunting_m
         let spec = format!("rumor:interest=blind,loss=coin,k=4,{options}");
         let (mut missed, mut accepted) = (0.0, 0.0);
         for trial in 0..TRIALS {
-            let mut crowd = TestCluster::<Monger>::new(&spec, 1000, Seed(trial));
-            crowd.broadcast(0, 0);
-            crowd.run_for(CYCLE * 300);
-            assert!(crowd.is_idle());
-            missed += 1000.0 - crowd.reached(0) as f64;
+            let mut cluster = StrategyCluster::<Monger>::from_spec(&spec, 1000, Seed(trial));
+            cluster.broadcast(0, 0);
+            cluster.run_for(CYCLE * 300);
+            assert!(cluster.is_idle());
+            missed += 1000.0 - cluster.reached(0) as f64;
             // Blind, what carries nothing is a refusal.
-            let refused = crowd.sent - crowd.carried;
-            accepted += (crowd.carried - refused) as f64;
+            let refused = cluster.sent() - cluster.nodes.carried;
+            accepted += (cluster.nodes.carried - refused) as f64;
         }
         let nodes = 1000.0 * TRIALS as f64;
         -(missed / nodes).ln() / (accepted / nodes)

@@ -122,8 +122,8 @@ impl Strategy for Sample {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::crowd::{Mean, TestCluster};
     use crate::strategy::probe::Probe;
+    use crate::testing::{Mean, StrategyCluster};
     use std::time::Duration;
     use swelkie_protocol::Seed;
 
@@ -177,11 +177,15 @@ mod tests {
         let size = neighbours.len() as u32;
         let reached: Vec<f64> = (0..2000)
             .map(|seed| {
-                let mut crowd =
-                    TestCluster::<Sample>::on(&spec, size, neighbours.to_vec(), Seed(seed));
-                crowd.broadcast(0, 0);
-                crowd.run_for(Duration::from_secs(1));
-                f64::from(crowd.reached(0) == neighbours.len())
+                let mut cluster = StrategyCluster::<Sample>::with_topology(
+                    &spec,
+                    size,
+                    neighbours.to_vec(),
+                    Seed(seed),
+                );
+                cluster.broadcast(0, 0);
+                cluster.run_for(Duration::from_secs(1));
+                f64::from(cluster.reached(0) == neighbours.len())
             })
             .collect();
         Mean::of(&reached)

@@ -108,8 +108,8 @@ impl Gossip {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::crowd::{Mean, TestCluster};
     use crate::strategy::probe::Probe;
+    use crate::testing::{Mean, StrategyCluster};
     use std::time::Duration;
     use swelkie_protocol::Seed;
 
@@ -147,11 +147,15 @@ mod tests {
         let line: Vec<Vec<Peer>> = line.collect();
         let reached: Vec<f64> = (0..4000)
             .map(|seed| {
-                let mut crowd =
-                    TestCluster::<Gossip>::on("gossip:share=.9", 10, line.clone(), Seed(seed));
-                crowd.broadcast(0, 0);
-                crowd.run_for(Duration::from_secs(1));
-                f64::from(crowd.reached(0) == 10)
+                let mut cluster = StrategyCluster::<Gossip>::with_topology(
+                    "gossip:share=.9",
+                    10,
+                    line.clone(),
+                    Seed(seed),
+                );
+                cluster.broadcast(0, 0);
+                cluster.run_for(Duration::from_secs(1));
+                f64::from(cluster.reached(0) == 10)
             })
             .collect();
         // The origin is sure and the last one need not forward.

@@ -177,8 +177,8 @@ impl SampleRounds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::crowd::{Mean, TestCluster};
     use crate::strategy::probe::Probe;
+    use crate::testing::{Mean, StrategyCluster};
     use swelkie_protocol::Seed;
 
     #[test]
@@ -229,11 +229,12 @@ mod tests {
         ] {
             let reached: Vec<f64> = (0..2000)
                 .map(|seed| {
-                    let mut crowd = TestCluster::<SampleRounds>::new(spec, 25, Seed(seed));
-                    crowd.broadcast(0, 0);
-                    crowd.run_for(Duration::from_secs(10));
-                    assert!(crowd.is_idle());
-                    f64::from(crowd.reached(0) == 25)
+                    let mut cluster =
+                        StrategyCluster::<SampleRounds>::from_spec(spec, 25, Seed(seed));
+                    cluster.broadcast(0, 0);
+                    cluster.run_for(Duration::from_secs(10));
+                    assert!(cluster.is_idle());
+                    f64::from(cluster.reached(0) == 25)
                 })
                 .collect();
             let mean = Mean::of(&reached);

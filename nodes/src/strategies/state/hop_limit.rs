@@ -112,6 +112,8 @@ impl Strategy for HopLimit {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::registry;
     use crate::strategy::probe::Probe;
@@ -163,9 +165,9 @@ mod tests {
         let mut cluster = Cluster::new(7, nodes, move || registry::build(spec).unwrap());
         cluster.topology(&line(nodes));
         cluster.request(0, r#"{"type":"broadcast","message":1}"#);
-        cluster.run_for(1000);
+        cluster.run_for(Duration::from_secs(1));
         let read = |node| cluster.read(node, "messages").len();
-        ((0..nodes).map(read).sum(), cluster.sent_between_nodes())
+        ((0..nodes).map(read).sum(), cluster.sent())
     }
 
     #[test]

@@ -352,9 +352,9 @@ mod tests {
         for value in 0..values {
             let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
             cluster.request(value % 6, &body);
-            cluster.run_for(20);
+            cluster.run_for(Duration::from_millis(20));
         }
-        cluster.run_for(2000);
+        cluster.run_for(Duration::from_secs(2));
     }
 
     #[test]
@@ -369,6 +369,6 @@ mod tests {
         let mut cluster = cluster("hub");
         broadcast(&mut cluster, 60);
         // 50 of 60 go up; in 1.2 s the hub tells 5 others every 180 ms or a bit more.
-        assert_eq!(cluster.sent_between_nodes(), 50 + 7 * 5);
+        assert_eq!(cluster.sent(), 50 + 7 * 5);
     }
 }

@@ -1,15 +1,15 @@
 //! Numbers, gaps, restarts and wiped stores.
 
+use swelkie_protocol::Seed;
+
 use super::super::Message;
-use super::super::net::Net;
 use super::*;
 use crate::strategy::Peer;
 use crate::strategy::probe::Probe;
+use crate::testing::StrategyCluster;
 
-fn net(nodes: u32) -> Net<Scuttlebutt> {
-    let mut net = Net::new("scuttlebutt", 6, nodes, 200);
-    net.start();
-    net
+fn cluster(nodes: u32) -> StrategyCluster<Entropy<Scuttlebutt>> {
+    StrategyCluster::from_spec("scuttlebutt", nodes, Seed(6))
 }
 
 fn deltas(lives: &[u64], firsts: &[u64], counts: &[u64], rumors: &[u32]) -> Message<Versions> {
@@ -64,56 +64,64 @@ fn what_comes_out_of_order_leaves_no_gap_and_what_comes_twice_is_taken_once() {
 
 #[test]
 fn only_what_differs_is_sent_once() {
-    let mut net = net(2);
-    (0..100).for_each(|rumor| net.broadcast(rumor % 2, rumor));
-    net.exchange(0);
-    assert!(net.all_know(100));
-    assert_eq!((net.messages, net.carried), (3, 100));
-    net.broadcast(1, 100);
-    net.exchange(0);
-    assert_eq!((net.messages, net.carried), (5, 101));
+    let mut cluster = cluster(2);
+    (0..100).for_each(|rumor| cluster.broadcast(rumor % 2, rumor));
+    cluster.exchange(0);
+    assert!(cluster.all_know(100));
+    assert_eq!((cluster.sent(), cluster.nodes.carried), (3, 100));
+    cluster.broadcast(1, 100);
+    cluster.exchange(0);
+    assert_eq!((cluster.sent(), cluster.nodes.carried), (5, 101));
 }
 
 #[test]
 fn a_node_that_starts_again_knows_how_far_it_was_and_counts_in_another_life() {
-    let mut net = net(3);
-    (0..60).for_each(|rumor| net.broadcast(rumor % 3, rumor));
-    (0..12).for_each(|_| net.round(|_| false));
-    assert!(net.all_know(60));
-    net.carried = 0;
-    net.restart(1, false);
-    net.broadcast(1, 60);
-    (0..12).for_each(|_| net.round(|_| false));
-    assert!(net.all_know(61));
+    let mut cluster = cluster(3);
+    (0..60).for_each(|rumor| cluster.broadcast(rumor % 3, rumor));
+    (0..12).for_each(|_| cluster.round(|_| false));
+    assert!(cluster.all_know(60));
+    cluster.nodes.carried = 0;
+    cluster.restart(1, false);
+    cluster.broadcast(1, 60);
+    (0..12).for_each(|_| cluster.round(|_| false));
+    assert!(cluster.all_know(61));
     // Two may tell the third at once.
-    assert!((2..5).contains(&net.carried), "nothing but the new one");
-    assert_eq!(net.nodes[0].digest().logs.len(), 4);
+    assert!(
+        (2..5).contains(&cluster.nodes.carried),
+        "nothing but the new one"
+    );
+    assert_eq!(cluster.nodes.strategies[0].digest().logs.len(), 4);
 }
 
 #[test]
 fn a_wiped_origin_gives_no_number_twice() {
-    let mut net = net(3);
-    (0..30).for_each(|rumor| net.broadcast(1, rumor));
-    (0..12).for_each(|_| net.round(|_| false));
+    let mut cluster = cluster(3);
+    (0..30).for_each(|rumor| cluster.broadcast(1, rumor));
+    (0..12).for_each(|_| cluster.round(|_| false));
     for (life, count) in [(1, 45), (2, 60)] {
-        net.restart(1, true);
+        cluster.restart(1, true);
         // At once, before it could hear of its former life.
-        (count - 15..count).for_each(|rumor| net.broadcast(1, rumor));
-        (0..12).for_each(|_| net.round(|_| false));
-        assert!(net.all_know(count));
-        assert_eq!(net.nodes[1].digest().logs.len(), life + 1);
+        (count - 15..count).for_each(|rumor| cluster.broadcast(1, rumor));
+        (0..12).for_each(|_| cluster.round(|_| false));
+        assert!(cluster.all_know(count));
+        assert_eq!(cluster.nodes.strategies[1].digest().logs.len(), life + 1);
     }
 }
 
 #[test]
 fn a_rumor_whose_number_was_not_stored_any_more_is_numbered_anew() {
-    let mut net = net(2);
-    (0..10).for_each(|rumor| net.broadcast(0, rumor));
-    net.records[0].truncate(7);
-    net.restart(0, false);
-    (0..6).for_each(|_| net.round(|_| false));
-    assert!(net.all_know(10));
-    assert_eq!(net.known.count(Peer(1)), 10);
-    let lengths: Vec<usize> = net.nodes[1].digest().logs.values().map(Vec::len).collect();
+    let mut cluster = cluster(2);
+    (0..10).for_each(|rumor| cluster.broadcast(0, rumor));
+    cluster.nodes.records[0].truncate(7);
+    cluster.restart(0, false);
+    (0..6).for_each(|_| cluster.round(|_| false));
+    assert!(cluster.all_know(10));
+    assert_eq!(cluster.nodes.known.count(Peer(1)), 10);
+    let lengths: Vec<usize> = cluster.nodes.strategies[1]
+        .digest()
+        .logs
+        .values()
+        .map(Vec::len)
+        .collect();
     assert_eq!(lengths.iter().sum::<usize>(), 10, "7 and 3: {lengths:?}");
 }

@@ -351,7 +351,7 @@ impl Trial {
             let acknowledged = self.cluster.request(id * 7 % self.nodes, &body);
             assert!(acknowledged.is_some());
             self.values += 1;
-            self.cluster.run_for(20);
+            self.cluster.run_for(Duration::from_millis(20));
         }
     }
 
@@ -372,9 +372,9 @@ fn everybody_hears_everything_and_then_there_is_silence() {
     for nodes in [1, 2, 5, 9, 25] {
         let mut trial = Trial::new(1, nodes);
         trial.broadcast(30);
-        trial.cluster.run_for(3000);
+        trial.cluster.run_for(Duration::from_secs(3));
         trial.assert_all_have_all();
-        trial.cluster.run_for(3000);
+        trial.cluster.run_for(Duration::from_secs(3));
         assert!(trial.cluster.is_idle(), "{nodes} nodes");
     }
 }
@@ -383,13 +383,13 @@ fn everybody_hears_everything_and_then_there_is_silence() {
 fn what_was_acknowledged_survives_the_kill_of_every_node() {
     for seed in 0..5 {
         let mut trial = Trial::new(seed, 9);
-        trial.cluster.cut(true);
+        trial.cluster.set_partitioned(true);
         trial.broadcast(30);
         for node in 0..9 {
             trial.cluster.restart(node, false);
         }
-        trial.cluster.cut(false);
-        trial.cluster.run_for(5000);
+        trial.cluster.set_partitioned(false);
+        trial.cluster.run_for(Duration::from_secs(5));
         trial.assert_all_have_all();
     }
 }
@@ -397,10 +397,10 @@ fn what_was_acknowledged_survives_the_kill_of_every_node() {
 #[test]
 fn a_wiped_node_may_lose_what_only_it_knew() {
     let mut trial = Trial::new(1, 9);
-    trial.cluster.cut(true);
+    trial.cluster.set_partitioned(true);
     trial.broadcast(9);
     trial.cluster.restart(0, true);
-    trial.cluster.cut(false);
-    trial.cluster.run_for(10_000);
+    trial.cluster.set_partitioned(false);
+    trial.cluster.run_for(Duration::from_secs(10));
     assert!(trial.shown(5) < 9);
 }

@@ -4,9 +4,8 @@ use swelkie_protocol::Seed;
 
 use super::*;
 use crate::registry;
-use crate::strategy::crowd::{LATENCY, Mean, TestCluster};
 use crate::strategy::probe::Probe;
-use crate::testing::Cluster;
+use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster};
 
 /// Trials per figure: an optimized build can afford more.
 const TRIALS: u64 = if cfg!(debug_assertions) { 50 } else { 1000 };
@@ -63,25 +62,31 @@ fn a_node_that_joins_again_is_told_what_there_is() {
         let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
         cluster.request(value % 9, &body);
     }
-    cluster.run_for(1000);
+    cluster.run_for(Duration::from_secs(1));
     let all: Vec<i64> = (0..20).collect();
     for node in 0..9 {
         cluster.restart(node, false);
-        cluster.run_for(1000);
+        cluster.run_for(Duration::from_secs(1));
         assert_eq!(cluster.read(node, "value"), all, "n{node}");
     }
 }
 
 /// Broadcasts rumors 0… from node 0, one after the other, once all links are made.
-fn flooded(spec: &str, size: u32, rumors: u32, loss: f64, seed: u64) -> TestCluster<RandomViews> {
-    let mut crowd = TestCluster::<RandomViews>::new(spec, size, Seed(seed).child(spec));
-    crowd.loss = loss;
+fn flooded(
+    spec: &str,
+    size: u32,
+    rumors: u32,
+    loss: f64,
+    seed: u64,
+) -> StrategyCluster<RandomViews> {
+    let mut cluster = StrategyCluster::<RandomViews>::from_spec(spec, size, Seed(seed).child(spec));
+    cluster.set_loss(loss);
     for rumor in 0..rumors {
-        crowd.run_for(Duration::from_secs(10));
-        crowd.broadcast(0, rumor);
+        cluster.run_for(Duration::from_secs(10));
+        cluster.broadcast(0, rumor);
     }
-    crowd.run_for(Duration::from_secs(5));
-    crowd
+    cluster.run_for(Duration::from_secs(5));
+    cluster
 }
 
 #[test]
@@ -90,10 +95,10 @@ fn two_symmetric_picks_reach_everybody_for_three_messages_per_node_at_any_size()
         let (mut messages, mut last) = (Vec::new(), Vec::new());
         let trials = (TRIALS * 1000 / u64::from(size)).clamp(4, 1000);
         for seed in 0..trials {
-            let crowd = flooded("views", size, 1, 0.0, seed);
-            assert_eq!(crowd.reached(0), size as usize, "n = {size}, seed {seed}");
-            messages.push(crowd.carried as f64 / f64::from(size));
-            let span = crowd.deliveries.last().unwrap().0 - crowd.deliveries[0].0;
+            let cluster = flooded("views", size, 1, 0.0, seed);
+            assert_eq!(cluster.reached(0), size as usize, "n = {size}, seed {seed}");
+            messages.push(cluster.nodes.carried as f64 / f64::from(size));
+            let span = cluster.nodes.deliveries.last().unwrap().0 - cluster.nodes.deliveries[0].0;
             last.push((span.as_nanos() / LATENCY.as_nanos()) as f64);
         }
         let (messages, last) = (Mean::of(&messages), Mean::of(&last));
@@ -112,8 +117,8 @@ fn with_messages_lost_more_picks_reach_everybody() {
         let spec = format!("views:picks={picks}");
         let reached: Vec<f64> = (0..TRIALS)
             .map(|seed| {
-                let crowd = flooded(&spec, 1000, 1, 0.05, seed);
-                f64::from(crowd.reached(0) == 1000)
+                let cluster = flooded(&spec, 1000, 1, 0.05, seed);
+                f64::from(cluster.reached(0) == 1000)
             })
             .collect();
         let mut mean = Mean::of(&reached);
@@ -126,11 +131,11 @@ fn with_messages_lost_more_picks_reach_everybody() {
 #[test]
 fn directed_views_miss_the_same_nodes_for_every_message_unless_they_are_redrawn() {
     let missed = |spec: &str| {
-        let crowd = flooded(spec, 200, 8, 0.0, 1);
+        let cluster = flooded(spec, 200, 8, 0.0, 1);
         (0..8)
             .map(|rumor| {
                 let got = |peer: &Peer| {
-                    let mut all = crowd.deliveries.iter();
+                    let mut all = cluster.nodes.deliveries.iter();
                     all.any(|(_, id, what)| id == peer && what.0 == rumor)
                 };
                 (0..200).map(Peer).filter(|peer| !got(peer)).collect()

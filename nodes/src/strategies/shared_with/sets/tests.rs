@@ -138,7 +138,7 @@ fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     for value in values {
         let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
         assert!(cluster.request(value % 5, &body).is_some());
-        cluster.run_for(20);
+        cluster.run_for(Duration::from_millis(20));
     }
 }
 
@@ -153,13 +153,13 @@ fn acknowledged_sets_survive_loss_cuts_and_the_kill_of_everybody() {
     for seed in 0..5 {
         for spec in ["shared-with", "shared-with:among=neighbours"] {
             let mut cluster = cluster(seed, spec);
-            cluster.loss(0.5);
+            cluster.set_loss(0.5);
             broadcast(&mut cluster, 0..30);
-            cluster.cut(true);
+            cluster.set_partitioned(true);
             broadcast(&mut cluster, 30..60);
             (0..5).for_each(|node| cluster.restart(node, false));
-            cluster.cut(false);
-            cluster.run_for(20_000);
+            cluster.set_partitioned(false);
+            cluster.run_for(Duration::from_secs(20));
             assert_eq!(shown(&mut cluster), [60; 5], "{spec}");
             assert!(cluster.is_idle(), "silence once all sets are complete");
         }
@@ -171,15 +171,15 @@ fn sets_that_grow_when_a_rumor_is_sent_survive_kills_and_delay_but_not_loss() {
     let mut sound = cluster(1, "shared-with:on=send");
     broadcast(&mut sound, 0..30);
     (0..5).for_each(|node| sound.restart(node, false));
-    sound.run_for(5000);
+    sound.run_for(Duration::from_secs(5));
     assert_eq!(shown(&mut sound), [30; 5]);
     assert!(sound.is_idle());
 
     let mut cut = cluster(1, "shared-with:on=send");
-    cut.cut(true);
+    cut.set_partitioned(true);
     broadcast(&mut cut, 0..30);
-    cut.run_for(1000);
-    cut.cut(false);
-    cut.run_for(10_000);
+    cut.run_for(Duration::from_secs(1));
+    cut.set_partitioned(false);
+    cut.run_for(Duration::from_secs(10));
     assert_eq!(shown(&mut cut), [6; 5], "told once, in vain");
 }

@@ -1,5 +1,6 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
+use std::time::Duration;
 
 use swelkie_protocol::{Rng, Seed, Time};
 
@@ -86,11 +87,11 @@ fn messages(spec: &'static str, nodes: usize) -> usize {
     let others = |node: usize| (0..nodes).filter(|&other| other != node).collect();
     cluster.topology(&(0..nodes).map(others).collect::<Vec<_>>());
     cluster.request(0, r#"{"type":"broadcast","message":1}"#);
-    cluster.run_for(1000);
+    cluster.run_for(Duration::from_secs(1));
     for node in 0..nodes {
         assert_eq!(cluster.read(node, "messages"), [1], "n{node}");
     }
-    cluster.sent_between_nodes()
+    cluster.sent()
 }
 
 #[test]

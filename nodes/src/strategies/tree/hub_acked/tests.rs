@@ -183,7 +183,7 @@ fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     for value in values {
         let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
         cluster.request(value % 6, &body);
-        cluster.run_for(20);
+        cluster.run_for(Duration::from_millis(20));
     }
 }
 
@@ -198,10 +198,10 @@ fn assert_all_know(cluster: &mut Cluster, count: i64) {
 fn on_a_sound_network_acknowledgements_cost_next_to_nothing() {
     let mut cluster = cluster(7);
     broadcast(&mut cluster, 0..60);
-    cluster.run_for(3000);
+    cluster.run_for(Duration::from_secs(3));
     assert_all_know(&mut cluster, 60);
     // As `hub`, and 5 acknowledgements of the last batches.
-    assert_eq!(cluster.sent_between_nodes(), 50 + 7 * 5 + 5);
+    assert_eq!(cluster.sent(), 50 + 7 * 5 + 5);
     assert!(cluster.is_idle());
 }
 
@@ -209,7 +209,7 @@ fn on_a_sound_network_acknowledgements_cost_next_to_nothing() {
 fn what_was_acknowledged_survives_restarts_of_anybody_at_any_time() {
     for seed in 0..20 {
         let mut cluster = cluster(seed);
-        cluster.loss(0.2);
+        cluster.set_loss(0.2);
         for part in 0..9 {
             broadcast(&mut cluster, part * 10..part * 10 + 10);
             cluster.restart((part + seed as usize) % 6, false);
@@ -218,8 +218,8 @@ fn what_was_acknowledged_survives_restarts_of_anybody_at_any_time() {
         for node in 0..6 {
             cluster.restart(node, false);
         }
-        cluster.loss(0.0);
-        cluster.run_for(5_000);
+        cluster.set_loss(0.0);
+        cluster.run_for(Duration::from_secs(5));
         assert_all_know(&mut cluster, 90);
     }
 }
@@ -227,10 +227,10 @@ fn what_was_acknowledged_survives_restarts_of_anybody_at_any_time() {
 #[test]
 fn without_its_disk_a_killed_node_forgets() {
     let mut cluster = cluster(1);
-    cluster.cut(true);
+    cluster.set_partitioned(true);
     broadcast(&mut cluster, 0..6);
     cluster.restart(5, true);
-    cluster.cut(false);
-    cluster.run_for(20_000);
+    cluster.set_partitioned(false);
+    cluster.run_for(Duration::from_secs(20));
     assert_eq!(cluster.read(0, "messages"), [0, 1, 2, 3, 4]);
 }

@@ -140,7 +140,7 @@ fn a_silent_neighbour_is_given_up_and_a_spare_asked() {
 fn cluster(seed: u64) -> Cluster {
     let mut cluster = Cluster::new(seed, 9, || crate::registry::build("plumtree").unwrap());
     cluster.topology(&crate::testing::line(9));
-    cluster.run_for(100);
+    cluster.run_for(Duration::from_millis(100));
     cluster
 }
 
@@ -148,7 +148,7 @@ fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     for value in values {
         let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
         cluster.request(value % 9, &body);
-        cluster.run_for(20);
+        cluster.run_for(Duration::from_millis(20));
     }
 }
 
@@ -170,7 +170,7 @@ fn what_was_acknowledged_survives_restarts() {
         for node in 0..9 {
             cluster.restart(node, false);
         }
-        cluster.run_for(5_000);
+        cluster.run_for(Duration::from_secs(5));
         assert_all_know(&mut cluster, 90);
     }
 }
