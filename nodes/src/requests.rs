@@ -2,7 +2,6 @@
 //!
 //! A body is parsed once, into one struct with optional borrowed fields. Its
 //! `msg_id` says that somebody waits for an answer; without one there is none.
-//! Answers are joined from text rather than serialised.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -10,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use swelkie_protocol::{Body, ErrorCode, Message, NodeId};
 
@@ -98,20 +97,46 @@ pub fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValu
     <&RawValue>::deserialize(json).map(Some)
 }
 
-/// Answers `request` with the object `pieces` make when joined, given without its
-/// closing brace; nothing if nobody waits.
-pub fn reply(cx: &mut Context, request: &Message, msg_id: Option<&RawValue>, pieces: &[&str]) {
-    let Some(id) = msg_id else { return };
-    let end = [",\"in_reply_to\":", id.get(), "}"];
-    let len = pieces.iter().chain(&end).map(|piece| piece.len()).sum();
-    let mut text = String::with_capacity(len);
-    text.extend(pieces.iter().chain(&end).copied());
-    cx.send_body(&request.src, Body::from_json(text.into()));
+/// Sends a reply of type `kind` with one more field, unless the request has no `msg_id`.
+pub fn reply(
+    cx: &mut Context,
+    request: &Message,
+    msg_id: Option<&RawValue>,
+    kind: &str,
+    field: (&str, impl Serialize),
+) {
+    send_reply(cx, request, msg_id, kind, BTreeMap::from([field]));
 }
 
-/// Answers `request` with nothing but `kind`.
+/// Sends a reply of type `kind` without fields, unless the request has no `msg_id`.
 pub fn ok(cx: &mut Context, request: &Message, msg_id: Option<&RawValue>, kind: &str) {
-    reply(cx, request, msg_id, &["{\"type\":\"", kind, "\""]);
+    send_reply(cx, request, msg_id, kind, ());
+}
+
+fn send_reply(
+    cx: &mut Context,
+    request: &Message,
+    msg_id: Option<&RawValue>,
+    kind: &str,
+    fields: impl Serialize,
+) {
+    #[derive(Serialize)]
+    struct Reply<'a, F> {
+        r#type: &'a str,
+        #[serde(flatten)]
+        fields: F,
+        in_reply_to: &'a RawValue,
+    }
+    if let Some(in_reply_to) = msg_id {
+        cx.send(
+            &request.src,
+            &Reply {
+                r#type: kind,
+                fields,
+                in_reply_to,
+            },
+        );
+    }
 }
 
 /// Answers a read with the list `field`, given as its values separated by commas.
@@ -122,8 +147,10 @@ pub fn list(
     field: &str,
     values: &str,
 ) {
-    let pieces = ["{\"type\":\"read_ok\",\"", field, "\":[", values, "]"];
-    reply(cx, request, msg_id, &pieces);
+    let Some(id) = msg_id else { return };
+    // Formatted as text, because a `RawValue` would validate the whole set again on every read.
+    let json = format!(r#"{{"type":"read_ok","{field}":[{values}],"in_reply_to":{id}}}"#);
+    cx.send_body(&request.src, Body::from_json(json.into()));
 }
 
 /// Answers `topology` and returns this node's neighbours in it, if it has the field.

@@ -228,13 +228,8 @@ impl Node for Counter {
         match &*request.kind {
             "add" => self.add(message, &request, cx),
             "read" => {
-                let value = self.value().to_string();
-                requests::reply(
-                    cx,
-                    message,
-                    request.msg_id,
-                    &["{\"type\":\"read_ok\",\"value\":", &value],
-                );
+                let value = ("value", self.value());
+                requests::reply(cx, message, request.msg_id, "read_ok", value);
             }
             "gossip" => {
                 self.hear(&request.counts, &message.src, cx);

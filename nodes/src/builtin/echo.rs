@@ -37,8 +37,7 @@ impl Node for Echo {
         };
         match (&*request.kind, request.echo) {
             ("echo", Some(echo)) => {
-                let pieces = ["{\"type\":\"echo_ok\",\"echo\":", echo.get()];
-                requests::reply(cx, message, request.msg_id, &pieces);
+                requests::reply(cx, message, request.msg_id, "echo_ok", ("echo", echo));
             }
             ("echo", None) => requests::malformed(cx, message, "echo wants a field `echo`"),
             _ => requests::unknown(cx, message),

@@ -285,8 +285,8 @@ impl Node for ReusesIds {
         {
             self.requests += 1;
             if self.requests.is_multiple_of(10) {
-                let pieces = ["{\"type\":\"generate_ok\",\"id\":\"", &self.last, "\""];
-                return requests::reply(cx, message, request.msg_id, &pieces);
+                let id = ("id", &self.last);
+                return requests::reply(cx, message, request.msg_id, "generate_ok", id);
             }
         }
         self.ids.receive(message, cx);
@@ -345,8 +345,7 @@ impl Node for GarblesEcho {
             && let Ok(request) = message.body.parse::<Request>()
             && request.kind == "echo"
         {
-            let pieces = [r#"{"type":"echo_ok","echo":"?""#];
-            return requests::reply(cx, message, request.msg_id, &pieces);
+            return requests::reply(cx, message, request.msg_id, "echo_ok", ("echo", "?"));
         }
         self.echo.receive(message, cx);
     }

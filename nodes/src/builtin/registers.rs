@@ -1,7 +1,7 @@
 //! A map from keys to values that is read, written, compared and set: what `lin-kv` asks for.
 
 use rustc_hash::FxHashMap;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use swelkie_protocol::{Body, ErrorCode};
 
@@ -26,6 +26,15 @@ struct Request<'a> {
     to: Option<&'a RawValue>,
 }
 
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Reply<'a> {
+    ReadOk { value: &'a RawValue },
+    WriteOk,
+    CasOk,
+    Error { code: u64, text: &'a str },
+}
+
 impl Registers {
     /// Does what a client asks for; the answer lacks its `in_reply_to`.
     pub fn serve(&mut self, request: &Body) -> Body {
@@ -43,32 +52,31 @@ impl Registers {
         };
         let value = self.0.get(&key);
         match (request.kind, value) {
-            ("write", _) => drop(self.0.insert(key, text(request.value))),
-            ("read" | "cas", None) => {
-                return refusal(ErrorCode::KeyDoesNotExist, "there is no such key");
+            ("write", _) => {
+                self.0.insert(key, text(request.value));
+                Body::encode(&Reply::WriteOk)
             }
+            ("read" | "cas", None) => refusal(ErrorCode::KeyDoesNotExist, "there is no such key"),
             ("read", Some(value)) => {
-                return Body::concat(&[r#"{"type":"read_ok","value":"#, value, "}"]);
+                let value = serde_json::from_str(value).expect("a register holds JSON");
+                Body::encode(&Reply::ReadOk { value })
             }
             ("cas", Some(value)) if *value != text(request.from) => {
-                return refusal(ErrorCode::PreconditionFailed, "the value is another one");
+                refusal(ErrorCode::PreconditionFailed, "the value is another one")
             }
-            ("cas", Some(_)) => drop(self.0.insert(key, text(request.to))),
-            _ => return refusal(ErrorCode::NotSupported, "expected read, write or cas"),
+            ("cas", Some(_)) => {
+                self.0.insert(key, text(request.to));
+                Body::encode(&Reply::CasOk)
+            }
+            _ => refusal(ErrorCode::NotSupported, "expected read, write or cas"),
         }
-        Body::concat(&[r#"{"type":""#, request.kind, r#"_ok"}"#])
     }
 }
 
-/// An error; its text is plain.
+/// Returns an error reply without `in_reply_to`.
 pub fn refusal(code: ErrorCode, text: &str) -> Body {
-    Body::concat(&[
-        r#"{"type":"error","code":"#,
-        &code.code().to_string(),
-        r#","text":""#,
-        text,
-        r#""}"#,
-    ])
+    let code = code.code();
+    Body::encode(&Reply::Error { code, text })
 }
 
 #[cfg(test)]

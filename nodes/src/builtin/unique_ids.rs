@@ -22,7 +22,7 @@ use crate::requests;
 /// The unique-ids node. See the module.
 #[derive(Debug, Default)]
 pub struct UniqueIds {
-    /// What all ids of this incarnation begin with, as the start of a JSON string.
+    /// The prefix of every id of this incarnation.
     prefix: String,
     last: u64,
 }
@@ -38,9 +38,7 @@ struct Request<'a> {
 impl Node for UniqueIds {
     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
         let incarnation = cx.rng().next_u64();
-        let name = serde_json::to_string(cx.id()).expect("a string serialises");
-        let open = name.trim_end_matches('"');
-        self.prefix = format!("{open}-{incarnation:016x}-");
+        self.prefix = format!("{}-{incarnation:016x}", cx.id());
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
@@ -51,13 +49,8 @@ impl Node for UniqueIds {
             return requests::unknown(cx, message);
         }
         self.last += 1;
-        let pieces = [
-            "{\"type\":\"generate_ok\",\"id\":",
-            &self.prefix,
-            &self.last.to_string(),
-            "\"",
-        ];
-        requests::reply(cx, message, request.msg_id, &pieces);
+        let id = format!("{}-{}", self.prefix, self.last);
+        requests::reply(cx, message, request.msg_id, "generate_ok", ("id", id));
     }
 }
 
