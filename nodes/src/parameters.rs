@@ -6,6 +6,19 @@ use std::time::Duration;
 
 use swelkie_protocol::units::{Unit, parse_duration, parse_fraction};
 
+/// An error for parameters that are valid one by one, but that a node cannot run with.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ConfigError(String);
+
+impl ConfigError {
+    /// Creates an error from a message that names the parameters and says how to fix them.
+    #[must_use]
+    pub fn new(message: impl fmt::Display) -> ConfigError {
+        ConfigError(message.to_string())
+    }
+}
+
 /// A parameter of a built-in node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parameter {

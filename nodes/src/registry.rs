@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use crate::node::Node;
 use crate::strategy::Strategy;
 
-pub use crate::parameters::{Kind, Parameter, Promises, Settings};
+pub use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 pub use error::SpecError;
 
 /// One built-in node.
@@ -48,7 +48,7 @@ pub struct NodeEntry {
 }
 
 /// Makes a node, or says how its parameters contradict each other.
-type Make = fn(&Settings) -> Result<Box<dyn Node>, String>;
+type Make = fn(&Settings) -> Result<Box<dyn Node>, ConfigError>;
 
 /// All built-in nodes: those that spread nothing, the strategies, the planted ones.
 pub fn entries() -> impl Iterator<Item = &'static NodeEntry> {

@@ -40,7 +40,7 @@ pub mod wire;
 
 use std::fmt;
 
-use crate::parameters::{Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Parameter, Promises, Settings};
 
 pub use context::{Context, SharedContext, Surroundings};
 pub use effects::{Effects, Multicast, Payloads};
@@ -123,8 +123,8 @@ pub trait Strategy: Sized + Send {
     /// The parameters as a spec gives them.
     ///
     /// # Errors
-    /// If they contradict each other: a sentence that says how.
-    fn configure(settings: &Settings) -> Result<Self::Config, String>;
+    /// Returns an error if the parameters contradict each other.
+    fn configure(settings: &Settings) -> Result<Self::Config, ConfigError>;
 
     /// A node that remembers nothing.
     fn new(config: &Self::Config) -> Self;

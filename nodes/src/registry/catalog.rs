@@ -55,7 +55,7 @@ const SOUND: NodeEntry = NodeEntry {
     family: None,
     process_only: false,
     storms: false,
-    make: |_| Err(String::new()),
+    make: |_| unreachable!("every entry overrides `make`"),
 };
 
 /// The nodes that are no strategies.

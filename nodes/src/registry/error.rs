@@ -1,20 +1,30 @@
 //! What is wrong with a spec, and what was probably meant.
 
-use std::fmt;
-
 use swelkie_protocol::text::closest;
 
-use super::{Parameter, entries, find};
+use super::{ConfigError, NodeEntry, Parameter, entries, find};
 
 /// Why a spec names no node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
     /// There is no node of this name.
+    #[error(
+        "there is no built-in node `{}`{} (known: {})",
+        .name.escape_debug(),
+        suggestion(.name, entries().map(|entry| entry.name)),
+        node_names(|entry| !entry.planted)
+    )]
     UnknownNode {
         /// The name.
         name: String,
     },
     /// The node has no such parameter.
+    #[error(
+        "`{node}` has no parameter `{}`{} ({})",
+        .name.escape_debug(),
+        suggestion(.name, parameter_names(.node)),
+        known_parameters(.node)
+    )]
     UnknownParameter {
         /// The node.
         node: &'static str,
@@ -22,11 +32,13 @@ pub enum SpecError {
         name: String,
     },
     /// A parameter is set twice.
+    #[error("`{name}` is set twice")]
     Repeated {
         /// The parameter.
         name: &'static str,
     },
     /// A parameter's value is not what it takes.
+    #[error("{}", bad_value(.parameter, .value.as_deref()))]
     BadValue {
         /// The parameter.
         parameter: Parameter,
@@ -34,13 +46,18 @@ pub enum SpecError {
         value: Option<String>,
     },
     /// The parameters contradict each other.
+    #[error("`{}`: {why}", .spec.escape_debug())]
     Contradiction {
         /// The spec.
         spec: String,
         /// How.
-        why: String,
+        why: ConfigError,
     },
     /// The node is not a dissemination strategy.
+    #[error(
+        "`{name}` is no dissemination strategy (known: {})",
+        node_names(|entry| entry.family.is_some())
+    )]
     NoStrategy {
         /// The node.
         name: &'static str,
@@ -48,76 +65,47 @@ pub enum SpecError {
 }
 
 impl SpecError {
-    pub(super) fn contradiction(spec: &str, why: String) -> SpecError {
+    pub(super) fn contradiction(spec: &str, why: ConfigError) -> SpecError {
         let spec = spec.to_owned();
         SpecError::Contradiction { spec, why }
     }
 }
 
-fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    names.collect::<Vec<_>>().join(", ")
+fn suggestion(name: &str, known: impl Iterator<Item = &'static str>) -> String {
+    closest(name, known).map_or_else(String::new, |name| format!(": did you mean `{name}`?"))
 }
 
-fn hint(f: &mut fmt::Formatter, closest: Option<&str>) -> fmt::Result {
-    match closest {
-        Some(name) => write!(f, ": did you mean `{name}`?"),
-        None => Ok(()),
+fn node_names(include: impl Fn(&NodeEntry) -> bool) -> String {
+    let included = entries().filter(|entry| include(entry));
+    included
+        .map(|entry| entry.name)
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+fn parameter_names(node: &str) -> impl Iterator<Item = &'static str> {
+    let parameters = find(node).into_iter().flat_map(|entry| entry.parameters);
+    parameters.map(|parameter| parameter.name)
+}
+
+fn known_parameters(node: &str) -> String {
+    let names: Vec<_> = parameter_names(node).collect();
+    if names.is_empty() {
+        "it has none".to_owned()
+    } else {
+        format!("known: {}", names.join(", "))
     }
 }
 
-impl fmt::Display for SpecError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        match self {
-            SpecError::UnknownNode { name } => {
-                write!(f, "there is no built-in node `{}`", name.escape_debug())?;
-                hint(f, closest(name, entries().map(|entry| entry.name)))?;
-                let sound = entries().filter(|entry| !entry.planted);
-                write!(f, " (known: {})", list(sound.map(|entry| entry.name)))
-            }
-            SpecError::UnknownParameter { node, name } => {
-                write!(f, "`{node}` has no parameter `{}`", name.escape_debug())?;
-                let names = || {
-                    find(node)
-                        .into_iter()
-                        .flat_map(|entry| entry.parameters)
-                        .map(|p| p.name)
-                };
-                hint(f, closest(name, names()))?;
-                match list(names()) {
-                    none if none.is_empty() => write!(f, " (it has none)"),
-                    known => write!(f, " (known: {known})"),
-                }
-            }
-            SpecError::Contradiction { spec, why } => {
-                write!(f, "`{}`: {why}", spec.escape_debug())
-            }
-            SpecError::NoStrategy { name } => {
-                write!(f, "`{name}` is no dissemination strategy")?;
-                let strategies = entries().filter(|entry| entry.family.is_some());
-                write!(f, " (known: {})", list(strategies.map(|entry| entry.name)))
-            }
-            SpecError::Repeated { name } => write!(f, "`{name}` is set twice"),
-            SpecError::BadValue {
-                parameter:
-                    Parameter {
-                        name,
-                        kind,
-                        default,
-                        ..
-                    },
-                value,
-            } => match value {
-                Some(value) => {
-                    let value = value.escape_debug();
-                    write!(
-                        f,
-                        "`{name}={value}`: `{name}` takes {kind} (default {default})"
-                    )
-                }
-                None => write!(f, "`{name}` takes {kind}: write `{name}={default}`"),
-            },
-        }
+fn bad_value(parameter: &Parameter, value: Option<&str>) -> String {
+    let Parameter {
+        name,
+        kind,
+        default,
+        ..
+    } = parameter;
+    match value.map(str::escape_debug) {
+        Some(value) => format!("`{name}={value}`: `{name}` takes {kind} (default {default})"),
+        None => format!("`{name}` takes {kind}: write `{name}={default}`"),
     }
 }
-
-impl std::error::Error for SpecError {}

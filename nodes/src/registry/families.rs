@@ -1,7 +1,7 @@
 //! The strategies: one line each makes a name in specs, a protocol node and a lab node, and says
 //! what it is good for.
 
-use super::{NodeEntry, Settings, Visitor};
+use super::{ConfigError, NodeEntry, Settings, Visitor};
 use crate::strategies::{
     WORKLOADS, anti_entropy, flood, hierarchy, lifetime, rumor, sample, shared_with, state, tree,
 };
@@ -37,7 +37,7 @@ macro_rules! strategies {
             name: &str,
             settings: &Settings,
             visitor: V,
-        ) -> Option<Result<V::Output, String>> {
+        ) -> Option<Result<V::Output, ConfigError>> {
             $(
                 if name == <$strategy>::ABOUT.name {
                     let config = <$strategy>::configure(settings);

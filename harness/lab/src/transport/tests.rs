@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, faults};
-use swelkie_nodes::registry::{Promises, Settings};
+use swelkie_nodes::registry::{ConfigError, Promises, Settings};
 use swelkie_nodes::strategies::flood::Flood;
 use swelkie_nodes::strategy::{About, Context, Rumor, Strategy, Tag, Wire, wire};
 use swelkie_protocol::{NodeId, Peer, Seed, Time};
@@ -68,7 +68,7 @@ impl<const STORES: bool> Strategy for Chatter<STORES> {
     type Message = Talk;
     type Record = Talk;
 
-    fn configure(_settings: &Settings) -> Result<Log, String> {
+    fn configure(_settings: &Settings) -> Result<Log, ConfigError> {
         Ok(Log::default())
     }
 

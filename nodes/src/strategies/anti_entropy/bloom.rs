@@ -33,7 +33,7 @@ use super::hash::mix;
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
 };
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Rumor, Wire, wire};
 
 /// The digest that is a Bloom filter. See the module.
@@ -145,13 +145,13 @@ impl Digest for Bloom {
     type Message = Filter;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<usize, String> {
+    fn configure(settings: &Settings) -> Result<usize, ConfigError> {
         let bits = settings.number("bits");
         if bits > 64 {
-            return Err(format!(
+            return Err(ConfigError::new(format!(
                 "a filter with {bits} bits per rumor is longer than the list of all keys: use at \
                  most 64, or `full-set`"
-            ));
+            )));
         }
         Ok(bits)
     }

@@ -22,7 +22,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 
 use super::{Flow, Message, Summary};
-use crate::parameters::Settings;
+use crate::parameters::{ConfigError, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag, Wire};
 
 /// How a node says what it has.
@@ -49,8 +49,8 @@ pub trait Digest: Sized + Send {
     /// The parameters as a spec gives them.
     ///
     /// # Errors
-    /// If they contradict each other: a sentence that says how.
-    fn configure(settings: &Settings) -> Result<Self::Config, String>;
+    /// Returns an error if the parameters contradict each other.
+    fn configure(settings: &Settings) -> Result<Self::Config, ConfigError>;
 
     /// Of the empty set.
     fn new(config: &Self::Config) -> Self;
@@ -232,7 +232,7 @@ impl<D: Digest> Strategy for Entropy<D> {
     type Message = Message<D::Message>;
     type Record = D::Record;
 
-    fn configure(settings: &Settings) -> Result<Self::Config, String> {
+    fn configure(settings: &Settings) -> Result<Self::Config, ConfigError> {
         Ok(Config {
             interval: settings.duration("interval"),
             flow: match settings.choice("flow") {

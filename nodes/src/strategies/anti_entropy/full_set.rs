@@ -24,7 +24,7 @@
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, Listing, PEER, Summary,
 };
-use crate::parameters::{Promises, Settings};
+use crate::parameters::{ConfigError, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord};
 
 /// The digest that lists all keys. With `HASH_FIRST`, the keys are sent only if the hashes of the
@@ -57,7 +57,7 @@ impl<const HASH_FIRST: bool> Digest for KeyList<HASH_FIRST> {
     type Message = Listing;
     type Record = NoRecord;
 
-    fn configure(_settings: &Settings) -> Result<(), String> {
+    fn configure(_settings: &Settings) -> Result<(), ConfigError> {
         Ok(())
     }
 

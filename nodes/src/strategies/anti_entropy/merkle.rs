@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use super::hash::{mix, weight};
 use super::listing::differences;
 use super::{AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Summary};
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Rumor, Wire, wire};
 
 /// The digest that is a tree of hashes. See the module.
@@ -226,7 +226,7 @@ impl Digest for Merkle {
     type Message = Parts;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<usize, String> {
+    fn configure(settings: &Settings) -> Result<usize, ConfigError> {
         Ok(settings.number("leaf"))
     }
 

@@ -20,7 +20,7 @@
 //!   answers every read, and rather survives loss, because everything is told so often.
 
 use super::once::Push;
-use crate::parameters::{Promises, Settings};
+use crate::parameters::{ConfigError, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy};
 
 /// The flood-forever strategy. See the module.
@@ -41,7 +41,7 @@ impl Strategy for Forever {
     type Message = Push;
     type Record = NoRecord;
 
-    fn configure(_settings: &Settings) -> Result<(), String> {
+    fn configure(_settings: &Settings) -> Result<(), ConfigError> {
         Ok(())
     }
 

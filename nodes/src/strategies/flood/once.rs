@@ -17,7 +17,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{Promises, Settings};
+use crate::parameters::{ConfigError, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The flood strategy. See the module.
@@ -52,7 +52,7 @@ impl Strategy for Flood {
     type Message = Push;
     type Record = NoRecord;
 
-    fn configure(_settings: &Settings) -> Result<(), String> {
+    fn configure(_settings: &Settings) -> Result<(), ConfigError> {
         Ok(())
     }
 

@@ -23,7 +23,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::replica::BATCH;
-use crate::parameters::{Promises, Settings};
+use crate::parameters::{ConfigError, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The own-file strategy. See the module.
@@ -64,7 +64,7 @@ impl Strategy for OwnFile {
     type Message = Batch;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<usize, String> {
+    fn configure(settings: &Settings) -> Result<usize, ConfigError> {
         Ok(settings.number(BATCH.name))
     }
 

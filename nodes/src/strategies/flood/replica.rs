@@ -25,7 +25,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Settings};
 use crate::strategy::{
     About, Context, Neighbours, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire,
 };
@@ -283,7 +283,7 @@ impl<M: Policy> Strategy for Replica<M> {
     type Message = ReplicaMessage;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Pace, String> {
+    fn configure(settings: &Settings) -> Result<Pace, ConfigError> {
         Ok(Pace {
             interval: settings.duration(M::INTERVAL),
             batch: settings.number(BATCH.name),

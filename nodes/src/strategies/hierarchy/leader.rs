@@ -60,7 +60,7 @@ use std::time::Duration;
 
 use swelkie_protocol::hierarchy::{HierarchyShape, Organisation, Unit};
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Priority, Rumor, Strategy, Tag};
 use care::arm;
 use link::PeerLink;
@@ -264,9 +264,9 @@ const fn count(name: &'static str, default: &'static str, summary: &'static str)
 }
 
 /// The organisation's shape as these settings give it.
-fn shape(settings: &Settings) -> Result<HierarchyShape, String> {
+fn shape(settings: &Settings) -> Result<HierarchyShape, ConfigError> {
     let number = |name| u32::try_from(settings.number(name)).unwrap_or(u32::MAX);
-    HierarchyShape::new(number("team"), number("branching"))
+    HierarchyShape::new(number("team"), number("branching")).map_err(ConfigError::new)
 }
 
 /// The organisation's shape that a spec gives, if it is one of this strategy.
@@ -310,7 +310,7 @@ impl Strategy for Leader {
     type Message = Message;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             shape: shape(settings)?,
             retry: settings.duration("retry"),

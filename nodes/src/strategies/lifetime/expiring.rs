@@ -30,7 +30,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy of messages that expire. See the module.
@@ -124,13 +124,13 @@ impl Strategy for Expiring {
     type Message = Aging;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let lifetime = settings.period("lifetime");
         let transit = settings.duration("transit");
         if lifetime.is_some_and(|lifetime| lifetime <= transit) {
-            return Err(
-                "nothing outlives its first hop: set `lifetime` above `transit`".to_owned(),
-            );
+            return Err(ConfigError::new(
+                "nothing outlives its first hop: set `lifetime` above `transit`",
+            ));
         }
         Ok(Config {
             lifetime,

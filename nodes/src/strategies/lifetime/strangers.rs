@@ -26,7 +26,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy that talks to strangers. See the module.
@@ -107,7 +107,7 @@ impl Strategy for Strangers {
     type Message = Message;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             leap: settings.share("leap"),
             interval: settings.period("interval"),

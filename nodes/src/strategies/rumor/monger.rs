@@ -35,7 +35,7 @@
 use super::config::{Config, PARAMETERS};
 use super::hot::{ContactOutcome, HotList};
 use super::message::{Contact, Feedback};
-use crate::parameters::{Promises, Settings};
+use crate::parameters::{ConfigError, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag};
 
 /// The rumor mongering strategy. See the module.
@@ -65,10 +65,12 @@ impl Strategy for Monger {
     type Message = Contact;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let config = Config::from_settings(settings);
         if config.hunt > 0 && config.limit == 0 {
-            return Err("`hunt` is for calls that are refused: set `limit` too".to_owned());
+            return Err(ConfigError::new(
+                "`hunt` is for calls that are refused: set `limit` too",
+            ));
         }
         Ok(config)
     }

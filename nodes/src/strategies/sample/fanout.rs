@@ -12,7 +12,7 @@
 //! - Survives single losses and dead peers with a probability, like everything else:
 //!   nothing is repeated, so it promises nothing.
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategies::flood::once::Push;
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy};
 
@@ -91,7 +91,7 @@ impl Strategy for Sample {
     type Message = Push;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let share = settings.share("share");
         Ok(Config {
             size: if share > 0.0 {

@@ -16,7 +16,7 @@
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The strategy of forwarding by a coin. See the module.
@@ -73,7 +73,7 @@ impl Strategy for Gossip {
     type Message = Gossiped;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             share: settings.share("share"),
             sure: u32::try_from(settings.number("sure")).unwrap_or(u32::MAX),

@@ -25,7 +25,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy of a sample per round. See the module.
@@ -105,7 +105,7 @@ impl Strategy for SampleRounds {
     type Message = Batch;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
             share: settings.share("share"),

@@ -33,7 +33,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The strategy of random views. See the module.
@@ -144,7 +144,7 @@ impl Strategy for RandomViews {
     type Message = Message;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             picks: u32::try_from(settings.number("picks")).unwrap_or(u32::MAX),
             symmetric: settings.choice("links") == "symmetric",

@@ -36,7 +36,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Neighbours, Peer, Rumor, Strategy, Tag, Wire, wire};
 
 /// The shared-with strategy. See the module.
@@ -255,7 +255,7 @@ impl Strategy for SharedWith {
     type Message = Message;
     type Record = SetUpdate;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             acknowledged: settings.choice("on") == "ack",
             fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),

@@ -24,7 +24,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::reach::{AMONG, FANOUT, MEMORY, Reach};
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The hop-limit strategy. See the module.
@@ -88,7 +88,7 @@ impl Strategy for HopLimit {
     type Message = Limited;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             hops: u32::try_from(settings.number("hops")).unwrap_or(u32::MAX),
             reach: Reach::of(settings),

@@ -33,7 +33,7 @@
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::reach::{AMONG, FANOUT, MEMORY, Reach};
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
 
 /// The visited strategy. See the module.
@@ -131,7 +131,7 @@ impl Strategy for Visited {
     type Message = Listed;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let hops = settings.number("hops");
         Ok(Config {
             told: settings.choice("list") == "told",

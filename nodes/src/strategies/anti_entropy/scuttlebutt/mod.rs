@@ -45,7 +45,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
 };
-use crate::parameters::{Promises, Settings};
+use crate::parameters::{ConfigError, Promises, Settings};
 use crate::strategy::{About, Context, Rumor, Wire, wire};
 
 /// The digest that is a version vector. See the module.
@@ -201,7 +201,7 @@ impl Digest for Scuttlebutt {
     type Message = Versions;
     type Record = Numbered;
 
-    fn configure(_settings: &Settings) -> Result<(), String> {
+    fn configure(_settings: &Settings) -> Result<(), ConfigError> {
         Ok(())
     }
 

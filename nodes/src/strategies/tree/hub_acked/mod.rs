@@ -47,7 +47,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use swelkie_protocol::Time;
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
 use log::HubLog;
 
@@ -350,7 +350,7 @@ impl Strategy for HubAcked {
     type Message = Message;
     type Record = WasHub;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             down: settings.duration("down"),
             ack: settings.duration("ack"),

@@ -41,7 +41,7 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use crate::parameters::{Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
 use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag};
 use views::{PartialViews, Sizes};
 
@@ -292,7 +292,7 @@ impl Strategy for Plumtree {
     type Message = Message;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Config, String> {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             sizes: Sizes {
                 active: settings.number("active"),
