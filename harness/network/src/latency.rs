@@ -3,14 +3,20 @@
 //! A [`Latency`] is what people write (`100ms exponential`); a [`Sampler`] is the
 //! same with its parameters worked out, so that a draw costs a few nanoseconds.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
 use rand::distr::Uniform;
 use rand_distr::{Distribution, Exp, LogNormal, Normal, Pareto};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use swelkie_protocol::Rng;
 use swelkie_protocol::text::closest;
-use swelkie_protocol::units::{Unit, UnitError, exact_duration, parse_duration};
+use swelkie_protocol::units::{
+    NUMBER_PATTERN, TIME_UNIT_PATTERN, Unit, UnitError, deserialize_quantity, exact_duration,
+    parse_duration,
+};
 
 /// A latency distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -228,6 +234,36 @@ impl Latency {
                 Sampler::Pareto(Pareto::new(scale, alpha).expect("scale > 0"))
             }
         }
+    }
+}
+
+impl Serialize for Latency {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Latency {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let expected = r#"a latency such as "100ms" or "100ms exponential""#;
+        deserialize_quantity(deserializer, expected, |text| Latency::parse(text, None))
+    }
+}
+
+impl JsonSchema for Latency {
+    fn schema_name() -> Cow<'static, str> {
+        "Latency".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let duration = format!("({NUMBER_PATTERN}{TIME_UNIT_PATTERN})+");
+        let shape = LatencyShape::NAMES.join("|");
+        let parameter = format!("sd={duration}|alpha={NUMBER_PATTERN}");
+        json_schema!({
+            "type": "string",
+            "pattern": format!(r"^\s*{duration}(\s+({shape})(\s+({parameter}))*)?\s*$"),
+            "examples": ["100ms", "100ms exponential", "100ms normal sd=20ms", "50ms pareto alpha=2.5"],
+        })
     }
 }
 

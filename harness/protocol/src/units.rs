@@ -10,7 +10,9 @@ mod quantity;
 use std::fmt;
 use std::time::Duration;
 
-pub use quantity::{ByteRate, HumanDuration, Percentage, deserialize_quantity};
+pub use quantity::{
+    ByteRate, HumanDuration, NUMBER_PATTERN, Percentage, TIME_UNIT_PATTERN, deserialize_quantity,
+};
 
 /// What is wrong with a quantity someone wrote: what stands there, what was
 /// expected and, where it can be guessed, what was meant.

@@ -14,6 +14,7 @@ use swelkie_engine::services::{self, Service};
 use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
 use swelkie_network::faults::{self, Participants};
 use swelkie_nodes::registry as nodes;
+use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Body, NodeId};
 use swelkie_store::catalogue;
@@ -139,7 +140,7 @@ impl Options {
         )?;
         let hasty = waits.warning.clone();
         let config = self.config(parts, &resolution, waits);
-        let warnings = resolution.warnings.iter().map(|text| one_line(text));
+        let warnings = resolution.warnings.iter().map(Diagnostic::to_line);
         let warnings = warnings
             .chain(hasty)
             .chain(self.other_conditions())
@@ -423,11 +424,12 @@ impl Options {
                 .is_empty()
                 .then(|| format!("--faults {name}: the schedule is empty and injects no faults"));
         }
-        file.add_nemesis(&self.nemesis.join(","), self.nemesis_interval)?;
+        file.add_nemesis(&self.nemesis.join(","), self.nemesis_interval)
+            .map_err(|err| err.to_string())?;
         file.set_operation_gap(self.rate.longest_gap());
         let mut plan = faults::resolve(&file, cluster, self.seed.child("faults"))
             .map_err(|err| err.to_string())?;
-        plan.warnings.extend(empty);
+        plan.warnings.extend(empty.map(Diagnostic::warning));
         Ok(plan)
     }
 
@@ -443,21 +445,6 @@ impl Options {
         let parsed: Result<_, String> = self.conditions().iter().map(parse).collect();
         Ok(parsed?)
     }
-}
-
-/// Joins a multi-line diagnostic into one line, without its severity and source excerpt.
-fn one_line(warning: &str) -> String {
-    let lines = warning.lines().map(str::trim);
-    let is_source = |line: &&str| {
-        let gutter = line.split_once(" | ");
-        gutter.is_some_and(|(number, _)| number.parse::<usize>().is_ok())
-    };
-    let parts: Vec<&str> = lines
-        .filter(|line| !is_source(line))
-        .map(|line| line.trim_start_matches(['|', '^', '=', ' ']))
-        .filter(|line| !line.is_empty())
-        .collect();
-    parts.join("; ").replacen("warning: ", "", 1)
 }
 
 /// Names become parts of file names, JSON and TOML, and must not look like a

@@ -76,7 +76,7 @@ fn ci_outputs_warn() {
     assert_eq!(
         text(&output.stdout),
         format!(
-            "::warning title=echo::{WARNING}: it is left out (3 of 3 runs, first with seed 4)\n"
+            "::warning title=echo::{WARNING}; it is left out (3 of 3 runs, first with seed 4)\n"
         )
     );
     for (file, count) in [("summary.md", 1), ("junit.xml", 3)] {

@@ -402,7 +402,7 @@ fn several_mistakes_are_told_together_and_other_files_by_their_own_names() {
     let (status, _, err) = swelkie(directory.path(), &["suite", "ci.toml"]);
     assert_eq!(status, 254);
     assert!(
-        err.contains("faults.toml:2:8: error: ") && err.contains("= in rung `a`"),
+        err.contains("faults.toml:2:8\n") && err.contains("= in rung `a`"),
         "{err}"
     );
 }

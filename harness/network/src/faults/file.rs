@@ -3,10 +3,12 @@
 
 use std::time::Duration;
 
-use swelkie_protocol::text::mistake::Source;
-use swelkie_protocol::text::toml::Spanned;
-use swelkie_protocol::text::{closest, either};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use swelkie_protocol::diagnostic::{Source, did_you_mean};
+use swelkie_protocol::text::either;
 
+use super::format::{NameList, SendersByReceiver, Sides, Spanned};
 use super::kinds::{FaultEffect, FaultKind};
 use crate::{Latency, LinkFault};
 
@@ -57,31 +59,21 @@ impl File {
     /// `[random]` section with these kinds and this mean interval.
     ///
     /// # Errors
-    /// If a kind is unknown or named twice, or the interval is zero: a message for the user.
-    pub fn add_nemesis(&mut self, kinds: &str, interval: Duration) -> Result<(), String> {
+    /// Returns an error if a kind is unknown or repeated, or if the interval is zero.
+    pub fn add_nemesis(&mut self, kinds: &str, interval: Duration) -> Result<(), NemesisError> {
         if interval.is_zero() {
-            return Err(
-                "--nemesis-interval 0: faults need time between them; the default is 10s"
-                    .to_owned(),
-            );
+            return Err(NemesisError::ZeroInterval);
         }
         let mut chosen = Vec::new();
-        for word in kinds
+        for name in kinds
             .split(',')
             .map(str::trim)
-            .filter(|word| !word.is_empty())
+            .filter(|name| !name.is_empty())
         {
-            let kind = FaultKind::parse(word).ok_or_else(|| {
-                let names = FaultKind::ALL.map(FaultKind::name);
-                let guess = closest(word, names).map(|name| format!("did you mean {name}? "));
-                let guess = guess.unwrap_or_default();
-                format!(
-                    "--nemesis {word:?}: no such fault; {guess}There are {}",
-                    either(names, "")
-                )
-            })?;
+            let kind =
+                FaultKind::parse(name).ok_or_else(|| NemesisError::UnknownKind(name.to_owned()))?;
             if chosen.contains(&kind) {
-                return Err(format!("--nemesis {kinds}: {kind} is named twice"));
+                return Err(NemesisError::DuplicateKind(kind));
             }
             chosen.push(kind);
         }
@@ -93,6 +85,25 @@ impl File {
         }
         Ok(())
     }
+}
+
+/// An error from [`File::add_nemesis`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NemesisError {
+    /// The name is not that of a [`FaultKind`].
+    #[error("--nemesis: unknown fault kind {:?}; {}", .0, suggest_kind(.0))]
+    UnknownKind(String),
+    /// A kind is listed more than once.
+    #[error("--nemesis: duplicate fault kind `{0}`")]
+    DuplicateKind(FaultKind),
+    /// The mean interval is zero.
+    #[error("--nemesis-interval 0: expected a positive duration; the default is 10s")]
+    ZeroInterval,
+}
+
+fn suggest_kind(name: &str) -> String {
+    let kinds = FaultKind::ALL.map(FaultKind::name);
+    did_you_mean(name, kinds).unwrap_or_else(|| format!("expected {}", either(kinds, "`")))
 }
 
 /// `[network]`
@@ -133,15 +144,6 @@ pub(super) struct FaultEntry {
     pub(super) forever: bool,
 }
 
-/// Names, or a word for a random choice.
-#[derive(Clone, Debug)]
-pub(super) enum NameList {
-    /// A string that stands alone: a name, or a word such as `majority`.
-    One(String),
-    /// A list: names only.
-    List(Vec<Spanned<String>>),
-}
-
 /// Where a fault acts.
 #[derive(Clone, Debug)]
 pub(super) enum Place {
@@ -150,8 +152,8 @@ pub(super) enum Place {
     Targets(Spanned<NameList>),
     Between(Spanned<NameList>, Spanned<NameList>),
     FromTo(Option<Spanned<NameList>>, Option<Spanned<NameList>>),
-    Sides(Vec<Vec<Spanned<String>>>),
-    Deaf(Vec<(Spanned<String>, Spanned<NameList>)>),
+    Sides(Spanned<Sides>),
+    Deaf(SendersByReceiver),
 }
 
 impl Place {
@@ -166,13 +168,16 @@ impl Place {
             Place::Targets(names) => drawn(names),
             Place::Between(these, those) => drawn(these) || drawn(those),
             Place::FromTo(from, to) => from.iter().chain(to).any(drawn),
-            Place::Deaf(deaf) => deaf.iter().any(|(_, names)| drawn(names)),
+            Place::Deaf(deaf) => deaf.values().any(drawn),
         }
     }
 }
 
-/// A word for a random choice of nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A keyword for a random choice of nodes.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Word {
     One,
     Minority,
@@ -258,7 +263,7 @@ impl RandomFaults {
 
     /// What a fault of this kind does.
     pub(super) fn effect(&self, kind: FaultKind) -> FaultEffect {
-        let said = self.effects.iter().find(|effect| effect.told().0 == kind);
+        let said = self.effects.iter().find(|effect| effect.kind() == kind);
         said.cloned().unwrap_or_else(|| kind.usual())
     }
 }

@@ -1,20 +1,23 @@
-//! The kinds of faults: all that is to be said of one, once.
+//! The kinds of fault, with their keys and defaults.
 //!
-//! The file's reader and writer, its messages and its schema, the words in reports and random
-//! faults follow from this table. A new kind is a row here and a line in [`FaultEffect::parts`];
-//! what it does stands in the network, or for processes in the engine and its drivers.
+//! A new kind needs a variant and a row in this module, and the compiler points out the matches to
+//! extend. Its behaviour belongs in the network or, for processes, in the engine and the drivers.
 
 use std::fmt;
 use std::time::Duration;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
 
 use super::file::Word;
-use super::spec::{TableKey, Value, key, required};
 use crate::{Latency, LinkFault};
 
 /// A kind of fault, as the file names it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
     /// A two-way cut.
     Partition,
@@ -90,23 +93,16 @@ impl ProcessFault {
     }
 }
 
-/// A value that says how much, to be read or set.
-#[derive(Debug)]
-pub(super) enum Quantity<'a> {
-    Share(&'a mut f64),
-    Latency(&'a mut Latency),
-    Rate(&'a mut f64),
-    Span(&'a mut Duration),
-}
-
 /// A line of the table.
 struct KindSpec {
     name: &'static str,
     doc: &'static str,
-    /// The keys that may say where.
-    places: &'static [&'static str],
-    /// The keys that say how much.
-    keys: &'static [TableKey],
+    /// The keys that can select its nodes or links.
+    selectors: &'static [&'static str],
+    /// Its required parameters.
+    required: &'static [&'static str],
+    /// Its optional parameters.
+    optional: &'static [&'static str],
     /// A random one, unless the file says how much.
     usual: FaultEffect,
     /// Whom a random one hits, unless the file says so.
@@ -117,25 +113,6 @@ const SEPARATED: &[&str] = &["targets", "between", "sides", "deaf"];
 const DIRECTED: &[&str] = &["from", "to"];
 const LINKS: &[&str] = &["targets", "between", "from", "to", "sides", "deaf"];
 const NODES: &[&str] = &["targets"];
-
-const PROBABILITY: TableKey = required(
-    "probability",
-    Value::Probability,
-    "How likely for each message.",
-);
-const DELAY: TableKey = required("delay", Value::Latency, "By how much.");
-const LATENCY: TableKey = required("latency", Value::Latency, "The latency meanwhile.");
-const AHEAD: TableKey = required(
-    "ahead",
-    Value::Duration,
-    "How much later it is by these clocks.",
-);
-const DRIFT: TableKey = key(
-    "drift",
-    Value::Probability,
-    "How much faster they are; not at all by default.",
-);
-const BANDWIDTH: TableKey = required("bandwidth", Value::Rate, "Bytes per second.");
 
 impl FaultKind {
     /// Every kind.
@@ -160,25 +137,27 @@ impl FaultKind {
     fn row(self) -> KindSpec {
         use Word::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
         let ms = |count| Latency::constant(Duration::from_millis(count));
-        let link = |name, doc, keys, fault| KindSpec {
+        let link = |name, doc, required, fault| KindSpec {
             name,
             doc,
-            places: LINKS,
-            keys,
+            selectors: LINKS,
+            required,
+            optional: &[],
             usual: FaultEffect::Link(fault),
             words: &[All],
         };
         let process = |name, doc, fault| KindSpec {
             name,
             doc,
-            places: NODES,
-            keys: &[],
+            selectors: NODES,
+            required: &[],
+            optional: &[],
             usual: FaultEffect::Process(fault),
             words: &[Random, One, MinorityThird, Minority, Majority, All],
         };
         match self {
             FaultKind::Partition => KindSpec {
-                places: SEPARATED,
+                selectors: SEPARATED,
                 words: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
                     "partition",
@@ -188,7 +167,7 @@ impl FaultKind {
                 )
             },
             FaultKind::OneWay => KindSpec {
-                places: DIRECTED,
+                selectors: DIRECTED,
                 words: &[One, MinorityThird, Minority, Majority],
                 ..link(
                     "one-way",
@@ -209,19 +188,19 @@ impl FaultKind {
             FaultKind::Loss => link(
                 "loss",
                 "Each message is lost with a probability.",
-                &[PROBABILITY],
+                &["probability"],
                 LinkFault::Loss(0.2),
             ),
             FaultKind::Duplicate => link(
                 "duplicate",
                 "Each message is delivered twice with a probability.",
-                &[PROBABILITY],
+                &["probability"],
                 LinkFault::Duplicate(0.2),
             ),
             FaultKind::Reorder => link(
                 "reorder",
                 "Each message is delayed with a probability, so that later ones overtake it.",
-                &[PROBABILITY, DELAY],
+                &["probability", "delay"],
                 LinkFault::Reorder {
                     probability: 0.2,
                     delay: ms(100),
@@ -230,7 +209,7 @@ impl FaultKind {
             FaultKind::Latency => link(
                 "latency",
                 "The links' latency is replaced.",
-                &[LATENCY],
+                &["latency"],
                 LinkFault::Latency(Latency::exponential(Duration::from_millis(500))),
             ),
             FaultKind::Slow => KindSpec {
@@ -238,21 +217,24 @@ impl FaultKind {
                 ..link(
                     "slow",
                     "Latency is added, both ways.",
-                    &[DELAY],
+                    &["delay"],
                     LinkFault::Delay(ms(250)),
                 )
             },
             FaultKind::Bandwidth => link(
                 "bandwidth",
                 "The links carry so many bytes per second; messages queue.",
-                &[BANDWIDTH],
+                &["bandwidth"],
                 LinkFault::Bandwidth(125_000.0),
             ),
-            FaultKind::Kill => process(
-                "kill",
-                "SIGKILL; the end of the fault starts the node again.",
-                ProcessFault::Kill,
-            ),
+            FaultKind::Kill => KindSpec {
+                optional: &["power"],
+                ..process(
+                    "kill",
+                    "SIGKILL; the end of the fault starts the node again.",
+                    ProcessFault::Kill,
+                )
+            },
             FaultKind::Stop => process(
                 "stop",
                 "SIGTERM; the end of the fault starts the node again.",
@@ -274,7 +256,8 @@ impl FaultKind {
                 ProcessFault::Power,
             ),
             FaultKind::Clock => KindSpec {
-                keys: &[AHEAD, DRIFT],
+                required: &["ahead"],
+                optional: &["drift"],
                 ..process(
                     "clock",
                     "The nodes' clocks are wrong until the end; programs in virtual time only.",
@@ -305,14 +288,35 @@ impl FaultKind {
         self.row().doc
     }
 
-    /// The keys that may say where it acts.
-    pub(super) fn places(self) -> &'static [&'static str] {
-        self.row().places
+    /// Returns the keys that can select the nodes or links of such a fault.
+    pub(super) fn selector_keys(self) -> &'static [&'static str] {
+        self.row().selectors
     }
 
-    /// The keys that say how much of it.
-    pub(super) fn keys(self) -> &'static [TableKey] {
-        self.row().keys
+    /// Returns whether a selector is required. Other kinds default to all links between nodes.
+    pub(super) fn requires_selector(self) -> bool {
+        self.on_processes() || matches!(self, FaultKind::Partition | FaultKind::OneWay)
+    }
+
+    /// Returns the parameters that such a fault must have.
+    pub(super) fn required_keys(self) -> &'static [&'static str] {
+        self.row().required
+    }
+
+    /// Returns whether a `[[fault]]` key is valid for this kind.
+    ///
+    /// A key that is in the row of some kind is valid only for the kinds that list it.
+    pub(super) fn accepts_key(self, key: &str) -> bool {
+        let lists_key = |kind: FaultKind| {
+            let row = kind.row();
+            let lists = [row.selectors, row.required, row.optional];
+            lists.iter().any(|keys| keys.contains(&key))
+        };
+        match key {
+            "for" => !self.is_over_at_once(),
+            "forever" => self.takes_down(),
+            _ => lists_key(self) || !FaultKind::ALL.into_iter().any(lists_key),
+        }
     }
 
     /// What a random one does, unless the file says how much.
@@ -363,77 +367,54 @@ impl fmt::Display for FaultKind {
 }
 
 impl FaultEffect {
-    /// What kind it is, and its values in the order of the kind's keys. A cut is a partition,
-    /// unless its links say otherwise.
-    pub(super) fn parts(&mut self) -> (FaultKind, Vec<Quantity<'_>>) {
-        use Quantity::{Latency, Rate, Share, Span};
+    /// Returns the kind. A cut is reported as a partition, because its direction depends on its links.
+    pub(super) fn kind(&self) -> FaultKind {
         match self {
-            FaultEffect::Link(LinkFault::Cut) => (FaultKind::Partition, vec![]),
-            FaultEffect::Link(LinkFault::Hold) => (FaultKind::Hold, vec![]),
-            FaultEffect::Link(LinkFault::Loss(share)) => (FaultKind::Loss, vec![Share(share)]),
-            FaultEffect::Link(LinkFault::Duplicate(share)) => {
-                (FaultKind::Duplicate, vec![Share(share)])
-            }
-            FaultEffect::Link(LinkFault::Reorder { probability, delay }) => {
-                (FaultKind::Reorder, vec![Share(probability), Latency(delay)])
-            }
-            FaultEffect::Link(LinkFault::Latency(latency)) => {
-                (FaultKind::Latency, vec![Latency(latency)])
-            }
-            FaultEffect::Link(LinkFault::Delay(latency)) => {
-                (FaultKind::Slow, vec![Latency(latency)])
-            }
-            FaultEffect::Link(LinkFault::Bandwidth(rate)) => {
-                (FaultKind::Bandwidth, vec![Rate(rate)])
-            }
-            FaultEffect::Process(ProcessFault::Kill) => (FaultKind::Kill, vec![]),
-            FaultEffect::Process(ProcessFault::Stop) => (FaultKind::Stop, vec![]),
-            FaultEffect::Process(ProcessFault::Pause) => (FaultKind::Pause, vec![]),
-            FaultEffect::Process(ProcessFault::Restart) => (FaultKind::Restart, vec![]),
-            FaultEffect::Process(ProcessFault::Power) => (FaultKind::Power, vec![]),
-            FaultEffect::Process(ProcessFault::Clock { ahead, drift }) => {
-                (FaultKind::Clock, vec![Span(ahead), Share(drift)])
-            }
+            FaultEffect::Link(LinkFault::Cut) => FaultKind::Partition,
+            FaultEffect::Link(LinkFault::Hold) => FaultKind::Hold,
+            FaultEffect::Link(LinkFault::Loss(_)) => FaultKind::Loss,
+            FaultEffect::Link(LinkFault::Duplicate(_)) => FaultKind::Duplicate,
+            FaultEffect::Link(LinkFault::Reorder { .. }) => FaultKind::Reorder,
+            FaultEffect::Link(LinkFault::Latency(_)) => FaultKind::Latency,
+            FaultEffect::Link(LinkFault::Delay(_)) => FaultKind::Slow,
+            FaultEffect::Link(LinkFault::Bandwidth(_)) => FaultKind::Bandwidth,
+            FaultEffect::Process(ProcessFault::Kill) => FaultKind::Kill,
+            FaultEffect::Process(ProcessFault::Stop) => FaultKind::Stop,
+            FaultEffect::Process(ProcessFault::Pause) => FaultKind::Pause,
+            FaultEffect::Process(ProcessFault::Restart) => FaultKind::Restart,
+            FaultEffect::Process(ProcessFault::Power) => FaultKind::Power,
+            FaultEffect::Process(ProcessFault::Clock { .. }) => FaultKind::Clock,
         }
-    }
-
-    /// Its kind, and its values as text under the kind's keys.
-    pub(super) fn told(&self) -> (FaultKind, Vec<(&'static str, String)>) {
-        let mut copy = self.clone();
-        let (kind, values) = copy.parts();
-        let told = kind.keys().iter().zip(values).map(|(key, value)| {
-            let text = match value {
-                Quantity::Share(share) => exact_fraction(*share),
-                Quantity::Latency(latency) => latency.to_string(),
-                Quantity::Rate(rate) => exact_rate(*rate),
-                Quantity::Span(span) => exact_duration(*span),
-            };
-            (key.name, text)
-        });
-        (kind, told.collect())
     }
 
     /// `cut`, `loss 25%`, `reorder 25% by 100ms`, `clock ahead by 5s, drift 0%`, `kill`
     pub(super) fn words(&self) -> String {
-        let (_, values) = self.told();
-        let mut words = self.word().to_owned();
-        for (key, value) in values {
-            words.push_str(match key {
-                "delay" => " by ",
-                "ahead" => " ahead by ",
-                "drift" => ", drift ",
-                _ => " ",
-            });
-            words.push_str(&value);
+        use FaultEffect::{Link, Process};
+
+        let name = self.word();
+        match *self {
+            Link(LinkFault::Loss(probability) | LinkFault::Duplicate(probability)) => {
+                format!("{name} {}", exact_fraction(probability))
+            }
+            Link(LinkFault::Reorder { probability, delay }) => {
+                format!("{name} {} by {delay}", exact_fraction(probability))
+            }
+            Link(LinkFault::Latency(latency)) => format!("{name} {latency}"),
+            Link(LinkFault::Delay(delay)) => format!("{name} by {delay}"),
+            Link(LinkFault::Bandwidth(rate)) => format!("{name} {}", exact_rate(rate)),
+            Process(ProcessFault::Clock { ahead, drift }) => {
+                let (ahead, drift) = (exact_duration(ahead), exact_fraction(drift));
+                format!("{name} ahead by {ahead}, drift {drift}")
+            }
+            Link(LinkFault::Cut | LinkFault::Hold) | Process(_) => name.to_owned(),
         }
-        words
     }
 
     /// The kind's name; `cut` for those that cut.
     pub(super) fn word(&self) -> &'static str {
         match self {
             FaultEffect::Link(LinkFault::Cut) => "cut",
-            _ => self.told().0.name(),
+            _ => self.kind().name(),
         }
     }
 }

@@ -22,29 +22,28 @@ mod carry;
 mod choice;
 mod describe;
 mod file;
+mod format;
 mod kinds;
 mod names;
 mod places;
 mod random;
 mod read;
-mod read_random;
 mod resolve;
 mod schema;
 mod scope;
-mod spec;
 #[cfg(test)]
 mod tests;
-mod value;
 mod write;
 
 use std::time::Duration;
 
 use swelkie_protocol::NodeId;
+use swelkie_protocol::diagnostic::Diagnostic;
 
 use crate::{Latency, Layout, LinkFault, Links};
 use kinds::FaultEffect;
 
-pub use file::{DEFAULT_INTERVAL, File};
+pub use file::{DEFAULT_INTERVAL, File, NemesisError};
 pub use kinds::{FaultKind, ProcessFault};
 pub use random::random_kind;
 pub use read::parse;
@@ -94,8 +93,8 @@ pub struct Plan {
     pub schedule: Schedule,
     /// What the network is like all the time.
     pub network: NetworkPlan,
-    /// What was probably not meant, for the user: several lines each.
-    pub warnings: Vec<String>,
+    /// Warnings about the schedule, in source order.
+    pub warnings: Vec<Diagnostic>,
 }
 
 /// What the network is like all the time, as far as the file says so.
@@ -208,7 +207,7 @@ impl Action {
     /// Whether only programs in virtual time can have it.
     #[must_use]
     pub fn is_virtual(&self) -> bool {
-        self.effect().told().0.is_virtual()
+        self.effect().kind().is_virtual()
     }
 
     /// Whether it takes what was not synced.

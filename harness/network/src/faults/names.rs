@@ -5,83 +5,65 @@
 //! and `clients`.
 
 use swelkie_protocol::Rng;
-use swelkie_protocol::text::mistake::Mistake;
-use swelkie_protocol::text::toml::Spanned;
-use swelkie_protocol::text::{closest, either};
+use swelkie_protocol::diagnostic::{Diagnostic, did_you_mean};
+use swelkie_protocol::text::either;
 
 use super::choice::{choose, choose_side};
-use super::file::{NameList, Word};
+use super::file::Word;
+use super::format::{NameList, Spanned};
 use super::kinds::FaultKind;
 use super::resolve::Resolver;
-use super::spec::SETS;
 use crate::{Endpoint, EndpointSet};
 
+/// Keywords for fixed sets of endpoints, which are valid wherever a name is.
+pub(super) const SETS: [&str; 3] = ["nodes", "services", "clients"];
+
 impl Resolver<'_> {
-    /// Whether a lone string is a word for a random choice. In a list a name is a name.
-    pub(super) fn is_word(&mut self, names: &Spanned<NameList>) -> bool {
-        let NameList::One(text) = names.get_ref() else {
-            return false;
-        };
-        if Word::parse(text).is_none() {
-            return false;
-        }
-        if self.cluster.find(text).is_some() {
-            let title = format!("`{text}` is a word for a random choice and the name of a node");
-            let help = format!("write [\"{text}\"] for the node");
-            self.wrong(
-                Mistake::at(names.span(), title)
-                    .label("which one?")
-                    .help(help),
-            );
-        }
-        true
-    }
-
-    pub(super) fn word_suits(
-        &mut self,
-        word: Word,
-        kind: Option<FaultKind>,
+    /// Returns the keyword for a random choice that `names` consists of, if any.
+    ///
+    /// # Errors
+    /// Returns an error if a node has the same name, or if `is_valid` rejects the keyword.
+    pub(super) fn keyword(
+        &self,
         names: &Spanned<NameList>,
-    ) -> bool {
-        let suits = |word: Word| kind.map_or(word != Word::MajoritiesRing, |kind| word.suits(kind));
-        if suits(word) {
-            return true;
-        }
-        let title = match (word, kind) {
-            (Word::All, Some(kind)) => format!("`all` leaves nobody on the other side of a {kind}"),
-            (_, kind) => format!(
-                "`{}` does not go with {}",
-                word.name(),
-                kind.map_or("a link", FaultKind::name)
-            ),
+        is_valid: impl Fn(Word) -> bool,
+    ) -> Result<Option<Word>, Diagnostic> {
+        let NameList::One(text) = names.get_ref() else {
+            return Ok(None);
         };
-        let words = Word::ALL
-            .into_iter()
-            .filter(|word| suits(*word))
-            .map(Word::name);
-        let label = format!("expected names, or {}", either(words, "\""));
-        self.wrong(Mistake::at(names.span(), title).label(label));
-        false
+        let Some(word) = Word::parse(text) else {
+            return Ok(None);
+        };
+        if self.cluster.find(text).is_some() {
+            let message = format!("`{text}` is both a keyword and the name of a node");
+            let help = format!("write [\"{text}\"] to select the node");
+            return Err(self.source.error(names.span(), message).with_help(help));
+        }
+        if !is_valid(word) {
+            let message = match word {
+                Word::All => "`all` leaves no node on the other side".to_owned(),
+                _ => format!("`{text}` is not valid here"),
+            };
+            let valid = Word::ALL.into_iter().filter(|word| is_valid(*word));
+            let label = format!("expected names, {}", either(valid.map(Word::name), "`"));
+            return Err(self.source.error(names.span(), message).with_label(label));
+        }
+        Ok(Some(word))
     }
 
-    /// The endpoints that names or a word mean.
+    /// Resolves names, or a keyword for a random choice, to a set of endpoints.
     pub(super) fn set(
         &mut self,
         kind: Option<FaultKind>,
         names: &Spanned<NameList>,
         rng: &mut Rng,
-    ) -> Option<EndpointSet> {
-        let text = match names.get_ref() {
-            NameList::List(list) => return self.list(list),
-            NameList::One(text) => text,
+    ) -> Result<EndpointSet, Diagnostic> {
+        // A ring is a set of links, not of endpoints.
+        let is_valid =
+            |word: Word| word != Word::MajoritiesRing && kind.is_none_or(|kind| word.suits(kind));
+        let Some(word) = self.keyword(names, is_valid)? else {
+            return self.list(&names.to_list());
         };
-        if !self.is_word(names) {
-            return self.list(&[Spanned::new(names.span(), text.clone())]);
-        }
-        let word = Word::parse(text)?;
-        if !self.word_suits(word, kind, names) || word == Word::MajoritiesRing {
-            return None;
-        }
         let n = self.cluster.nodes.len();
         let separates = kind.is_some_and(FaultKind::separates);
         let nodes = if separates {
@@ -89,25 +71,20 @@ impl Resolver<'_> {
         } else {
             choose(word, n, rng)
         };
-        Some(self.node_set(&nodes))
+        Ok(self.node_set(&nodes))
     }
 
-    /// The endpoints that a list of names means.
-    pub(super) fn list(&mut self, names: &[Spanned<String>]) -> Option<EndpointSet> {
+    /// Resolves a list of names to a set of endpoints.
+    pub(super) fn list(&mut self, names: &[Spanned<String>]) -> Result<EndpointSet, Diagnostic> {
         let mut set = self.empty();
-        let mut known = true;
         for name in names {
             let text = name.get_ref().as_str();
             let layout = self.cluster.layout();
             if let Some(end) = self.cluster.find(text) {
                 let end = Endpoint(end as u32);
                 if set.contains(end) {
-                    let title = format!("`{text}` is named twice");
-                    self.wrong(
-                        Mistake::at(name.span(), title)
-                            .label("once is enough")
-                            .warning(),
-                    );
+                    let message = format!("duplicate name `{text}`");
+                    self.warn(self.source.warning(name.span(), message));
                 }
                 set.insert(end);
             } else if let Some(group) = self.groups.get(text) {
@@ -118,34 +95,26 @@ impl Resolver<'_> {
                     "services" => (layout.nodes..layout.nodes + layout.services)
                         .for_each(|service| set.insert(Endpoint(service))),
                     "clients" => set.insert_clients(),
-                    _ => {
-                        self.unknown(name);
-                        known = false;
-                    }
+                    _ => return Err(self.unknown_name(name)),
                 }
             }
         }
-        known.then_some(set)
+        Ok(set)
     }
 
-    pub(super) fn unknown(&mut self, name: &Spanned<String>) {
+    pub(super) fn unknown_name(&self, name: &Spanned<String>) -> Diagnostic {
         let text = name.get_ref().as_str();
         if Word::parse(text).is_some() {
-            let title = format!("`{text}` is a word for a random choice");
-            let help = format!("write it alone: \"{text}\"");
-            self.wrong(
-                Mistake::at(name.span(), title)
-                    .label("expected names in a list")
-                    .help(help),
-            );
-            return;
+            return self
+                .source
+                .error(name.span(), format!("`{text}` is a keyword, not a name"))
+                .with_help(format!("write \"{text}\" on its own, outside of a list"));
         }
         let ends = self.cluster.nodes.iter().chain(&self.cluster.services);
         let mut candidates: Vec<&str> = ends.map(|end| end.as_str()).collect();
         candidates.extend(self.groups.keys().map(String::as_str));
         candidates.extend(SETS);
         candidates.extend(Word::ALL.map(Word::name));
-        let meant = closest(text, candidates).map(|meant| format!("did you mean \"{meant}\"?"));
         let groups = match self.groups.len() {
             0 => String::new(),
             _ => format!(
@@ -153,13 +122,10 @@ impl Resolver<'_> {
                 self.groups.keys().cloned().collect::<Vec<_>>().join(" ")
             ),
         };
-        let label = format!("nodes: {}{groups}", self.known_nodes());
-        let title = format!("nobody is called `{}`", text.escape_debug());
-        self.wrong(
-            Mistake::at(name.span(), title)
-                .label(label)
-                .maybe_help(meant),
-        );
+        self.source
+            .error(name.span(), format!("unknown node or group `{text}`"))
+            .with_label(format!("nodes: {}{groups}", self.known_nodes()))
+            .with_suggestion(did_you_mean(text, candidates))
     }
 
     pub(super) fn known_nodes(&self) -> String {

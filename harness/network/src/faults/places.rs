@@ -1,12 +1,12 @@
 //! Where a fault acts: from names and words to links.
 
 use swelkie_protocol::Rng;
-use swelkie_protocol::text::mistake::Mistake;
-use swelkie_protocol::text::toml::Spanned;
+use swelkie_protocol::diagnostic::Diagnostic;
 
 use super::Participants;
 use super::choice::{choose_side, majorities_ring};
-use super::file::{NameList, Place, Word};
+use super::file::{Place, Word};
+use super::format::{NameList, SendersByReceiver, Sides, Spanned};
 use super::kinds::FaultKind;
 use super::resolve::Resolver;
 use crate::{Endpoint, EndpointSet, Links};
@@ -27,32 +27,30 @@ impl Resolver<'_> {
         kind: Option<FaultKind>,
         place: &Place,
         rng: &mut Rng,
-    ) -> Option<Links> {
+    ) -> Result<Links, Diagnostic> {
         let nodes = EndpointSet::nodes(self.cluster.layout());
         match place {
-            Place::Anywhere => Some(between_nodes(self.cluster)),
+            Place::Anywhere => Ok(between_nodes(self.cluster)),
             Place::Targets(names) if kind.is_some_and(FaultKind::separates) => {
-                if let (NameList::One(text), true) = (names.get_ref(), self.is_word(names)) {
-                    let word = Word::parse(text)?;
-                    return self
-                        .word_suits(word, kind, names)
-                        .then(|| self.separate(word, rng));
+                let is_valid = |word: Word| kind.is_some_and(|kind| word.suits(kind));
+                if let Some(word) = self.keyword(names, is_valid)? {
+                    return Ok(self.separate(word, rng));
                 }
                 let these = self.set(kind, names, rng)?;
-                Some(self.apart(these))
+                Ok(self.apart(these))
             }
-            Place::Targets(names) => Some(Links::Both(self.set(kind, names, rng)?, nodes)),
-            Place::Between(a, b) => {
-                let (a, b) = (self.set(kind, a, rng), self.set(kind, b, rng));
-                Some(Links::Both(a?, b?))
-            }
+            Place::Targets(names) => Ok(Links::Both(self.set(kind, names, rng)?, nodes)),
+            Place::Between(a, b) => Ok(Links::Both(
+                self.set(kind, a, rng)?,
+                self.set(kind, b, rng)?,
+            )),
             Place::FromTo(from, to) => {
-                let mut end = |names: &Option<Spanned<NameList>>| match names {
-                    Some(names) => self.set(kind, names, rng).map(Some),
-                    None => Some(None),
+                let mut end = |names: &Option<Spanned<NameList>>| {
+                    let set = names.as_ref().map(|names| self.set(kind, names, rng));
+                    set.transpose()
                 };
-                let (from, to) = (end(from), end(to));
-                Some(match (from?, to?) {
+                let (from, to) = (end(from)?, end(to)?);
+                Ok(match (from, to) {
                     (Some(from), Some(to)) => Links::Between { from, to },
                     (Some(from), None) => Links::Between {
                         to: self.rest(&from),
@@ -127,21 +125,17 @@ impl Resolver<'_> {
         set
     }
 
-    fn sides(&mut self, sides: &[Vec<Spanned<String>>]) -> Option<Links> {
+    fn sides(&mut self, sides: &Spanned<Sides>) -> Result<Links, Diagnostic> {
         let clients = Endpoint(u32::MAX);
         let layout = self.cluster.layout();
         let mut side_of = vec![Links::NO_SIDE; (layout.nodes + layout.services) as usize];
         let mut sets = Vec::new();
         let mut clients_at = None;
-        for (number, names) in sides.iter().enumerate() {
+        for (number, names) in sides.get_ref().iter().enumerate() {
             let side = number as u16;
-            let Some(set) = self.list(names) else {
-                continue;
-            };
+            sets.push(self.list(names)?);
             for name in names {
-                let Some(one) = self.list(std::slice::from_ref(name)) else {
-                    continue;
-                };
+                let one = self.list(std::slice::from_ref(name))?;
                 let mut twice = one.contains(clients) && *clients_at.get_or_insert(side) != side;
                 for (end, at) in side_of.iter_mut().enumerate() {
                     if one.contains(Endpoint(end as u32)) {
@@ -150,61 +144,30 @@ impl Resolver<'_> {
                     }
                 }
                 if twice {
-                    let title = format!("`{}` is on two sides", name.get_ref());
-                    self.wrong(Mistake::at(name.span(), title).label("expected on one side only"));
-                    return None;
+                    let message = format!("`{}` is on two sides", name.get_ref());
+                    return Err(self.source.error(name.span(), message));
                 }
             }
-            sets.push(set);
-        }
-        let place = || {
-            sides
-                .iter()
-                .flatten()
-                .map(Spanned::span)
-                .next()
-                .unwrap_or(0..0)
-        };
-        if sets.len() < sides.len() {
-            return None;
-        }
-        if sides.iter().any(Vec::is_empty) {
-            let label = "expected at least one name on each side";
-            self.wrong(Mistake::at(place(), "a side is empty").label(label));
-            return None;
         }
         if let [a, b] = &sets[..] {
-            return Some(self.two_sides(a.clone(), b.clone()));
+            return Ok(self.two_sides(a.clone(), b.clone()));
         }
         if clients_at.is_some() {
-            let title = "clients can stand on a side only where there are two";
-            let help = r#"cut them off with a fault of their own: between = ["clients", "n0"]"#;
-            self.wrong(Mistake::at(place(), title).help(help));
-            return None;
+            let message = "`clients` can be on a side only if there are exactly two sides";
+            let help = r#"partition them with a separate fault: between = ["clients", "n0"]"#;
+            return Err(self.source.error(sides.span(), message).with_help(help));
         }
-        Some(Links::Sides(side_of))
+        Ok(Links::Sides(side_of))
     }
 
-    fn deaf(
-        &mut self,
-        deaf: &[(Spanned<String>, Spanned<NameList>)],
-        rng: &mut Rng,
-    ) -> Option<Links> {
+    fn deaf(&mut self, deaf: &SendersByReceiver, rng: &mut Rng) -> Result<Links, Diagnostic> {
         let layout = self.cluster.layout();
         let mut senders = vec![self.empty(); (layout.nodes + layout.services) as usize];
-        let mut complete = true;
         for (receiver, names) in deaf {
             let end = self.cluster.find(receiver.get_ref());
-            let set = self.set(None, names, rng);
-            match (end, set) {
-                (Some(end), Some(set)) => senders[end] = set,
-                (None, _) => {
-                    self.unknown(receiver);
-                    complete = false;
-                }
-                _ => complete = false,
-            }
+            let end = end.ok_or_else(|| self.unknown_name(receiver))?;
+            senders[end] = self.set(None, names, rng)?;
         }
-        complete.then_some(Links::Deaf(senders))
+        Ok(Links::Deaf(senders))
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use rustc_hash::FxHashSet;
-use swelkie_protocol::text::mistake::Mistake;
+use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
@@ -38,6 +38,12 @@ pub(super) fn expand(
 ) {
     let limit = resolver.cluster.time_limit;
     let until = section.until.unwrap_or(limit).min(limit);
+    let source = resolver.source;
+    // Faults from `--nemesis` have no location.
+    let warning = |message: String| match &section.span {
+        Some(span) => source.warning(span.clone(), message),
+        None => Diagnostic::warning(message),
+    };
     for &kind in &section.kinds {
         let seed = seed.child(section.prefix).child(kind.name());
         let words = suiting(section, kind, resolver.cluster.nodes.len());
@@ -47,8 +53,7 @@ pub(super) fn expand(
                 "there is no random {kind} of {n} node{}",
                 if n == 1 { "" } else { "s" }
             );
-            let mistake = Mistake::maybe_at(section.span.clone(), title);
-            resolver.wrong(mistake.label("it is left out").warning());
+            resolver.warn(warning(title).with_label("it is left out"));
             continue;
         }
         let timing = Timing {
@@ -83,12 +88,8 @@ pub(super) fn expand(
             let mean = exact_duration(section.interval);
             let end = exact_duration(until);
             let label = format!("{mean} is the mean interval, {end} the end");
-            let mistake = Mistake::maybe_at(section.span.clone(), title)
-                .label(label)
-                .warning();
-            resolver.wrong(
-                mistake.help("there is no time for a fault to start and heal; raise --time-limit"),
-            );
+            let help = "there is no time for a fault to start and heal; raise --time-limit";
+            resolver.warn(warning(title).with_label(label).with_help(help));
         }
     }
 }

@@ -1,18 +1,27 @@
-//! Reads a schedule file: TOML with places, then table by table against the
-//! vocabulary. Everything wrong is collected, not only the first thing.
+//! Parses a schedule file and checks the rules that involve more than one key.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rustc_hash::FxHashSet;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
 use swelkie_protocol::text::either;
-use swelkie_protocol::text::mistake::{Mistake, Mistakes, Source};
-use swelkie_protocol::text::toml::{DeValue, Item, Spanned};
+use swelkie_protocol::units::HumanDuration;
 
-use super::file::{FaultEntry, File, Group, LinkSection, NetworkSection, Place, Word};
+use super::file::{
+    FaultEntry, File, Group, LinkSection, NetworkSection, Place, RandomFaults, Word,
+};
+use super::format::{
+    ClockTable, Document, FaultTable, LinkTable, NetworkTable, OneOrMany, RandomTable,
+    ReorderTable, Selector, Spanned,
+};
 use super::kinds::{FaultEffect, FaultKind};
-use super::spec::{self, TableKey, Value, fault_keys};
-use super::value::{KnownTable, ScheduleReader};
+use super::names::SETS;
 use crate::LinkFault;
 
-/// Reads a schedule file. `name` is what messages call it.
+/// Parses a schedule file. `name` identifies the file in diagnostics.
 ///
 /// ```
 /// use std::time::Duration;
@@ -50,350 +59,396 @@ use crate::LinkFault;
 /// let plan = resolve(&file, &cluster, Seed(7))?;
 /// assert_eq!(plan.schedule.faults[1].summary, "cut n0 n1 | n2");
 /// assert_eq!(plan.schedule.faults[2].name, "kill-1.2");
-/// # Ok::<(), swelkie_protocol::text::mistake::Mistakes>(())
+/// # Ok::<(), swelkie_protocol::diagnostic::Diagnostic>(())
 /// ```
 ///
 /// # Errors
-/// Everything that can be seen to be wrong without knowing the nodes.
-pub fn parse(name: &str, text: &str) -> Result<File, Mistakes> {
-    let mut file = File {
-        source: Source::new(name, text),
-        ..File::default()
-    };
-    let mut reader = ScheduleReader::default();
-    if let Some(root) = reader.toml.document(text) {
-        reader.file(&root, &mut file);
-    }
-    file.source.judge(reader.toml.mistakes)?;
-    Ok(file)
+/// Returns the first error that can be detected without knowing the nodes.
+pub fn parse(name: &str, text: &str) -> Result<File, Diagnostic> {
+    let source = Source::new(name, text);
+    parse_source(&source).map_err(|error| error.with_source(&source))
 }
 
-impl ScheduleReader {
-    fn file(&mut self, root: &Item, file: &mut File) {
-        let Some(table) = self.table(root, "the file", spec::FILE) else {
-            return;
+fn parse_source(source: &Source) -> Result<File, Diagnostic> {
+    let document: Document = source
+        .parse_toml()
+        .map_err(|error| suggest_synonym(error, source))?;
+    check_keys_match_kinds(&document.fault, &source.parse_toml()?)?;
+    check_fault_names(&document.fault)?;
+    let groups = document.groups.into_iter().map(group);
+    let faults = document.fault.into_iter().map(fault);
+    let random = document.random.into_iter().map(random);
+    Ok(File {
+        source: source.clone(),
+        network: network(document.network.unwrap_or_default())?,
+        groups: groups.collect::<Result<_, _>>()?,
+        faults: faults.collect::<Result<_, _>>()?,
+        random: random.collect::<Result<_, _>>()?,
+        operation_gap: Duration::ZERO,
+    })
+}
+
+/// Creates an error at `span`. [`parse`] attaches the source.
+fn error(span: Span, message: impl Into<String>) -> Diagnostic {
+    Diagnostic::error(message).with_span(span)
+}
+
+/// Adds a suggestion if `error` points at a common alternative name for an expected key.
+fn suggest_synonym(error: Diagnostic, source: &Source) -> Diagnostic {
+    let Some(written) = error.span().and_then(|span| source.text().get(span)) else {
+        return error;
+    };
+    let key = match written {
+        // Maelstrom has a separate option for the distribution.
+        "latency-dist" | "latency-sd" | "latency-alpha" => {
+            let help = r#"write latency = "100ms exponential", or "100ms normal sd=20ms""#;
+            return error.with_help(help);
+        }
+        "duration" | "lasts" | "length" => "for",
+        "start" | "time" | "when" | "begin" | "after" => "at",
+        "end" | "stop" => "until",
+        "node" | "nodes" | "target" | "on" => "targets",
+        "period" | "repeat" => "every",
+        "type" | "fault" | "f" | "action" => "kind",
+        "rate" | "chance" | "p" | "loss" | "duplicate" | "reorder" => "probability",
+        "src" | "source" => "from",
+        "dest" | "destination" | "dst" => "to",
+        "by" | "amount" | "slow" | "latency" => "delay",
+        "faults" => "kinds",
+        "nemesis" => "random",
+        "partitions" | "components" => "sides",
+        "permanent" => "forever",
+        _ => return error,
+    };
+    let key = format!("`{key}`");
+    let is_expected = error.label().is_some_and(|label| label.contains(&key));
+    error.with_suggestion(is_expected.then(|| format!("did you mean {key}?")))
+}
+
+/// The keys that each `[[fault]]` table contains, with their locations.
+#[derive(Deserialize)]
+struct FaultKeys {
+    #[serde(default)]
+    fault: Vec<BTreeMap<Spanned<String>, IgnoredAny>>,
+}
+
+/// Rejects keys that are valid only for other kinds of fault.
+fn check_keys_match_kinds(faults: &[FaultTable], keys: &FaultKeys) -> Result<(), Diagnostic> {
+    for (table, keys) in faults.iter().zip(&keys.fault) {
+        let kind = *table.kind.get_ref();
+        if let Some(key) = keys.keys().find(|key| !kind.accepts_key(key.get_ref())) {
+            return Err(misplaced_key(key, kind));
+        }
+    }
+    Ok(())
+}
+
+fn misplaced_key(key: &Spanned<String>, kind: FaultKind) -> Diagnostic {
+    let name = key.get_ref().as_str();
+    let valid_for = FaultKind::ALL
+        .into_iter()
+        .filter(|other| other.accepts_key(name))
+        .map(FaultKind::name);
+    let help = match (kind, name) {
+        (FaultKind::Partition, "from" | "to") => {
+            Some(r#"use kind = "one-way" for one direction, or `between` for both"#)
+        }
+        (FaultKind::OneWay, "targets" | "between" | "sides") => Some("use `from`, `to` or both"),
+        (FaultKind::Restart, "for") => {
+            Some(r#"a restart is instantaneous; use kind = "kill" to keep nodes down"#)
+        }
+        _ => None,
+    };
+    error(key.span(), format!("a `{kind}` fault has no key `{name}`"))
+        .with_label(format!("valid for {}", either(valid_for, "`")))
+        .with_suggestion(help.map(str::to_owned))
+}
+
+fn check_fault_names(faults: &[FaultTable]) -> Result<(), Diagnostic> {
+    let mut seen = FxHashSet::default();
+    for name in faults.iter().filter_map(|fault| fault.name.as_ref()) {
+        let text = name.get_ref();
+        if text.trim().is_empty() || text.chars().any(char::is_control) {
+            return Err(error(name.span(), "invalid fault name")
+                .with_label("expected a non-empty name without control characters"));
+        }
+        if !seen.insert(text) {
+            return Err(error(name.span(), format!("duplicate fault name `{text}`")));
+        }
+    }
+    Ok(())
+}
+
+fn group((name, members): (Spanned<String>, Vec<Spanned<String>>)) -> Result<Group, Diagnostic> {
+    let text = name.get_ref().as_str();
+    if Word::parse(text).is_some() || SETS.contains(&text) {
+        return Err(error(name.span(), format!("invalid group name `{text}`"))
+            .with_label("this is a reserved keyword"));
+    }
+    Ok(Group { name, members })
+}
+
+fn network(table: NetworkTable) -> Result<NetworkSection, Diagnostic> {
+    let everywhere = [
+        table.loss.map(|loss| LinkFault::Loss(loss.0)),
+        table.duplicate.map(|rate| LinkFault::Duplicate(rate.0)),
+        table.reorder.map(LinkFault::from),
+        table.bandwidth.map(|rate| LinkFault::Bandwidth(rate.0)),
+    ];
+    Ok(NetworkSection {
+        latency: table.latency,
+        client_latency: table.client_latency,
+        everywhere: everywhere.into_iter().flatten().collect(),
+        links: table.link.into_iter().map(link).collect::<Result<_, _>>()?,
+    })
+}
+
+fn link(table: Spanned<LinkTable>) -> Result<LinkSection, Diagnostic> {
+    let span = table.span();
+    let table = table.into_inner();
+    let faults = [
+        table.loss.map(|loss| LinkFault::Loss(loss.0)),
+        table.duplicate.map(|rate| LinkFault::Duplicate(rate.0)),
+        table.reorder.map(LinkFault::from),
+        table.latency.map(LinkFault::Latency),
+        table.slow.map(LinkFault::Delay),
+        table.bandwidth.map(|rate| LinkFault::Bandwidth(rate.0)),
+    ];
+    let faults: Vec<LinkFault> = faults.into_iter().flatten().collect();
+    if faults.is_empty() {
+        let label = "expected `loss`, `duplicate`, `reorder`, `latency`, `slow` or `bandwidth`";
+        return Err(error(span, "this link has no conditions").with_label(label));
+    }
+    Ok(LinkSection {
+        place: place(table.into_selector())?,
+        faults,
+        span,
+    })
+}
+
+fn fault(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
+    check_timing(&table)?;
+    let kind = *table.kind.get_ref();
+    let place = place(table.take_selector())?;
+    if matches!(place, Place::Anywhere) && kind.requires_selector() {
+        let example = match kind {
+            FaultKind::Partition => r#"targets = "majority", or sides = [["n0"], ["n1", "n2"]]"#,
+            FaultKind::OneWay => r#"from = "one""#,
+            _ => r#"targets = "one""#,
         };
-        if let Some(network) = table.get("network") {
-            file.network = self.network(network).unwrap_or_default();
-        }
-        if let Some(groups) = table.get("groups") {
-            file.groups = self.groups(groups);
-        }
-        if let Some(faults) = table.get("fault") {
-            let tables = self.toml.tables(faults, "[[fault]]");
-            file.faults = tables
-                .iter()
-                .filter_map(|fault| self.fault(fault))
-                .collect();
-            self.names_differ(&file.faults);
-        }
-        if let Some(random) = table.get("random") {
-            file.random = self.random(random).into_iter().collect();
+        return Err(missing_key(&table, kind.selector_keys()).with_help(format!("add {example}")));
+    }
+    Ok(FaultEntry {
+        effect: effect(&table)?,
+        kind: table.kind,
+        name: table.name,
+        at: table.at.map(|at| at.0),
+        lasts: table.duration.map(|duration| duration.into_inner().0),
+        every: table.every.map(|every| every.map(|every| every.0)),
+        place,
+        forever: table.forever.unwrap_or(false),
+    })
+}
+
+/// Reports that a fault needs one of `keys`.
+fn missing_key(table: &FaultTable, keys: &[&str]) -> Diagnostic {
+    let keys = either(keys.iter().copied(), "`");
+    let kind = table.kind.get_ref();
+    error(table.kind.span(), format!("a `{kind}` fault needs {keys}"))
+}
+
+/// Checks `for`, `every` and `forever` against each other.
+fn check_timing(table: &FaultTable) -> Result<(), Diagnostic> {
+    if let Some(duration) = &table.duration {
+        positive(duration, "for")
+            .map_err(|error| error.with_help("omit `for` to last until the final heal"))?;
+        if table.forever == Some(true) {
+            let message = "`for` cannot be used with `forever = true`";
+            return Err(error(duration.span(), message));
         }
     }
-
-    fn network(&mut self, value: &Item) -> Option<NetworkSection> {
-        let table = self.table(value, "[network]", &spec::network_keys())?;
-        let mut latency = |key: &str| table.get(key).and_then(|value| self.latency(value, key));
-        let (latency, client_latency) = (latency("latency"), latency("client-latency"));
-        let everywhere = self.settings(&table, spec::network_settings());
-        let links = table
-            .get("link")
-            .map_or(&[][..], |v| self.toml.tables(v, "[[network.link]]"));
-        Some(NetworkSection {
-            latency,
-            client_latency,
-            everywhere,
-            links: links.iter().filter_map(|link| self.link(link)).collect(),
-        })
-    }
-
-    /// What a table says of these kinds of faults on links.
-    fn settings(
-        &mut self,
-        table: &KnownTable,
-        kinds: impl Iterator<Item = FaultKind>,
-    ) -> Vec<LinkFault> {
-        let effects = kinds.filter_map(|kind| self.setting(kind, table.get(kind.name())?));
-        let faults = effects.map(|effect| match effect {
-            FaultEffect::Link(fault) => Some(fault),
-            FaultEffect::Process(_) => None,
-        });
-        faults.flatten().collect()
-    }
-
-    fn link(&mut self, value: &Item) -> Option<LinkSection> {
-        let keys = spec::link_keys();
-        let table = self.table(value, "[[network.link]]", &keys)?;
-        let before = self.toml.mistakes.len();
-        let faults = self.settings(&table, spec::link_settings());
-        let place = self.place(&table, &keys);
-        if faults.is_empty() && self.toml.mistakes.len() == before {
-            let settings = spec::link_settings().map(FaultKind::name);
-            let label = format!("expected {}", either(settings, "`"));
-            let title = "[[network.link]] does not say what these links are like";
-            self.toml
-                .wrong(Mistake::at(value.span(), title).label(label));
+    if let Some(every) = &table.every {
+        positive(every, "every")?;
+        if table.duration.is_none() && !table.kind.get_ref().is_over_at_once() {
+            return Err(error(every.span(), "`every` requires `for`")
+                .with_label("the fault would repeat without having ended")
+                .with_help(r#"add for = "5s""#));
         }
-        Some(LinkSection {
-            place: place?,
-            faults,
-            span: value.span(),
-        })
+    }
+    Ok(())
+}
+
+fn positive(value: &Spanned<HumanDuration>, key: &str) -> Result<Duration, Diagnostic> {
+    let duration = value.get_ref().0;
+    if duration.is_zero() {
+        return Err(error(value.span(), format!("`{key}` is zero"))
+            .with_label("expected a positive duration"));
+    }
+    Ok(duration)
+}
+
+/// Builds the effect of a fault from its kind and parameters.
+fn effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
+    use FaultEffect::{Link, Process};
+
+    let missing = |key| missing_key(table, &[key]);
+    let probability = || table.probability.ok_or_else(|| missing("probability"));
+    let delay = || table.delay.ok_or_else(|| missing("delay"));
+    let latency = || table.latency.ok_or_else(|| missing("latency"));
+    let bandwidth = || table.bandwidth.ok_or_else(|| missing("bandwidth"));
+    Ok(match *table.kind.get_ref() {
+        FaultKind::Loss => Link(LinkFault::Loss(probability()?.0)),
+        FaultKind::Duplicate => Link(LinkFault::Duplicate(probability()?.0)),
+        FaultKind::Reorder => {
+            let (probability, delay) = (probability()?, delay()?);
+            Link(ReorderTable { probability, delay }.into())
+        }
+        FaultKind::Latency => Link(LinkFault::Latency(latency()?)),
+        FaultKind::Slow => Link(LinkFault::Delay(delay()?)),
+        FaultKind::Bandwidth => Link(LinkFault::Bandwidth(bandwidth()?.0)),
+        FaultKind::Clock => {
+            let ahead = table.ahead.ok_or_else(|| missing("ahead"))?;
+            let drift = table.drift.unwrap_or_default();
+            Process(ClockTable { ahead, drift }.into())
+        }
+        FaultKind::Kill if table.power == Some(true) => FaultKind::Power.usual(),
+        kind @ (FaultKind::Partition
+        | FaultKind::OneWay
+        | FaultKind::Hold
+        | FaultKind::Kill
+        | FaultKind::Stop
+        | FaultKind::Pause
+        | FaultKind::Restart
+        | FaultKind::Power) => kind.usual(),
+    })
+}
+
+/// Converts the selector keys, which are mutually exclusive except for `from` and `to`.
+fn place(selector: Selector) -> Result<Place, Diagnostic> {
+    let direction = match (&selector.from, &selector.to) {
+        (Some(from), _) => Some(("from", from.span())),
+        (None, to) => to.as_ref().map(|to| ("to", to.span())),
+    };
+    let keys = [
+        selector.targets.as_ref().map(|key| ("targets", key.span())),
+        selector.between.as_ref().map(|key| ("between", key.span())),
+        direction,
+        selector.sides.as_ref().map(|key| ("sides", key.span())),
+        selector.deaf.as_ref().map(|key| ("deaf", key.span())),
+    ];
+    let mut present = keys.into_iter().flatten();
+    if let (Some((first, _)), Some((second, span))) = (present.next(), present.next()) {
+        let message = format!("`{second}` cannot be used with `{first}`");
+        return Err(error(span, message).with_help("remove one of them"));
     }
 
-    fn groups(&mut self, value: &Item) -> Vec<Group> {
-        let DeValue::Table(table) = value.get_ref() else {
-            let mistake = Mistake::at(value.span(), "`groups` is a table of names")
-                .label("expected [groups], and lines such as left = [\"n0\", \"n1\"]");
-            self.toml.wrong(mistake);
-            return Vec::new();
-        };
-        let mut groups = Vec::new();
-        for (name, members) in table.iter() {
-            let text: &str = name.get_ref();
-            if Word::parse(text).is_some() || spec::SETS.contains(&text) {
-                let title = format!("a group cannot be called `{text}`");
-                let label = "this word has a meaning of its own";
-                self.toml
-                    .wrong(Mistake::at(name.span(), title).label(label));
-            }
-            if let Some(members) = self.names_list(members, text) {
-                let name = Spanned::new(name.span(), text.to_owned());
-                groups.push(Group { name, members });
-            }
-        }
-        groups
-    }
-
-    fn fault(&mut self, value: &Item) -> Option<FaultEntry> {
-        let kind = self.fault_kind(value)?;
-        let keys = fault_keys(*kind.get_ref());
-        let what = format!("a fault of kind {:?}", kind.get_ref().name());
-        let before = self.toml.mistakes.len();
-        let table = self.table(value, &what, &keys)?;
-        let keys_are_right = self.toml.mistakes.len() == before;
-        let optional = |key: &str| {
-            keys.iter()
-                .any(|known| known.name == key)
-                .then(|| table.get(key))
-                .flatten()
-        };
-        let name = optional("name").and_then(|value| self.name(value));
-        let at = optional("at")
-            .and_then(|value| Some(Spanned::new(value.span(), self.duration(value, "at")?)));
-        let every = optional("every")
-            .and_then(|value| Some(Spanned::new(value.span(), self.duration(value, "every")?)));
-        let lasts = optional("for").and_then(|value| self.duration(value, "for"));
-        let forever = optional("forever").and_then(|value| self.toml.flag(value, "forever"));
-        self.times(&kind, &table, lasts, forever == Some(true));
-        if let Some(zero) = every.as_ref().filter(|every| every.get_ref().is_zero()) {
-            let title = "`every` is zero: it would begin all the time";
-            self.toml
-                .wrong(Mistake::at(zero.span(), title).label("expected a duration above zero"));
-        }
-        let power = optional("power").and_then(|value| self.toml.flag(value, "power"));
-        let does = if power == Some(true) {
-            FaultKind::Power
-        } else {
-            *kind.get_ref()
-        };
-        let effect = self.effect(does, &table);
-        let place = self.place(&table, &keys);
-        let place = place.and_then(|place| match place {
-            // What is missing may be behind the key that is wrong.
-            Place::Anywhere if !keys_are_right => None,
-            place => self.placed(&kind, place),
-        });
-        Some(FaultEntry {
-            name,
-            at: at?,
-            lasts,
-            every,
-            place: place?,
-            effect: effect?,
-            forever: forever == Some(true),
-            kind,
-        })
-    }
-
-    /// The kind; without one, or if it is unknown, nothing else can be judged.
-    fn fault_kind(&mut self, value: &Item) -> Option<Spanned<FaultKind>> {
-        let DeValue::Table(table) = value.get_ref() else {
-            self.table(value, "[[fault]]", &[]);
-            return None;
-        };
-        let Some(kind) = table.get("kind") else {
-            // Unknown keys are named, too: one of them may be a mistyped `kind`.
-            let mut keys: Vec<TableKey> = FaultKind::ALL.into_iter().flat_map(fault_keys).collect();
-            let mut seen = FxHashSet::default();
-            keys.retain(|key| seen.insert(key.name));
-            for key in &mut keys {
-                key.required = key.name == "kind";
-            }
-            self.table(value, "[[fault]]", &keys);
-            return None;
-        };
-        let found = self.kind(kind)?;
-        Some(Spanned::new(kind.span(), found))
-    }
-
-    fn name(&mut self, value: &Item) -> Option<Spanned<String>> {
-        let name = self.toml.text(value, "name")?;
-        let plain =
-            !name.get_ref().trim().is_empty() && !name.get_ref().chars().any(char::is_control);
-        if !plain {
-            let title = "`name` must be printable and not empty";
-            self.toml
-                .wrong(Mistake::at(value.span(), title).label("it stands in reports"));
-        }
-        plain.then_some(name)
-    }
-
-    /// `for`, `every` and `forever` against each other.
-    fn times(
-        &mut self,
-        kind: &Spanned<FaultKind>,
-        table: &KnownTable,
-        lasts: Option<std::time::Duration>,
-        forever: bool,
-    ) {
-        let timed = !kind.get_ref().is_over_at_once();
-        let span = |key: &str| table.key_span(key);
-        if let (Some(place), true) = (span("for"), timed && lasts.is_some_and(|l| l.is_zero())) {
-            let mistake = Mistake::at(place, "`for` is zero: the fault would end as it begins")
-                .label("expected a duration above zero")
-                .help("leave `for` away to keep it until the final heal");
-            self.toml.wrong(mistake);
-        }
-        if let (Some(place), true) = (span("for"), forever) {
-            let mistake = Mistake::at(place, "`for` and `forever = true` contradict each other")
-                .label("forever means that it never ends");
-            self.toml.wrong(mistake);
-        }
-        if let (Some(place), true) = (span("every"), timed && span("for").is_none()) {
-            let mistake = Mistake::at(
-                place,
-                "`every` without `for`: it would begin again without having ended",
+    if let Some(targets) = selector.targets {
+        Ok(Place::Targets(targets))
+    } else if let Some(between) = selector.between {
+        let span = between.span();
+        let [a, b] = between.into_inner().try_into().map_err(|ends: Vec<_>| {
+            error(
+                span,
+                format!("`between` needs 2 elements, found {}", ends.len()),
             )
-            .label("expected `for` beside it")
-            .help(r#"add for = "5s""#);
-            self.toml.wrong(mistake);
+            .with_label(r#"expected two sets of endpoints, such as ["n0", ["n1", "n2"]]"#)
+        })?;
+        Ok(Place::Between(a, b))
+    } else if let Some(sides) = selector.sides {
+        if sides.get_ref().len() < 2 || sides.get_ref().iter().any(Vec::is_empty) {
+            let message = "`sides` needs at least two sides, and none may be empty";
+            return Err(error(sides.span(), message)
+                .with_label(r#"expected lists of names, such as [["n0"], ["n1", "n2"]]"#)
+                .with_help(r#"use targets = ["n0"] to separate nodes from all others"#));
+        }
+        Ok(Place::Sides(sides))
+    } else if let Some(deaf) = selector.deaf {
+        Ok(Place::Deaf(deaf.into_inner()))
+    } else if selector.from.is_some() || selector.to.is_some() {
+        Ok(Place::FromTo(selector.from, selector.to))
+    } else {
+        Ok(Place::Anywhere)
+    }
+}
+
+fn random(table: RandomTable) -> Result<RandomFaults, Diagnostic> {
+    let mut random = RandomFaults::new("random", random_kinds(&table.kinds)?);
+    random.span = Some(table.kinds.span());
+    if let Some(interval) = &table.interval {
+        random.interval = positive(interval, "interval")?;
+    }
+    random.at = table.at.unwrap_or_default().0;
+    if let Some(until) = &table.until {
+        if until.get_ref().0 <= random.at {
+            return Err(error(until.span(), "`until` must be later than `at`"));
+        }
+        random.until = Some(until.get_ref().0);
+    }
+    if let Some(targets) = &table.targets {
+        random.targets = Some(random_targets(targets, &random.kinds)?);
+    }
+    for effect in random_effects(table) {
+        let kind = effect.get_ref().kind();
+        if !random.kinds.contains(&kind) {
+            let message = format!("`{kind}` is set, but is not listed in `kinds`");
+            return Err(error(effect.span(), message)
+                .with_help(format!("add \"{kind}\" to `kinds`, or remove `{kind}`")));
+        }
+        random.effects.push(effect.into_inner());
+    }
+    Ok(random)
+}
+
+fn random_kinds(listed: &Spanned<OneOrMany<FaultKind>>) -> Result<Vec<FaultKind>, Diagnostic> {
+    let mut kinds = Vec::new();
+    for element in listed.to_list() {
+        let kind = *element.get_ref();
+        if kinds.contains(&kind) {
+            return Err(error(element.span(), format!("duplicate kind `{kind}`")));
+        }
+        kinds.push(kind);
+    }
+    if kinds.is_empty() {
+        return Err(error(listed.span(), "`kinds` is empty")
+            .with_label(r#"expected at least one kind, such as "partition""#));
+    }
+    Ok(kinds)
+}
+
+fn random_targets(
+    targets: &Spanned<OneOrMany<Word>>,
+    kinds: &[FaultKind],
+) -> Result<Vec<Word>, Diagnostic> {
+    let words = targets.to_list().into_iter().map(Spanned::into_inner);
+    let words: Vec<Word> = words.collect();
+    for &kind in kinds {
+        if !words.iter().any(|word| word.suits(kind)) {
+            let valid = Word::ALL.into_iter().filter(|word| word.suits(kind));
+            let message = format!("none of these targets is valid for `{kind}`");
+            return Err(error(targets.span(), message)
+                .with_label(format!("expected {}", either(valid.map(Word::name), "`"))));
         }
     }
+    Ok(words)
+}
 
-    /// Where it acts: one of the forms that the table knows.
-    fn place(&mut self, table: &KnownTable, keys: &[TableKey]) -> Option<Place> {
-        let known = |key: &str| keys.iter().any(|known| known.name == key);
-        let said = |key: &'static str| known(key).then(|| table.get(key)).flatten();
-        let places = spec::PLACES.iter().map(|key| key.name);
-        let forms: Vec<&str> = places.filter(|key| said(key).is_some()).collect();
-        let both_ends = forms == ["from", "to"];
-        if forms.len() > 1 && !both_ends {
-            let span = forms
-                .iter()
-                .filter_map(|key| table.key_span(key))
-                .max_by_key(|s| s.start);
-            let title = format!(
-                "{} both say where",
-                either(forms.iter().copied(), "`").replace(" or ", " and ")
-            );
-            let label = "expected one of them";
-            self.toml.wrong(Mistake::maybe_at(span, title).label(label));
-            return None;
-        }
-        match forms.first().copied() {
-            None => Some(Place::Anywhere),
-            Some("targets") => self.names(said("targets")?, "targets").map(Place::Targets),
-            Some("between") => self.between(said("between")?),
-            Some("sides") => self.sides(said("sides")?),
-            Some("deaf") => self.deaf(said("deaf")?),
-            Some(_) => {
-                let mut end = |key: &'static str| said(key).map(|value| self.names(value, key));
-                let (from, to) = (end("from"), end("to"));
-                Some(Place::FromTo(
-                    from.map_or(Some(None), |n| n.map(Some))?,
-                    to.map_or(Some(None), |n| n.map(Some))?,
-                ))
-            }
-        }
+/// Returns the effects whose parameters `[random]` overrides.
+fn random_effects(table: RandomTable) -> impl Iterator<Item = Spanned<FaultEffect>> {
+    fn link<T>(
+        value: Option<Spanned<T>>,
+        fault: impl FnOnce(T) -> LinkFault,
+    ) -> Option<Spanned<FaultEffect>> {
+        Some(value?.map(fault).map(FaultEffect::Link))
     }
-
-    fn between(&mut self, value: &Item) -> Option<Place> {
-        let list = self.list(value, "between", Value::Pair, false)?;
-        let [a, b] = list else {
-            let title = format!("`between` has two ends, not {}", list.len());
-            let label = r#"expected these and those, such as ["n0", ["n1", "n2"]]"#;
-            self.toml
-                .wrong(Mistake::at(value.span(), title).label(label));
-            return None;
-        };
-        let (a, b) = (self.names(a, "between"), self.names(b, "between"));
-        Some(Place::Between(a?, b?))
-    }
-
-    fn sides(&mut self, value: &Item) -> Option<Place> {
-        let list = self.list(value, "sides", Value::Sides, false)?;
-        if list.len() < 2 {
-            let title = "`sides` needs two sides or more";
-            let label = r#"expected lists such as [["n0"], ["n1", "n2"]]"#;
-            let help = r#"targets = ["n0"] sets them against all other nodes"#;
-            self.toml
-                .wrong(Mistake::at(value.span(), title).label(label).help(help));
-            return None;
-        }
-        let sides: Vec<_> = list
-            .iter()
-            .map(|side| self.names_list(side, "sides"))
-            .collect();
-        sides.into_iter().collect::<Option<_>>().map(Place::Sides)
-    }
-
-    fn deaf(&mut self, value: &Item) -> Option<Place> {
-        let DeValue::Table(table) = value.get_ref() else {
-            let mistake = Mistake::at(value.span(), "`deaf` is a table").label(
-                r#"expected for each receiver whom it does not hear, such as { n0 = ["n1"] }"#,
-            );
-            self.toml.wrong(mistake);
-            return None;
-        };
-        let mut deaf = Vec::new();
-        for (name, senders) in table.iter() {
-            let name = Spanned::new(name.span(), name.get_ref().to_string());
-            deaf.push((name, self.names(senders, "deaf")?));
-        }
-        Some(Place::Deaf(deaf))
-    }
-
-    /// Cuts must say what they separate.
-    fn placed(&mut self, kind: &Spanned<FaultKind>, place: Place) -> Option<Place> {
-        let (title, label, help) = match (*kind.get_ref(), &place) {
-            (FaultKind::Partition, Place::Anywhere) => (
-                "a partition does not say whom it separates",
-                "expected `targets`, `sides`, `between` or `deaf`",
-                r#"add targets = "majority", or sides = [["n0"], ["n1", "n2"]]"#,
-            ),
-            (FaultKind::OneWay, Place::Anywhere) => (
-                "a one-way cut does not say which way",
-                "expected `from` or `to`, or both",
-                r#"add from = "one": what one node says is not heard"#,
-            ),
-            (kind, Place::Anywhere) if kind.on_processes() => return None,
-            _ => return Some(place),
-        };
-        self.toml
-            .wrong(Mistake::at(kind.span(), title).label(label).help(help));
-        None
-    }
-
-    fn names_differ(&mut self, faults: &[FaultEntry]) {
-        let mut seen = FxHashSet::default();
-        for name in faults.iter().filter_map(|fault| fault.name.as_ref()) {
-            if !seen.insert(name.get_ref()) {
-                let title = format!("two faults are called {:?}", name.get_ref());
-                self.toml
-                    .wrong(Mistake::at(name.span(), title).label("expected a name of its own"));
-            }
-        }
-    }
+    let clock = table.clock.map(|clock| clock.map(Into::into));
+    let effects = [
+        link(table.loss, |loss| LinkFault::Loss(loss.0)),
+        link(table.duplicate, |rate| LinkFault::Duplicate(rate.0)),
+        link(table.reorder, LinkFault::from),
+        link(table.latency, LinkFault::Latency),
+        link(table.slow, LinkFault::Delay),
+        link(table.bandwidth, |rate| LinkFault::Bandwidth(rate.0)),
+        clock.map(|clock| clock.map(FaultEffect::Process)),
+    ];
+    effects.into_iter().flatten()
 }

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_protocol::text::mistake::{Mistake, Mistakes};
-use swelkie_protocol::text::toml::Spanned;
+use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
-use super::file::{FaultEntry, File, NameList, Place};
+use super::file::{FaultEntry, File, Place};
+use super::format::{NameList, Spanned};
 use super::kinds::{FaultEffect, FaultKind};
 use super::places::between_nodes;
 use super::{
@@ -29,12 +29,12 @@ pub(super) const MOST_FAULTS: usize = 100_000;
 /// Makes a plan of a file: the same for the same file, nodes and seed.
 ///
 /// # Errors
-/// Names that nobody has, sides that overlap, and the like: all of them.
-pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, Mistakes> {
+/// Returns the first error that depends on the cluster, such as an unknown name or overlapping sides.
+pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, Diagnostic> {
     let seed = seed.child("faults");
-    let mut resolver = Resolver::new(cluster);
-    resolver.groups(file);
-    let network = resolver.network(file, seed.child("network"));
+    let mut resolver = Resolver::new(&file.source, cluster);
+    resolver.groups(file)?;
+    let network = resolver.network(file, seed.child("network"))?;
     let mut faults = Vec::new();
     let mut names: FxHashSet<String> = FxHashSet::default();
     names.extend(
@@ -52,7 +52,7 @@ pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, 
                 &mut names,
             ),
         };
-        resolver.entry(entry, &name, seed.child(&name), &mut names, &mut faults);
+        resolver.entry(entry, &name, seed.child(&name), &mut names, &mut faults)?;
     }
     for section in &file.random {
         random::expand(
@@ -65,17 +65,13 @@ pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, 
         );
     }
     if faults.len() > MOST_FAULTS {
-        let title = format!(
-            "this makes {} faults; {MOST_FAULTS} is the most",
-            faults.len()
-        );
-        resolver.wrong(
-            Mistake::maybe_at(None, title).help("is a unit of `every` or `interval` too small?"),
-        );
+        let message = format!("the schedule has more than {MOST_FAULTS} faults");
+        return Err(Diagnostic::error(message).with_help("check the unit of `every` or `interval`"));
     }
     // Stable: faults of the same moment begin in the order of the file.
     faults.sort_by_key(|fault| fault.at);
-    let warnings = file.source.judge(resolver.mistakes)?;
+    let mut warnings = resolver.warnings;
+    warnings.sort_by_key(|warning| warning.span().map(|span| span.start));
     Ok(Plan {
         schedule: Schedule { faults },
         network,
@@ -96,47 +92,46 @@ pub(super) fn fresh(prefix: &str, number: &mut usize, names: &mut FxHashSet<Stri
 
 /// Looks names up and draws what words mean; `names.rs` and `places.rs` have the rest of it.
 pub(super) struct Resolver<'a> {
+    pub(super) source: &'a Source,
     pub(super) cluster: &'a Participants,
     pub(super) groups: BTreeMap<String, EndpointSet>,
-    mistakes: Vec<Mistake>,
+    warnings: Vec<Diagnostic>,
 }
 
 impl<'a> Resolver<'a> {
-    fn new(cluster: &'a Participants) -> Resolver<'a> {
+    fn new(source: &'a Source, cluster: &'a Participants) -> Resolver<'a> {
         Resolver {
+            source,
             cluster,
             groups: BTreeMap::new(),
-            mistakes: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 
-    pub(super) fn wrong(&mut self, mistake: Mistake) {
-        self.mistakes.push(mistake);
+    pub(super) fn warn(&mut self, warning: Diagnostic) {
+        self.warnings.push(warning);
     }
 
     pub(super) fn empty(&self) -> EndpointSet {
         EndpointSet::empty(self.cluster.layout())
     }
 
-    fn groups(&mut self, file: &File) {
+    fn groups(&mut self, file: &File) -> Result<(), Diagnostic> {
         let mut groups = BTreeMap::new();
         for group in &file.groups {
             let name = group.name.get_ref();
             if self.cluster.find(name).is_some() {
-                let title = format!("the group `{name}` is called like a node or a service");
-                self.wrong(
-                    Mistake::at(group.name.span(), title).label("expected a name of its own"),
-                );
+                let message = format!("group `{name}` has the name of a node or a service");
+                return Err(self.source.error(group.name.span(), message));
             }
-            // Groups of groups are not looked up: `self.groups` is still empty.
-            // A group with a mistake is known all the same: one message is enough.
-            let set = self.list(&group.members).unwrap_or_else(|| self.empty());
-            groups.insert(name.clone(), set);
+            // Groups cannot contain groups: `self.groups` is still empty.
+            groups.insert(name.clone(), self.list(&group.members)?);
         }
         self.groups = groups;
+        Ok(())
     }
 
-    fn network(&mut self, file: &File, seed: Seed) -> NetworkPlan {
+    fn network(&mut self, file: &File, seed: Seed) -> Result<NetworkPlan, Diagnostic> {
         let mut standing = Vec::new();
         let mut stand = |links: Links, fault: &LinkFault| {
             standing.push(PermanentFault {
@@ -149,15 +144,11 @@ impl<'a> Resolver<'a> {
         for fault in &file.network.everywhere {
             stand(everywhere.clone(), fault);
         }
-        let mut found = Vec::new();
         for (number, link) in file.network.links.iter().enumerate() {
             let mut rng = seed.fork(&format!("link-{}", number + 1));
-            let links = self.links(None, &link.place, &mut rng);
-            found.extend(links.map(|links| (links, &link.faults, link.span.clone())));
-        }
-        for (links, faults, span) in found {
-            self.warn_if_nowhere(&links, span);
-            for fault in faults {
+            let links = self.links(None, &link.place, &mut rng)?;
+            self.warn_if_nowhere(&links, link.span.clone());
+            for fault in &link.faults {
                 standing.push(PermanentFault {
                     summary: describe::link_fault(fault, &links, self.cluster),
                     links: links.clone(),
@@ -165,11 +156,11 @@ impl<'a> Resolver<'a> {
                 });
             }
         }
-        NetworkPlan {
+        Ok(NetworkPlan {
             latency: file.network.latency,
             client_latency: file.network.client_latency,
             standing,
-        }
+        })
     }
 
     /// One `[[fault]]`, as often as `every` says.
@@ -180,12 +171,12 @@ impl<'a> Resolver<'a> {
         seed: Seed,
         names: &mut FxHashSet<String>,
         faults: &mut Vec<Fault>,
-    ) {
+    ) -> Result<(), Diagnostic> {
         let first = *entry.at.get_ref();
-        let count = self.occurrences(entry, name);
+        let count = self.occurrences(entry, name)?;
         if count == 0 {
             // What it says is checked all the same.
-            self.action(entry, &mut seed.fork("1"));
+            self.action(entry, &mut seed.fork("1"))?;
         }
         let every = entry
             .every
@@ -193,13 +184,12 @@ impl<'a> Resolver<'a> {
             .map_or(Duration::ZERO, |e| *e.get_ref());
         let mut suffix = 0;
         for number in 0..count {
-            let before = self.mistakes.len();
-            let action = self.action(entry, &mut seed.fork(&(number + 1).to_string()));
+            let before = self.warnings.len();
+            let action = self.action(entry, &mut seed.fork(&(number + 1).to_string()))?;
             if number > 0 {
-                // The same words are wrong in the same way each time: once is enough.
-                self.mistakes.truncate(before);
+                // Only the first occurrence reports warnings; later ones would repeat them.
+                self.warnings.truncate(before);
             }
-            let Some(action) = action else { return };
             faults.push(Fault {
                 name: match entry.every {
                     Some(_) => fresh(&format!("{name}."), &mut suffix, names),
@@ -212,10 +202,11 @@ impl<'a> Resolver<'a> {
                 action,
             });
         }
+        Ok(())
     }
 
     /// How often a fault begins before the time limit.
-    fn occurrences(&mut self, entry: &FaultEntry, name: &str) -> u32 {
+    fn occurrences(&mut self, entry: &FaultEntry, name: &str) -> Result<u32, Diagnostic> {
         let limit = self.cluster.time_limit;
         let Some(left) = limit
             .checked_sub(*entry.at.get_ref())
@@ -223,29 +214,35 @@ impl<'a> Resolver<'a> {
         else {
             let title = format!("`{name}` would begin when operations have ended");
             let label = format!("the time limit is {}", exact_duration(limit));
-            let mistake = Mistake::at(entry.at.span(), title).label(label);
-            self.wrong(mistake.warning().help("this fault is left out"));
-            return 0;
+            let warning = self.source.warning(entry.at.span(), title);
+            self.warn(
+                warning
+                    .with_label(label)
+                    .with_help("this fault is left out"),
+            );
+            return Ok(0);
         };
-        let Some(every) = &entry.every else { return 1 };
+        let Some(every) = &entry.every else {
+            return Ok(1);
+        };
         let wanted = left.as_nanos().div_ceil(every.get_ref().as_nanos().max(1));
         if wanted > MOST_FAULTS as u128 {
-            let title = format!("`every` makes {wanted} faults; {MOST_FAULTS} is the most");
-            self.wrong(Mistake::at(every.span(), title).label("expected a longer time"));
-            return 0;
+            let message = format!("`every` generates {wanted} faults; the limit is {MOST_FAULTS}");
+            let error = self.source.error(every.span(), message);
+            return Err(error.with_label("expected a longer duration"));
         }
-        wanted as u32
+        Ok(wanted as u32)
     }
 
-    fn action(&mut self, entry: &FaultEntry, rng: &mut Rng) -> Option<Action> {
+    fn action(&mut self, entry: &FaultEntry, rng: &mut Rng) -> Result<Action, Diagnostic> {
         let kind = *entry.kind.get_ref();
-        Some(match (&entry.effect, &entry.place) {
+        Ok(match (&entry.effect, &entry.place) {
             (FaultEffect::Process(fault), Place::Targets(names)) => Action::Process {
                 nodes: self.nodes(kind, names, rng)?,
                 fault: *fault,
                 forever: entry.forever,
             },
-            (FaultEffect::Process(_), _) => return None,
+            (FaultEffect::Process(_), _) => unreachable!("`parse` requires `targets`"),
             (FaultEffect::Link(fault), place) => {
                 let links = self.links(Some(kind), place, rng)?;
                 self.warn_if_nowhere(&links, entry.kind.span());
@@ -257,11 +254,11 @@ impl<'a> Resolver<'a> {
         })
     }
 
-    fn warn_if_nowhere(&mut self, links: &Links, span: std::ops::Range<usize>) {
+    fn warn_if_nowhere(&mut self, links: &Links, span: Span) {
         if !acts(links, self.cluster) {
             let title = "this acts on no link";
             let label = "there is nobody at one of its ends";
-            self.wrong(Mistake::at(span, title).label(label).warning());
+            self.warn(self.source.warning(span, title).with_label(label));
         }
     }
 
@@ -271,7 +268,7 @@ impl<'a> Resolver<'a> {
         kind: FaultKind,
         names: &Spanned<NameList>,
         rng: &mut Rng,
-    ) -> Option<Vec<usize>> {
+    ) -> Result<Vec<usize>, Diagnostic> {
         let set = self.set(Some(kind), names, rng)?;
         let ends = self.cluster.layout();
         let ends = ends.nodes + ends.services;
@@ -289,8 +286,7 @@ impl<'a> Resolver<'a> {
         if let Some(stranger) = stranger {
             let label = format!("expected nodes: {}", self.known_nodes());
             let title = format!("{stranger}: {kind} acts on nodes");
-            self.wrong(Mistake::at(names.span(), title).label(label));
-            return None;
+            return Err(self.source.error(names.span(), title).with_label(label));
         }
         if nodes.is_empty() {
             let title = format!("this {kind} hits no node");
@@ -298,9 +294,9 @@ impl<'a> Resolver<'a> {
                 NameList::One(word) => format!("{word} of {} is none", self.cluster.nodes.len()),
                 NameList::List(_) => "the list is empty".to_owned(),
             };
-            self.wrong(Mistake::at(names.span(), title).label(label).warning());
+            self.warn(self.source.warning(names.span(), title).with_label(label));
         }
-        Some(nodes)
+        Ok(nodes)
     }
 }
 

@@ -1,141 +1,53 @@
-//! The JSON Schema of the schedule file, for editors. Made from the same
-//! vocabulary that the reader uses.
+//! The JSON Schema of a schedule file, for editors.
+//!
+//! The schema is derived from the types in `format.rs`. The transforms in this module add the rules
+//! that those types do not express.
 
-use serde_json::{Map, Value as Json, json};
+use schemars::{Schema, schema_for};
+use serde_json::{Map, Value, json};
 
 use super::file::Word;
+use super::format::Document;
 use super::kinds::FaultKind;
-use super::spec::{self, TableKey, Value};
-use crate::LatencyShape;
+use super::names::SETS;
 
-/// The JSON Schema (2020-12) of a schedule file.
+/// Returns the JSON Schema (draft 2020-12) of a schedule file.
 #[must_use]
-pub fn schema() -> Json {
-    let faults: Vec<Json> = FaultKind::ALL.into_iter().map(fault).collect();
-    let mut root = table(spec::FILE);
-    let mut about = json!({
-        "$schema": "https://json-schema.org/draft/2020-12/schema",
-        "title": "Swelkie fault schedule",
-        "description": "What goes wrong in a run, where, from when to when. Quantities are texts with a unit.",
-        "$defs": definitions(faults),
-    });
-    merge(&mut about, root.take());
-    about
+pub fn schema() -> Value {
+    schema_for!(Document).to_value()
 }
 
-fn merge(into: &mut Json, from: Json) {
-    if let (Json::Object(into), Json::Object(from)) = (into, from) {
-        into.extend(from);
-    }
-}
-
-fn table(keys: &[TableKey]) -> Json {
-    let properties: Map<String, Json> = keys
-        .iter()
-        .map(|key| {
-            let mut value = value(key.value);
-            merge(&mut value, json!({ "description": key.doc }));
-            (key.name.to_owned(), value)
+/// Adds the keys that each kind of fault requires or forbids to the schema of `[[fault]]`.
+pub(super) fn add_rules_per_kind(schema: &mut Schema) {
+    let properties = schema.get("properties").and_then(Value::as_object);
+    let properties = properties.expect("the schema of a struct has properties");
+    let rules = FaultKind::ALL.map(|kind| {
+        let forbidden: Map<String, Value> = properties
+            .keys()
+            .filter(|key| !kind.accepts_key(key))
+            .map(|key| (key.clone(), json!(false)))
+            .collect();
+        let mut rule = json!({ "properties": forbidden, "required": kind.required_keys() });
+        if kind.requires_selector() {
+            let selectors = kind.selector_keys().iter();
+            rule["anyOf"] = selectors.map(|key| json!({ "required": [key] })).collect();
+        }
+        json!({
+            "if": { "properties": { "kind": { "const": kind } }, "required": ["kind"] },
+            "then": rule,
         })
-        .collect();
-    let required: Vec<&str> = keys
-        .iter()
-        .filter(|key| key.required)
-        .map(|key| key.name)
-        .collect();
-    let mut table = json!({
-        "type": "object",
-        "properties": properties,
-        "additionalProperties": false,
     });
-    if !required.is_empty() {
-        merge(&mut table, json!({ "required": required }));
-    }
-    table
+    schema.insert("allOf".to_owned(), json!(rules));
 }
 
-fn fault(kind: FaultKind) -> Json {
-    let mut fault = table(&spec::fault_keys(kind));
-    fault["properties"]["kind"] = json!({ "const": kind.name(), "description": kind.doc() });
-    fault["title"] = json!(kind.name());
-    match kind {
-        FaultKind::Partition => {
-            fault["anyOf"] = one_of_these(&["targets", "sides", "between", "deaf"])
-        }
-        FaultKind::OneWay => fault["anyOf"] = one_of_these(&["from", "to"]),
-        _ => {}
-    }
-    fault
+/// Offers the keywords that can be used in place of names as completions.
+pub(super) fn suggest_keywords(schema: &mut Schema) {
+    let keywords = Word::ALL.map(Word::name).into_iter().chain(SETS);
+    schema.insert("examples".to_owned(), keywords.collect());
 }
 
-fn one_of_these(keys: &[&str]) -> Json {
-    keys.iter()
-        .map(|key| json!({ "required": [key] }))
-        .collect()
-}
-
-fn refer(name: &str) -> Json {
-    json!({ "$ref": format!("#/$defs/{name}") })
-}
-
-/// What may stand behind a key.
-fn value(what: Value) -> Json {
-    match what {
-        Value::Duration => refer("duration"),
-        Value::Probability => refer("probability"),
-        Value::Rate => refer("rate"),
-        Value::Latency => refer("latency"),
-        Value::Setting(kind) => match kind.keys() {
-            [key] => value(key.value),
-            keys => table(keys),
-        },
-        Value::Names => refer("names"),
-        Value::List => refer("list"),
-        Value::Pair => {
-            json!({ "type": "array", "items": refer("names"), "minItems": 2, "maxItems": 2 })
-        }
-        Value::Sides => json!({ "type": "array", "items": refer("list"), "minItems": 2 }),
-        Value::Deaf => json!({ "type": "object", "additionalProperties": refer("names") }),
-        Value::Flag => json!({ "type": "boolean" }),
-        Value::Text => json!({ "type": "string", "minLength": 1 }),
-        Value::Kind => json!({ "enum": FaultKind::ALL.map(FaultKind::name) }),
-        Value::Kinds => several(&FaultKind::ALL.map(FaultKind::name)),
-        Value::Words => several(&Word::ALL.map(Word::name)),
-        Value::Links => json!({ "type": "array", "items": refer("link") }),
-        Value::Network => refer("network"),
-        Value::Groups => json!({ "type": "object", "additionalProperties": refer("list") }),
-        Value::Faults => json!({ "type": "array", "items": refer("fault") }),
-        Value::Random => refer("random"),
-    }
-}
-
-/// One of the words, or a list of them.
-fn several(words: &[&str]) -> Json {
-    let list =
-        json!({ "type": "array", "items": { "enum": words }, "minItems": 1, "uniqueItems": true });
-    json!({ "anyOf": [{ "enum": words }, list] })
-}
-
-fn definitions(faults: Vec<Json>) -> Json {
-    let text = |pattern: &str, examples: &[&str]| json!({ "type": "string", "pattern": pattern, "examples": examples });
-    let number = r"(\d+(\.\d+)?|\.\d+)";
-    let unit = r"(h|m|s|ms|us|µs|μs|ns)";
-    let shapes = LatencyShape::NAMES.join("|");
-    let latency = format!(
-        r"^\s*({number}{unit})+(\s+({shapes})(\s+(sd=({number}{unit})+|alpha={number}))*)?\s*$"
-    );
-    let mut words = Word::ALL.map(Word::name).to_vec();
-    words.extend(spec::SETS);
-    json!({
-        "duration": text(&format!(r"^\s*({number}\s*{unit}\s*)+$"), &["250ms", "5s", "1m30s"]),
-        "probability": text(&format!(r"^\s*{number}\s*%\s*$"), &["25%", "0.1%"]),
-        "rate": text(&format!(r"^\s*{number}\s*([kKMG]?B|[KMG]iB|[kMG]?bit)/s\s*$"), &["1MB/s", "64KiB/s", "10Mbit/s"]),
-        "latency": text(&latency, &["100ms", "100ms exponential", "100ms normal sd=20ms", "50ms pareto alpha=2.5"]),
-        "list": { "type": "array", "items": { "type": "string" } },
-        "names": { "anyOf": [{ "type": "string", "examples": words }, refer("list")] },
-        "network": table(&spec::network_keys()),
-        "link": table(&spec::link_keys()),
-        "random": table(&spec::random_keys()),
-        "fault": { "oneOf": faults },
-    })
+/// Rejects an empty array and an array with duplicates.
+pub(super) fn require_unique_items(schema: &mut Schema) {
+    schema.insert("minItems".to_owned(), json!(1));
+    schema.insert("uniqueItems".to_owned(), json!(true));
 }

@@ -1,16 +1,20 @@
-//! Writes a schedule as a file that runs it again: targets resolved, times planned,
-//! nothing left to chance. What happened stands beside it as comments.
+//! Writes a resolved schedule as a file that replays it, with each fault's outcome as a comment.
+//!
+//! serde cannot emit comments, so each table is serialized as a document of its own and the
+//! documents are concatenated.
 
-use std::fmt::Write as _;
-
-use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
 use super::describe::members;
-use super::kinds::{FaultEffect, FaultKind};
+use super::format::{
+    Document, FaultTable, LinkTable, NameList, NetworkTable, ReorderTable, Selector,
+    SendersByReceiver, Sides, Spanned,
+};
+use super::kinds::{FaultEffect, FaultKind, ProcessFault};
+use super::names::SETS;
 use super::places::between_nodes;
-use super::spec::{SETS, network_settings};
 use super::{Action, Fault, NetworkPlan, Participants, PermanentFault, Schedule, sides_of};
-use crate::{Endpoint, EndpointSet, Latency, LinkFault, Links};
+use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
 /// Writes the schedule and the network. `header` is said first, as a comment: the
 /// workload, the seed, the command. `outcome` is what came of a fault, by its number
@@ -29,8 +33,19 @@ pub fn to_toml(
 ) -> String {
     let mut text = String::new();
     comment(&mut text, header);
-    let writer = ScheduleWriter { cluster };
-    writer.network(&mut text, network);
+    let (table, links) = network_table(network, cluster);
+    if table != NetworkTable::default() {
+        text.push('\n');
+        text += &serialize_network(table);
+    }
+    for permanent in links {
+        text.push('\n');
+        comment(&mut text, &permanent.summary);
+        text += &serialize_network(NetworkTable {
+            link: vec![link_table(permanent, cluster).into()],
+            ..NetworkTable::default()
+        });
+    }
     if schedule.faults.is_empty() {
         text += "\n# no faults\n";
     }
@@ -40,7 +55,10 @@ pub fn to_toml(
         if let Some(outcome) = outcome(number) {
             comment(&mut text, &outcome);
         }
-        writer.fault(&mut text, fault);
+        text += &serialize(&Document {
+            fault: vec![fault_table(fault, cluster)],
+            ..Document::default()
+        });
     }
     text
 }
@@ -63,205 +81,184 @@ fn comment(text: &mut String, lines: &str) {
     }
 }
 
-fn line(text: &mut String, key: &str, value: &str) {
-    text.push_str(key);
-    text.push_str(" = ");
-    text.push_str(value);
-    text.push('\n');
+fn serialize(document: &Document) -> String {
+    toml::to_string(document).expect("a schedule contains only types that TOML supports")
 }
 
-struct ScheduleWriter<'a> {
-    cluster: &'a Participants,
+fn serialize_network(table: NetworkTable) -> String {
+    serialize(&Document {
+        network: Some(table),
+        ..Document::default()
+    })
 }
 
-impl ScheduleWriter<'_> {
-    fn network(&self, text: &mut String, network: &NetworkPlan) {
-        let everywhere = between_nodes(self.cluster);
-        // Its keys are read in the order of the kinds: what stands first and in that order
-        // can be keys of [network], the rest are links.
-        let mut last = FaultKind::Partition;
-        let keys = network.standing.iter().take_while(|standing| {
-            let kind = FaultEffect::Link(standing.fault.clone()).told().0;
-            let fits = standing.links == everywhere
-                && kind > last
-                && network_settings().any(|known| known == kind);
-            last = kind;
-            fits
-        });
-        let keys = keys.count();
-        let (keys, links) = network.standing.split_at(keys);
-        if network.latency.is_none()
-            && network.client_latency.is_none()
-            && keys.is_empty()
-            && links.is_empty()
-        {
-            return;
+/// Returns the `[network]` table, and the remaining faults, which need a `[[network.link]]` each.
+fn network_table<'a>(
+    network: &'a NetworkPlan,
+    cluster: &Participants,
+) -> (NetworkTable, &'a [PermanentFault]) {
+    let mut table = NetworkTable {
+        latency: network.latency,
+        client_latency: network.client_latency,
+        ..NetworkTable::default()
+    };
+    let everywhere = between_nodes(cluster);
+    // The keys of `[network]` are applied first, in the order of their kinds. To preserve the order
+    // of the faults, only a prefix that is sorted by kind can use those keys.
+    let mut previous = None;
+    let mut remaining = network.standing.as_slice();
+    while let [permanent, rest @ ..] = remaining {
+        let kind = Some(FaultEffect::Link(permanent.fault.clone()).kind());
+        if permanent.links != everywhere || kind <= previous {
+            break;
         }
-        text.push_str("\n[network]\n");
-        for (key, value) in [
-            ("latency", network.latency),
-            ("client-latency", network.client_latency),
-        ] {
-            if let Some(value) = value {
-                line(text, key, &latency(&value));
+        match permanent.fault {
+            LinkFault::Loss(probability) => table.loss = Some(Percentage(probability)),
+            LinkFault::Duplicate(probability) => table.duplicate = Some(Percentage(probability)),
+            LinkFault::Reorder { probability, delay } => {
+                let probability = Percentage(probability);
+                table.reorder = Some(ReorderTable { probability, delay });
             }
+            LinkFault::Bandwidth(rate) => table.bandwidth = Some(ByteRate(rate)),
+            _ => break,
         }
-        for standing in keys {
-            setting(text, &standing.fault);
-        }
-        for standing in links {
-            self.link(text, standing, &everywhere);
-        }
+        previous = kind;
+        remaining = rest;
     }
-
-    fn link(&self, text: &mut String, standing: &PermanentFault, everywhere: &Links) {
-        text.push('\n');
-        comment(text, &standing.summary);
-        text.push_str("[[network.link]]\n");
-        setting(text, &standing.fault);
-        if standing.links != *everywhere {
-            self.place(text, &standing.links, None, "network.link");
-        }
-    }
-
-    fn fault(&self, text: &mut String, fault: &Fault) {
-        text.push_str("[[fault]]\n");
-        line(text, "name", &quoted(&fault.name));
-        line(text, "kind", &quoted(kind(&fault.action)));
-        line(text, "at", &quoted(&exact_duration(fault.at)));
-        if let Some(lasts) = fault.lasts {
-            line(text, "for", &quoted(&exact_duration(lasts)));
-        }
-        for (key, value) in fault.action.effect().told().1 {
-            line(text, key, &quoted(&value));
-        }
-        match &fault.action {
-            Action::Link { links, fault } => {
-                let anywhere = between_nodes(self.cluster);
-                if *links != anywhere || *fault == LinkFault::Cut {
-                    self.place(text, links, Some(fault), "fault");
-                }
-            }
-            Action::Process { nodes, forever, .. } => {
-                line(text, "targets", &self.nodes(nodes));
-                if *forever {
-                    line(text, "forever", "true");
-                }
-            }
-        }
-    }
-
-    /// Where, in the form that is read back as the same links.
-    fn place(&self, text: &mut String, links: &Links, fault: Option<&LinkFault>, table: &str) {
-        let separates = matches!(fault, Some(LinkFault::Cut | LinkFault::Hold));
-        match links {
-            Links::Between { from, to } => {
-                line(text, "from", &self.set(from));
-                line(text, "to", &self.set(to));
-            }
-            Links::Both(a, b) if !separates && *b == EndpointSet::nodes(self.cluster.layout()) => {
-                line(text, "targets", &self.set(a));
-            }
-            Links::Both(a, b)
-            | Links::Touching {
-                these: a,
-                others: b,
-            } => {
-                line(
-                    text,
-                    "between",
-                    &format!("[{}, {}]", self.set(a), self.set(b)),
-                );
-            }
-            Links::Sides(sides) => {
-                let sides = sides_of(sides);
-                let mut lists: Vec<String> = sides.iter().map(|side| self.nodes(side)).collect();
-                match lists.len() {
-                    0 | 1 => {
-                        // One side alone separates nobody.
-                        lists.resize(2, "[]".to_owned());
-                        line(text, "between", &format!("[{}]", lists.join(", ")));
-                    }
-                    _ => line(text, "sides", &format!("[{}]", lists.join(", "))),
-                }
-            }
-            Links::Deaf(senders) => {
-                let _ = writeln!(text, "[{table}.deaf]");
-                for (end, set) in senders.iter().enumerate() {
-                    if *set != EndpointSet::empty(self.cluster.layout()) {
-                        line(text, &key(self.cluster.name(end)), &self.set(set));
-                    }
-                }
-            }
-        }
-    }
-
-    fn nodes(&self, ends: &[usize]) -> String {
-        list(ends.iter().map(|&end| self.cluster.name(end)))
-    }
-
-    /// A set of endpoints; all nodes are "nodes", unless somebody is called so.
-    fn set(&self, set: &EndpointSet) -> String {
-        let nodes = self.cluster.nodes.len();
-        let all = nodes > 1 && (0..nodes).all(|node| set.contains(Endpoint(node as u32)));
-        let names = members(set, self.cluster);
-        if !all || SETS.iter().any(|word| self.cluster.find(word).is_some()) {
-            return list(names.into_iter());
-        }
-        match &names[nodes..] {
-            [] => quoted("nodes"),
-            others => list(std::iter::once("nodes").chain(others.iter().copied())),
-        }
-    }
+    (table, remaining)
 }
 
-/// The file's word for an action.
-fn kind(action: &Action) -> &'static str {
-    match action {
+fn link_table(permanent: &PermanentFault, cluster: &Participants) -> LinkTable {
+    let mut table = LinkTable::new(selector(&permanent.links, &permanent.fault, cluster));
+    match permanent.fault {
+        LinkFault::Loss(probability) => table.loss = Some(Percentage(probability)),
+        LinkFault::Duplicate(probability) => table.duplicate = Some(Percentage(probability)),
+        LinkFault::Reorder { probability, delay } => {
+            let probability = Percentage(probability);
+            table.reorder = Some(ReorderTable { probability, delay });
+        }
+        LinkFault::Latency(latency) => table.latency = Some(latency),
+        LinkFault::Delay(delay) => table.slow = Some(delay),
+        LinkFault::Bandwidth(rate) => table.bandwidth = Some(ByteRate(rate)),
+        LinkFault::Cut | LinkFault::Hold => unreachable!("partitions and holds are not permanent"),
+    }
+    table
+}
+
+fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
+    let effect = fault.action.effect();
+    let kind = match &fault.action {
         Action::Link {
             links: Links::Between { .. },
             fault: LinkFault::Cut,
-        } => FaultKind::OneWay.name(),
-        action => action.effect().told().0.name(),
-    }
-}
-
-/// A property of links in `[network]` and `[[network.link]]`: how much, under the kind's name.
-fn setting(text: &mut String, fault: &LinkFault) {
-    let (kind, values) = FaultEffect::Link(fault.clone()).told();
-    let value = match &values[..] {
-        [(_, value)] => quoted(value),
-        values => {
-            let values = values.iter();
-            let values = values.map(|(key, value)| format!("{key} = {}", quoted(value)));
-            format!("{{ {} }}", values.collect::<Vec<_>>().join(", "))
+        } => FaultKind::OneWay,
+        _ => effect.kind(),
+    };
+    let (selector, forever) = match &fault.action {
+        Action::Link { links, fault } => (selector(links, fault, cluster), false),
+        Action::Process { nodes, forever, .. } => {
+            let selector = Selector {
+                targets: Some(NameList::List(endpoint_names(nodes, cluster)).into()),
+                ..Selector::default()
+            };
+            (selector, *forever)
         }
     };
-    line(text, kind.name(), &value);
+    let mut table = FaultTable {
+        name: Some(fault.name.clone().into()),
+        duration: fault.lasts.map(|duration| HumanDuration(duration).into()),
+        forever: forever.then_some(true),
+        ..FaultTable::new(kind, fault.at, selector)
+    };
+    set_parameters(&mut table, effect);
+    table
 }
 
-fn latency(latency: &Latency) -> String {
-    quoted(&latency.to_string())
-}
+fn set_parameters(table: &mut FaultTable, effect: FaultEffect) {
+    use FaultEffect::{Link, Process};
 
-fn list<'n>(names: impl Iterator<Item = &'n str>) -> String {
-    let names: Vec<String> = names.map(quoted).collect();
-    format!("[{}]", names.join(", "))
-}
-
-/// A TOML string. JSON's escapes are TOML's; only the delete character is not escaped in JSON.
-fn quoted(text: &str) -> String {
-    serde_json::Value::from(text)
-        .to_string()
-        .replace('\u{7f}', "\\u007F")
-}
-
-/// A TOML key.
-fn key(text: &str) -> String {
-    let bare = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    if !text.is_empty() && text.chars().all(bare) {
-        text.to_owned()
-    } else {
-        quoted(text)
+    match effect {
+        Link(LinkFault::Loss(probability) | LinkFault::Duplicate(probability)) => {
+            table.probability = Some(Percentage(probability));
+        }
+        Link(LinkFault::Reorder { probability, delay }) => {
+            table.probability = Some(Percentage(probability));
+            table.delay = Some(delay);
+        }
+        Link(LinkFault::Latency(latency)) => table.latency = Some(latency),
+        Link(LinkFault::Delay(delay)) => table.delay = Some(delay),
+        Link(LinkFault::Bandwidth(rate)) => table.bandwidth = Some(ByteRate(rate)),
+        Process(ProcessFault::Clock { ahead, drift }) => {
+            table.ahead = Some(HumanDuration(ahead));
+            table.drift = Some(Percentage(drift));
+        }
+        Link(LinkFault::Cut | LinkFault::Hold) | Process(_) => {}
     }
+}
+
+/// Returns the selector that resolves to exactly `links` when it is used with `fault`.
+fn selector(links: &Links, fault: &LinkFault, cluster: &Participants) -> Selector {
+    let layout = cluster.layout();
+    let names = |set| set_names(set, cluster);
+    let separates = matches!(fault, LinkFault::Cut | LinkFault::Hold);
+    let mut selector = Selector::default();
+    match links {
+        // All links between nodes are the default, but a partition always needs a selector.
+        _ if *links == between_nodes(cluster) && *fault != LinkFault::Cut => {}
+        Links::Between { from, to } => {
+            selector.from = Some(names(from));
+            selector.to = Some(names(to));
+        }
+        Links::Both(a, b) if !separates && *b == EndpointSet::nodes(layout) => {
+            selector.targets = Some(names(a));
+        }
+        Links::Both(a, b)
+        | Links::Touching {
+            these: a,
+            others: b,
+        } => selector.between = Some(vec![names(a), names(b)].into()),
+        Links::Sides(sides) => {
+            let sides: Sides = sides_of(sides)
+                .iter()
+                .map(|side| endpoint_names(side, cluster))
+                .collect();
+            if sides.len() < 2 {
+                // A single side selects no links, and `sides` cannot express that.
+                let nobody = Spanned::from(NameList::List(Vec::new()));
+                selector.between = Some(vec![nobody; 2].into());
+            } else {
+                selector.sides = Some(sides.into());
+            }
+        }
+        Links::Deaf(senders) => {
+            let senders: SendersByReceiver = senders
+                .iter()
+                .enumerate()
+                .filter(|(_, set)| **set != EndpointSet::empty(layout))
+                .map(|(receiver, set)| (cluster.name(receiver).to_owned().into(), names(set)))
+                .collect();
+            selector.deaf = Some(senders.into());
+        }
+    }
+    selector
+}
+
+fn endpoint_names(endpoints: &[usize], cluster: &Participants) -> Vec<Spanned<String>> {
+    let names = endpoints.iter().map(|&endpoint| cluster.name(endpoint));
+    names.map(|name| name.to_owned().into()).collect()
+}
+
+/// Lists the members of `set`. All nodes are abbreviated as `nodes`, unless that is ambiguous.
+fn set_names(set: &EndpointSet, cluster: &Participants) -> Spanned<NameList> {
+    let nodes = cluster.nodes.len();
+    let has_all_nodes = nodes > 1 && (0..nodes).all(|node| set.contains(Endpoint(node as u32)));
+    let mut names = members(set, cluster);
+    if has_all_nodes && SETS.iter().all(|keyword| cluster.find(keyword).is_none()) {
+        if names.len() == nodes {
+            return NameList::One("nodes".to_owned()).into();
+        }
+        names.splice(..nodes, ["nodes"]);
+    }
+    let names = names.into_iter().map(|name| name.to_owned().into());
+    NameList::List(names.collect()).into()
 }

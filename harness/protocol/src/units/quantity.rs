@@ -2,9 +2,11 @@
 //!
 //! Serialization is lossless. A number without a unit is rejected, with a suggested unit.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -12,6 +14,12 @@ use super::{
     DURATION, FRACTION, RATE, exact_duration, exact_fraction, exact_rate, parse_duration,
     parse_fraction, parse_rate,
 };
+
+/// A regular expression for the number in a quantity, for use in JSON Schemas.
+pub const NUMBER_PATTERN: &str = r"(\d+(\.\d+)?|\.\d+)";
+
+/// A regular expression for a unit of time, for use in JSON Schemas.
+pub const TIME_UNIT_PATTERN: &str = "(h|m|s|ms|us|µs|μs|ns)";
 
 /// A duration, written as `"250ms"` or `"1m30s"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,6 +45,20 @@ impl<'de> Deserialize<'de> for HumanDuration {
     }
 }
 
+impl JsonSchema for HumanDuration {
+    fn schema_name() -> Cow<'static, str> {
+        "HumanDuration".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "type": "string",
+            "pattern": format!(r"^\s*({NUMBER_PATTERN}\s*{TIME_UNIT_PATTERN}\s*)+$"),
+            "examples": ["250ms", "5s", "1m30s"],
+        })
+    }
+}
+
 impl Serialize for Percentage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&exact_fraction(self.0))
@@ -49,6 +71,20 @@ impl<'de> Deserialize<'de> for Percentage {
     }
 }
 
+impl JsonSchema for Percentage {
+    fn schema_name() -> Cow<'static, str> {
+        "Percentage".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "type": "string",
+            "pattern": format!(r"^\s*{NUMBER_PATTERN}\s*%\s*$"),
+            "examples": ["25%", "0.1%"],
+        })
+    }
+}
+
 impl Serialize for ByteRate {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&exact_rate(self.0))
@@ -58,6 +94,20 @@ impl Serialize for ByteRate {
 impl<'de> Deserialize<'de> for ByteRate {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserialize_quantity(deserializer, RATE, parse_rate).map(Self)
+    }
+}
+
+impl JsonSchema for ByteRate {
+    fn schema_name() -> Cow<'static, str> {
+        "ByteRate".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "type": "string",
+            "pattern": format!(r"^\s*{NUMBER_PATTERN}\s*([kKMG]?B|[KMG]iB|[kMG]?bit)/s\s*$"),
+            "examples": ["1MB/s", "64KiB/s", "10Mbit/s"],
+        })
     }
 }
 

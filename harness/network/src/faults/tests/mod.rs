@@ -1,6 +1,6 @@
 //! Tests of schedule files as a whole; each file's opening says of what.
 
-mod messages;
+mod diagnostics;
 mod random;
 mod resolution;
 mod roundtrip;
@@ -27,15 +27,17 @@ fn plan(text: &str) -> Plan {
 }
 
 fn plan_of(text: &str, cluster: &Participants, seed: u64) -> Plan {
-    let file = parse("faults.toml", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
-    resolve(&file, cluster, Seed(seed)).unwrap_or_else(|mistakes| panic!("{mistakes}"))
+    let file = parse("faults.toml", text).unwrap_or_else(|error| panic!("{error}"));
+    resolve(&file, cluster, Seed(seed)).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// What is said about a file that is wrong.
-fn mistakes(text: &str) -> String {
+/// Returns the error from parsing or resolving an invalid file.
+fn error(text: &str) -> Diagnostic {
     let resolved = parse("faults.toml", text).and_then(|file| resolve(&file, &cluster(5), Seed(7)));
-    match resolved {
-        Err(mistakes) => mistakes.to_string(),
-        Ok(plan) => panic!("nothing wrong was found in:\n{text}\n{plan:#?}"),
-    }
+    resolved.expect_err(text)
+}
+
+/// Returns the warnings of a plan, one line each.
+fn warnings(plan: &Plan) -> Vec<String> {
+    plan.warnings.iter().map(Diagnostic::to_line).collect()
 }

@@ -174,7 +174,7 @@ fn every_kind_can_be_a_nemesis_and_acts_on_somebody() {
     for kind in FaultKind::ALL {
         let plan = nemesis(kind.name(), DEFAULT_INTERVAL, HOURS / 10, 7);
         assert!(plan.schedule.faults.len() > 300, "{kind}");
-        assert_eq!(plan.warnings, [""; 0], "{kind}");
+        assert_eq!(plan.warnings, [], "{kind}");
         for fault in &plan.schedule.faults {
             assert!(
                 !fault.summary.contains("nobody"),
@@ -228,8 +228,8 @@ fn one_node_cannot_be_partitioned_and_that_is_said() {
             .all(|fault| fault.name.starts_with("nemesis-kill"))
     );
     assert_eq!(
-        plan.warnings,
-        ["warning: there is no random partition of 1 node: it is left out"]
+        warnings(&plan),
+        ["there is no random partition of 1 node; it is left out"]
     );
 }
 
@@ -238,31 +238,26 @@ fn a_run_too_short_for_its_nemesis_is_warned_about() {
     let short = Duration::from_millis(2);
     let plan = nemesis("kill", DEFAULT_INTERVAL, short, 7);
     assert_eq!(
-        plan.warnings,
+        warnings(&plan),
         [
-            "warning: no random kill came about in this run: 10s is the mean interval, 2ms the end\n    \
-          = there is no time for a fault to start and heal; raise --time-limit"
+            "no random kill came about in this run; 10s is the mean interval, 2ms the end; \
+             there is no time for a fault to start and heal; raise --time-limit"
         ]
     );
 }
 
 #[test]
-fn a_wrong_nemesis_is_answered_with_what_was_probably_meant() {
-    let say = |kinds| {
-        File::empty()
-            .add_nemesis(kinds, DEFAULT_INTERVAL)
-            .unwrap_err()
-    };
+fn invalid_nemesis_is_rejected() {
+    let error = |kinds, interval| File::empty().add_nemesis(kinds, interval).unwrap_err();
     assert_eq!(
-        say("partion,kill"),
-        "--nemesis \"partion\": no such fault; did you mean partition? There are partition, one-way, \
-         hold, loss, duplicate, reorder, latency, slow, bandwidth, kill, stop, pause, restart, power or clock"
+        error("partion,kill", DEFAULT_INTERVAL).to_string(),
+        "--nemesis: unknown fault kind \"partion\"; did you mean `partition`?"
     );
-    assert_eq!(say("kill,kill"), "--nemesis kill,kill: kill is named twice");
-    let zero = File::empty()
-        .add_nemesis("kill", Duration::ZERO)
-        .unwrap_err();
-    assert!(zero.starts_with("--nemesis-interval 0:"), "{zero}");
+    assert_eq!(
+        error("kill,kill", DEFAULT_INTERVAL),
+        NemesisError::DuplicateKind(FaultKind::Kill)
+    );
+    assert_eq!(error("kill", Duration::ZERO), NemesisError::ZeroInterval);
 }
 
 #[test]

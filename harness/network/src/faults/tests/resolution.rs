@@ -66,7 +66,7 @@ fn every_kind_of_fault_can_be_said() {
           { kind = "partition", at = "16s", deaf = { n0 = ["n1", "n2"], n3 = "n0" } },
         ]"#,
     );
-    assert_eq!(plan.warnings, [""; 0]);
+    assert_eq!(plan.warnings, []);
     assert_eq!(
         summaries(&plan),
         [
@@ -260,21 +260,15 @@ fn words_that_mean_nobody_are_a_warning_and_hit_nobody() {
     let plan = plan_of(text, &cluster(3), 7);
     assert_eq!(killed(&plan), [[0usize; 0]]);
     assert_eq!(plan.schedule.faults[0].summary, "kill nobody");
-    let warning = "faults.toml:1:48: warning: this kill hits no node\n";
-    assert!(
-        plan.warnings[0].starts_with(warning),
-        "{}",
-        plan.warnings[0]
+    assert_eq!(
+        warnings(&plan),
+        ["faults.toml:1:48: this kill hits no node; minority-third of 3 is none"]
     );
     for n in 1..=3 {
         let text = r#"fault = [{ kind = "partition", at = "1s", targets = "minority-third" }]"#;
         let plan = plan_of(text, &cluster(n), 7);
         assert!(cut(only_links(&plan), 9).is_empty());
-        assert!(
-            plan.warnings[0].contains("this acts on no link"),
-            "{}",
-            plan.warnings[0]
-        );
+        assert_eq!(plan.warnings[0].message(), "this acts on no link");
     }
 }
 
@@ -370,10 +364,10 @@ fn a_fault_beyond_the_time_limit_is_left_out_with_a_warning() {
     let plan = plan("[[fault]]\nkind = \"kill\"\nat = \"2m\"\ntargets = \"one\"\n");
     assert_eq!(plan.schedule.faults, []);
     assert_eq!(
-        plan.warnings,
+        warnings(&plan),
         [
-            "faults.toml:3:6: warning: `kill-1` would begin when operations have ended\n  \
-          3 | at = \"2m\"\n    |      ^^^^ the time limit is 1m\n    = this fault is left out"
+            "faults.toml:3:6: `kill-1` would begin when operations have ended; \
+             the time limit is 1m; this fault is left out"
         ]
     );
 }
@@ -392,12 +386,12 @@ fn a_node_with_the_name_of_a_word_is_meant_in_a_list() {
             .replace(" }", " }]"),
     )
     .unwrap();
-    let said = resolve(&alone, &cluster, Seed(7)).unwrap_err().to_string();
-    assert!(
-        said.contains("is a word for a random choice and the name of a node"),
-        "{said}"
+    let error = resolve(&alone, &cluster, Seed(7)).unwrap_err();
+    assert_eq!(
+        error.message(),
+        "`one` is both a keyword and the name of a node"
     );
-    assert!(said.contains("write [\"one\"] for the node"), "{said}");
+    assert_eq!(error.help(), Some(r#"write ["one"] to select the node"#));
 }
 
 #[test]

@@ -62,67 +62,9 @@ targets = "majorities-ring"
 "#;
 
 #[test]
-fn a_written_schedule_is_pleasant_to_read_and_says_what_happened() {
+fn written_schedule_has_outcomes_as_comments() {
     let text = EVERYTHING.replace("targets = \"majorities-ring\"", "deaf = { n0 = [\"n1\"] }");
-    assert_eq!(
-        written(&plan(&text), &cluster(5)),
-        r#"
-# workload broadcast
-# seed 7
-
-[network]
-latency = "100ms lognormal sd=33ms"
-client-latency = "250us"
-loss = "0.1%"
-reorder = { probability = "2%", delay = "10ms exponential" }
-
-# latency 300ms pareto alpha=2.5 n0 → n1
-[[network.link]]
-latency = "300ms pareto alpha=2.5"
-from = ["n0"]
-to = ["n1"]
-
-# loss 1% between nodes
-[[network.link]]
-loss = "1%"
-
-# bandwidth 1.25MB/s between nodes
-[[network.link]]
-bandwidth = "1.25MB/s"
-
-# slow by 7ms around n3
-[[network.link]]
-slow = "7ms"
-targets = ["n3"]
-
-# cut n0 n1 | n2 n3 n4
-# dropped 12 messages
-[[fault]]
-name = "partition-1"
-kind = "partition"
-at = "5s"
-for = "10s"
-sides = [["n0", "n1"], ["n2", "n3", "n4"]]
-
-# kill n2 forever
-[[fault]]
-name = "for \"good\" \\ ü"
-kind = "kill"
-at = "7s"
-targets = ["n2"]
-forever = true
-
-# hold n0 deaf to n1
-[[fault]]
-name = "hold-1"
-kind = "hold"
-at = "8s"
-for = "1.5ms"
-[fault.deaf]
-n0 = ["n1"]
-"#
-        .trim_start()
-    );
+    insta::assert_snapshot!(written(&plan(&text), &cluster(5)));
 }
 
 #[test]

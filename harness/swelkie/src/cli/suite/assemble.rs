@@ -203,9 +203,7 @@ impl Maker<'_> {
     /// Something is wrong with the rung as a whole, or with what a key means beside others.
     fn wrong<T>(&mut self, block: &RungBlock, settings: &[&Setting], text: &str) -> Option<T> {
         let name = block.called();
-        if let Some((place, _)) = text.split_once(": error: ")
-            && !place.contains([' ', '\n'])
-        {
+        if text.starts_with("error: ") {
             self.foreign.push(format!("{text}\n    = in rung `{name}`"));
             return None;
         }

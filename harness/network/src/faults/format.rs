@@ -1,0 +1,304 @@
+//! The TOML format of a fault schedule.
+//!
+//! These types are the only list of keys. They are deserialized by [`parse`](super::parse),
+//! serialized by [`to_toml`](super::to_toml), and their doc comments are the descriptions in the
+//! [JSON Schema](super::schema). To add a key, add a field. If the key is valid only for some kinds
+//! of fault, also list it in their rows in `kinds.rs`.
+//!
+//! Some tables repeat the same fields because `#[serde(flatten)]` discards source locations and
+//! does not support `deny_unknown_fields`.
+
+mod values;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
+
+use super::file::Word;
+use super::kinds::{FaultKind, ProcessFault};
+use super::schema::{add_rules_per_kind, require_unique_items, suggest_keywords};
+use crate::{Latency, LinkFault};
+
+pub(super) use values::{OneOrMany, Spanned};
+
+/// A fault schedule: which faults are injected, where and when.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "Swelkie fault schedule")]
+pub(super) struct Document {
+    /// Network conditions for the whole run. They override the command line.
+    pub network: Option<NetworkTable>,
+    /// Named lists of nodes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups: BTreeMap<Spanned<String>, Vec<Spanned<String>>>,
+    /// Scheduled faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fault: Vec<FaultTable>,
+    /// Faults that are generated from the seed of the run.
+    pub random: Option<RandomTable>,
+}
+
+/// The `[network]` table.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table")]
+pub(super) struct NetworkTable {
+    /// The latency of links without a client.
+    pub latency: Option<Latency>,
+    /// The latency of links with a client. Zero by default.
+    pub client_latency: Option<Latency>,
+    /// The probability that a message between nodes is lost.
+    pub loss: Option<Percentage>,
+    /// The probability that a message between nodes is delivered twice.
+    pub duplicate: Option<Percentage>,
+    /// Reordering of messages between nodes.
+    pub reorder: Option<ReorderTable>,
+    /// The bandwidth of each link between nodes.
+    pub bandwidth: Option<ByteRate>,
+    /// Conditions of individual links.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub link: Vec<Spanned<LinkTable>>,
+}
+
+/// A `[[network.link]]` table. Without a selector, it applies to all links between nodes.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+pub(super) struct LinkTable {
+    /// The probability that a message is lost.
+    pub loss: Option<Percentage>,
+    /// The probability that a message is delivered twice.
+    pub duplicate: Option<Percentage>,
+    /// Reordering of messages.
+    pub reorder: Option<ReorderTable>,
+    /// The latency, which replaces that of the network.
+    pub latency: Option<Latency>,
+    /// Additional latency.
+    pub slow: Option<Latency>,
+    /// The bandwidth of each link.
+    pub bandwidth: Option<ByteRate>,
+    /// Selects the links of these nodes.
+    #[schemars(transform = suggest_keywords)]
+    pub targets: Option<Spanned<NameList>>,
+    /// Selects the links between two sets of endpoints, in both directions.
+    #[schemars(length(equal = 2))]
+    pub between: Option<Spanned<Vec<Spanned<NameList>>>>,
+    /// Selects the links from these endpoints.
+    pub from: Option<Spanned<NameList>>,
+    /// Selects the links to these endpoints.
+    pub to: Option<Spanned<NameList>>,
+    /// Selects the links between different sides.
+    #[schemars(length(min = 2))]
+    pub sides: Option<Spanned<Sides>>,
+    /// Selects, for each receiver, the links from the listed senders.
+    pub deaf: Option<Spanned<SendersByReceiver>>,
+}
+
+/// A `[[fault]]` table.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+#[schemars(transform = add_rules_per_kind)]
+pub(super) struct FaultTable {
+    /// The name of the fault in reports. By default, its kind and a number.
+    #[schemars(length(min = 1))]
+    pub name: Option<Spanned<String>>,
+    /// The kind of fault.
+    pub kind: Spanned<FaultKind>,
+    /// The start time. Time zero is when operations begin.
+    pub at: Spanned<HumanDuration>,
+    /// The duration. By default, the fault lasts until the final heal.
+    #[serde(rename = "for")]
+    pub duration: Option<Spanned<HumanDuration>>,
+    /// The period at which the fault repeats until the time limit.
+    pub every: Option<Spanned<HumanDuration>>,
+    /// The probability that a message is affected.
+    pub probability: Option<Percentage>,
+    /// The additional delay of an affected message.
+    pub delay: Option<Latency>,
+    /// The latency while the fault is active.
+    pub latency: Option<Latency>,
+    /// The bandwidth of each link while the fault is active.
+    pub bandwidth: Option<ByteRate>,
+    /// The offset that is added to the time of day.
+    pub ahead: Option<HumanDuration>,
+    /// The rate at which clocks gain time. Zero by default.
+    pub drift: Option<Percentage>,
+    /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
+    #[schemars(transform = suggest_keywords)]
+    pub targets: Option<Spanned<NameList>>,
+    /// Selects the links between two sets of endpoints, in both directions.
+    #[schemars(length(equal = 2))]
+    pub between: Option<Spanned<Vec<Spanned<NameList>>>>,
+    /// Selects the links from these endpoints.
+    pub from: Option<Spanned<NameList>>,
+    /// Selects the links to these endpoints.
+    pub to: Option<Spanned<NameList>>,
+    /// Selects the links between different sides.
+    #[schemars(length(min = 2))]
+    pub sides: Option<Spanned<Sides>>,
+    /// Selects, for each receiver, the links from the listed senders.
+    pub deaf: Option<Spanned<SendersByReceiver>>,
+    /// Whether the nodes stay down after the final heal. Such nodes are not checked.
+    pub forever: Option<bool>,
+    /// Whether the kill is a power failure. Equivalent to `kind = "power"`.
+    pub power: Option<bool>,
+}
+
+/// The `[random]` table.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+pub(super) struct RandomTable {
+    /// The kinds of fault. Each kind starts and ends independently of the others.
+    #[schemars(transform = require_unique_items)]
+    pub kinds: Spanned<OneOrMany<FaultKind>>,
+    /// The mean duration of a fault, and of the gap between faults. 10s by default.
+    pub interval: Option<Spanned<HumanDuration>>,
+    /// The time at which random faults start. 0s by default.
+    pub at: Option<HumanDuration>,
+    /// The time at which random faults stop. The time limit by default.
+    pub until: Option<Spanned<HumanDuration>>,
+    /// The keywords from which each fault draws its targets.
+    pub targets: Option<Spanned<OneOrMany<Word>>>,
+    /// The `probability` of `loss` faults.
+    pub loss: Option<Spanned<Percentage>>,
+    /// The `probability` of `duplicate` faults.
+    pub duplicate: Option<Spanned<Percentage>>,
+    /// The parameters of `reorder` faults.
+    pub reorder: Option<Spanned<ReorderTable>>,
+    /// The `latency` of `latency` faults.
+    pub latency: Option<Spanned<Latency>>,
+    /// The `delay` of `slow` faults.
+    pub slow: Option<Spanned<Latency>>,
+    /// The `bandwidth` of `bandwidth` faults.
+    pub bandwidth: Option<Spanned<ByteRate>>,
+    /// The parameters of `clock` faults.
+    pub clock: Option<Spanned<ClockTable>>,
+}
+
+/// The parameters of message reordering.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[serde(expecting = r#"a table such as { probability = "25%", delay = "100ms" }"#)]
+pub(super) struct ReorderTable {
+    /// The probability that a message is delayed, so that later messages overtake it.
+    pub probability: Percentage,
+    /// The additional delay of such a message.
+    pub delay: Latency,
+}
+
+impl From<ReorderTable> for LinkFault {
+    fn from(table: ReorderTable) -> LinkFault {
+        LinkFault::Reorder {
+            probability: table.probability.0,
+            delay: table.delay,
+        }
+    }
+}
+
+/// The parameters of a clock fault.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[serde(expecting = r#"a table such as { ahead = "5s", drift = "1%" }"#)]
+pub(super) struct ClockTable {
+    /// The offset that is added to the time of day.
+    pub ahead: HumanDuration,
+    /// The rate at which clocks gain time.
+    #[serde(default)]
+    pub drift: Percentage,
+}
+
+impl From<ClockTable> for ProcessFault {
+    fn from(table: ClockTable) -> ProcessFault {
+        ProcessFault::Clock {
+            ahead: table.ahead.0,
+            drift: table.drift.0,
+        }
+    }
+}
+
+/// A name or a keyword such as `"majority"`, or a list of names.
+pub(super) type NameList = OneOrMany<String>;
+
+/// The names on each side of a partition.
+pub(super) type Sides = Vec<Vec<Spanned<String>>>;
+
+/// The value of `deaf`.
+pub(super) type SendersByReceiver = BTreeMap<Spanned<String>, Spanned<NameList>>;
+
+/// The keys that select nodes or links, which `[[fault]]` and `[[network.link]]` share.
+#[derive(Default)]
+pub(super) struct Selector {
+    pub targets: Option<Spanned<NameList>>,
+    pub between: Option<Spanned<Vec<Spanned<NameList>>>>,
+    pub from: Option<Spanned<NameList>>,
+    pub to: Option<Spanned<NameList>>,
+    pub sides: Option<Spanned<Sides>>,
+    pub deaf: Option<Spanned<SendersByReceiver>>,
+}
+
+impl FaultTable {
+    /// Creates a table with only the required keys and those of `selector`.
+    pub fn new(kind: FaultKind, at: Duration, selector: Selector) -> FaultTable {
+        FaultTable {
+            name: None,
+            kind: kind.into(),
+            at: HumanDuration(at).into(),
+            duration: None,
+            every: None,
+            probability: None,
+            delay: None,
+            latency: None,
+            bandwidth: None,
+            ahead: None,
+            drift: None,
+            targets: selector.targets,
+            between: selector.between,
+            from: selector.from,
+            to: selector.to,
+            sides: selector.sides,
+            deaf: selector.deaf,
+            forever: None,
+            power: None,
+        }
+    }
+
+    /// Moves the selector keys out of the table.
+    pub fn take_selector(&mut self) -> Selector {
+        Selector {
+            targets: self.targets.take(),
+            between: self.between.take(),
+            from: self.from.take(),
+            to: self.to.take(),
+            sides: self.sides.take(),
+            deaf: self.deaf.take(),
+        }
+    }
+}
+
+impl LinkTable {
+    /// Creates a table with only the keys of `selector`.
+    pub fn new(selector: Selector) -> LinkTable {
+        LinkTable {
+            targets: selector.targets,
+            between: selector.between,
+            from: selector.from,
+            to: selector.to,
+            sides: selector.sides,
+            deaf: selector.deaf,
+            ..LinkTable::default()
+        }
+    }
+
+    /// Returns the selector keys of the table.
+    pub fn into_selector(self) -> Selector {
+        Selector {
+            targets: self.targets,
+            between: self.between,
+            from: self.from,
+            to: self.to,
+            sides: self.sides,
+            deaf: self.deaf,
+        }
+    }
+}
