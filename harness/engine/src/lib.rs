@@ -19,27 +19,29 @@
 //!     │◄── Kill n1, Start n1, Pause n2 … ───┤
 //!     │◄── Finished ────────────────────────┤
 //! ```
+//!
+//! | module | responsibility |
+//! |---|---|
+//! | `clients` | invokes operations, records the history, performs final reads |
+//! | `nemesis` | executes the fault schedule |
+//! | `lifecycle` | starts, initializes, pauses and kills nodes |
+//! | `messaging` | parses, routes and counts messages |
+//! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
+//! | `journal` | formats operations and messages as JSON lines |
+//! | [`storm`], `violations` | detect message storms and record protocol violations |
+//! | `config`, `io`, `outcome` | define the types that a driver passes in and receives |
 
 mod clients;
-mod conduct;
 mod config;
-mod delivery;
-mod directory;
-mod fleet;
 mod io;
 mod journal;
+mod lifecycle;
+mod messaging;
 mod nemesis;
-mod news;
-mod operations;
 mod outcome;
-mod recovery;
-mod reply;
-mod responsiveness;
 pub mod services;
-mod startup;
 pub mod storm;
-mod traffic;
-mod wire;
+mod violations;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -48,22 +50,18 @@ use swelkie_network::{Network, NetworkSettings, Packet};
 use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
-use crate::storm::Watch;
-use clients::Clients;
-use fleet::Fleet;
+use clients::{Clients, PeerMonitor, RecoveryState};
+use lifecycle::{Control, Fleet};
 use nemesis::Nemesis;
-use recovery::RecoveryState;
-use responsiveness::PeerMonitor;
-use startup::Control;
+use storm::Watch;
 
-pub use conduct::{Conduct, Offence, OffenceRecord};
 pub use config::{Config, EngineOptions, JournalConfig, NetworkConfig, Rate, Recovery};
-pub use directory::Directory;
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
+pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::FaultRecord;
 pub use outcome::{Absence, Ended, FinishedRun, Milestones, Progress};
-pub use traffic::{DropReason, Traffic, Volume};
+pub use violations::{Conduct, Offence, OffenceRecord};
 
 /// What a packet carries: the body, and the sender it gives if that is not who wrote it.
 #[derive(Clone, Debug)]

@@ -18,8 +18,8 @@ use swelkie_network::faults::{Action, FaultEdge, ProcessFault, Schedule, Scope};
 use swelkie_network::{Endpoint, FaultId, LinkFault, Links, Network};
 use swelkie_protocol::Time;
 
-use super::fleet::NodeStatus;
-use super::{Engine, Output, Payload, Stage};
+use crate::lifecycle::NodeStatus;
+use crate::{Engine, Output, Payload, Stage};
 
 /// What became of one fault of the schedule.
 #[derive(Clone, Debug, Serialize, Deserialize)]

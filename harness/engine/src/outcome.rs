@@ -7,9 +7,9 @@ use swelkie_checkers::History;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
-use super::config::Rate;
-use super::{Conduct, Directory, Engine, Exit, FaultRecord, Stage, Traffic};
+use crate::config::Rate;
 use crate::storm::StormEvidence;
+use crate::{Conduct, Directory, Engine, Exit, FaultRecord, Stage, Traffic};
 
 /// Why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]

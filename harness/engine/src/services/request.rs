@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::short;
 use swelkie_protocol::{Body, ErrorCode};
 
-use crate::wire::written;
+use crate::messaging::wire::written;
 
 /// The fields services know, as the node wrote them. A key that is null is there; of all
 /// that has a value, what is missing is null.

@@ -8,13 +8,13 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_workloads::ReplyFields;
 
-use super::wire::is_integer;
-use super::{Engine, Offence, Packet, Payload};
+use crate::messaging::wire::is_integer;
+use crate::{Engine, Offence, Packet, Payload};
 
 impl Engine {
     /// Charges the node with what the reference would refuse in a good reply, of which the
     /// workload lists the field `listed`.
-    pub(super) fn compare(
+    pub(crate) fn compare(
         &mut self,
         now: Time,
         packet: &Packet<Payload>,

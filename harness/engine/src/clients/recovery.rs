@@ -24,8 +24,8 @@ use swelkie_checkers::{Outcome, Phase, silence};
 use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
-use super::{Ended, Engine, Stage};
 use crate::storm::StormEvidence;
+use crate::{Ended, Engine, Stage};
 
 const FIRST_WAIT: Duration = Duration::from_millis(5);
 /// Between rounds while the nodes disagree.
@@ -70,7 +70,7 @@ impl RecoveryState {
 
 impl Engine {
     /// Nothing is in flight and every node is up that will be.
-    pub(super) fn begin_recovery(&mut self, now: Time) {
+    pub(crate) fn begin_recovery(&mut self, now: Time) {
         self.stage = Stage::Recovering;
         self.milestones.settled = Some(now);
         self.traffic.at_settled = self.traffic.servers;
@@ -112,7 +112,7 @@ impl Engine {
     }
 
     /// Retries the failed reads of the current round, or starts a new round.
-    pub(super) fn recovery_round(&mut self, now: Time) {
+    pub(crate) fn recovery_round(&mut self, now: Time) {
         self.recovery.next_round = None;
         self.recovery.open = true;
         if !self.recovery.failed.is_empty() {
@@ -130,7 +130,7 @@ impl Engine {
     }
 
     /// Marks the operation of client `slot` for a retry, if it is a final read.
-    pub(super) fn note_error_reply(&mut self, slot: usize) {
+    pub(crate) fn note_error_reply(&mut self, slot: usize) {
         if self.stage == Stage::Recovering
             && self.has_final_phase()
             && let Some(flight) = &self.clients.slot(slot).flight
@@ -201,7 +201,7 @@ impl Engine {
 
     /// The storm that goes on, if one does. While any node answers in time there is none: a
     /// node may ask others before it answers, and be handed much gossip meanwhile.
-    pub(super) fn raging_storm(&self) -> Option<&StormEvidence> {
+    pub(crate) fn raging_storm(&self) -> Option<&StormEvidence> {
         let answered = |&op: &usize| self.history.operations[op].outcome == Outcome::Ok;
         if self.recovery.round.iter().any(answered) {
             return None;
@@ -210,7 +210,7 @@ impl Engine {
     }
 
     /// Judges the round when its last read has completed.
-    pub(super) fn maybe_finish_round(&mut self, now: Time) {
+    pub(crate) fn maybe_finish_round(&mut self, now: Time) {
         if !self.recovery.open || !self.clients.idle() || self.schedule_retry(now) {
             return;
         }

@@ -11,7 +11,7 @@ use swelkie_protocol::Body;
 use swelkie_protocol::envelope::{self, Envelope};
 use swelkie_protocol::text::excerpt;
 
-use super::conduct::Offence;
+use crate::violations::Offence;
 
 /// A line, taken apart without a copy.
 #[derive(Debug)]

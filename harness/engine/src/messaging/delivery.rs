@@ -15,12 +15,13 @@ use swelkie_network::{Arrival, Endpoint, Packet, Role, Sent};
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, NodeId, Time};
 
-use super::fleet::NodeStatus;
-use super::{DropReason, Ended, Engine, Offence, Output, Payload, PeerMonitor, wire};
+use super::wire;
+use crate::lifecycle::NodeStatus;
+use crate::{DropReason, Ended, Engine, Offence, Output, Payload, PeerMonitor};
 
 impl Engine {
     /// A node wrote a line.
-    pub(super) fn read_line(&mut self, now: Time, node: usize, line: &Bytes) {
+    pub(crate) fn read_line(&mut self, now: Time, node: usize, line: &Bytes) {
         let state = self.fleet.node_mut(node);
         state.unfinished = None;
         if let Some(spoke) = &mut state.spoke_at_end {
@@ -60,7 +61,7 @@ impl Engine {
     }
 
     /// A node sends a message.
-    pub(super) fn accept(
+    pub(crate) fn accept(
         &mut self,
         now: Time,
         node: usize,
@@ -90,7 +91,7 @@ impl Engine {
     }
 
     /// Puts a message into the network.
-    pub(super) fn send(&mut self, now: Time, src: Endpoint, dest: Endpoint, letter: Payload) {
+    pub(crate) fn send(&mut self, now: Time, src: Endpoint, dest: Endpoint, letter: Payload) {
         let id = self.next_message;
         self.next_message += 1;
         let size = letter.body.len();
@@ -194,7 +195,7 @@ impl Engine {
     }
 
     /// A message reached the end of its way.
-    pub(super) fn arrive(&mut self, now: Time, arrival: Arrival<Payload>) {
+    pub(crate) fn arrive(&mut self, now: Time, arrival: Arrival<Payload>) {
         let (packet, due) = match arrival {
             Arrival::Delivered { packet, due } => (packet, due),
             Arrival::Cut { packet, fault } => {
@@ -314,7 +315,7 @@ impl Engine {
     }
 
     /// Gives a node what waited for it, as far as it is to hear that now.
-    pub(super) fn release_waiting(&mut self, now: Time, node: usize) {
+    pub(crate) fn release_waiting(&mut self, now: Time, node: usize) {
         for packet in self.fleet.take_waiting(node) {
             if self.hears(node, packet.src) {
                 // Waiting was not the harness being late.

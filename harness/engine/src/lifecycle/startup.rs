@@ -16,8 +16,8 @@ use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
-use super::fleet::NodeStatus;
-use super::{
+use super::state::NodeStatus;
+use crate::{
     Directory, Ended, Engine, Exit, Input, Offence, OffenceRecord, Output, Packet, Payload, Stage,
 };
 
@@ -116,7 +116,7 @@ impl Control {
 
 impl Engine {
     /// The run begins: every node is to be started.
-    pub(super) fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         let members = serde_json::to_string(&self.config.nodes);
         self.control.members = members.expect("names are text");
         for node in 0..self.config.nodes.len() {
@@ -126,7 +126,7 @@ impl Engine {
     }
 
     /// Starts nodes that wait, as far as there is room.
-    pub(super) fn spawn_more(&mut self) {
+    pub(crate) fn spawn_more(&mut self) {
         while self.control.failed.is_none()
             && let Some(node) = self.fleet.next_spawn()
         {
@@ -141,7 +141,7 @@ impl Engine {
     }
 
     /// What happened to a process.
-    pub(super) fn node_event(&mut self, now: Time, input: Input) {
+    pub(crate) fn node_event(&mut self, now: Time, input: Input) {
         match input {
             Input::Started { node, incarnation } if self.fleet.is_current(node, incarnation) => {
                 self.started(now, node);
@@ -241,7 +241,7 @@ impl Engine {
     }
 
     /// A message for the control client.
-    pub(super) fn control_reply(&mut self, now: Time, packet: &Packet<Payload>) {
+    pub(crate) fn control_reply(&mut self, now: Time, packet: &Packet<Payload>) {
         let node = packet.src.index();
         let body = &packet.payload.body;
         let header = body.header();
@@ -331,7 +331,7 @@ impl Engine {
     }
 
     /// A node did not answer `init` or `topology` in time.
-    pub(super) fn startup_timeout(&mut self, now: Time) {
+    pub(crate) fn startup_timeout(&mut self, now: Time) {
         let Some((_, request)) = self.control.deadlines.pop_front() else {
             return;
         };
@@ -390,13 +390,13 @@ impl Engine {
     }
 
     /// `; it wrote … and no newline after it`, if that is so: why an answer may be missing.
-    pub(super) fn wrote_unfinished(&self, node: usize) -> String {
+    pub(crate) fn wrote_unfinished(&self, node: usize) -> String {
         let unfinished = self.fleet.node(node).unfinished.as_ref();
         unfinished.map_or_else(String::new, |(_, line)| format!("; it wrote {line}"))
     }
 
     /// The run is over: a line that was not finished for long will not be.
-    pub(super) fn charge_unfinished(&mut self, now: Time) {
+    pub(crate) fn charge_unfinished(&mut self, now: Time) {
         for (node, name) in self.config.nodes.iter().enumerate() {
             let unfinished = self.fleet.node_mut(node).unfinished.take();
             if let Some((since, line)) = unfinished.filter(|(since, _)| now - *since >= LONG) {
@@ -461,7 +461,7 @@ impl Engine {
     ///
     /// Live nodes start a few milliseconds apart, and so time out a few milliseconds apart. After
     /// a timeout the run waits for the other deadlines, so that it reports every node that hangs.
-    pub(super) fn maybe_abort_startup(&mut self, now: Time) {
+    pub(crate) fn maybe_abort_startup(&mut self, now: Time) {
         let Some((node, kind)) = self.control.failed else {
             return;
         };
@@ -479,7 +479,7 @@ impl Engine {
     }
 
     /// Ends whatever a node was doing when it went down.
-    pub(super) fn abandon(&mut self, now: Time, node: usize) {
+    pub(crate) fn abandon(&mut self, now: Time, node: usize) {
         self.drop_waiting(now, node);
         for slot in 0..self.clients.len() {
             if self.clients.slot(slot).node == node {
@@ -488,9 +488,9 @@ impl Engine {
         }
     }
 
-    pub(super) fn drop_waiting(&mut self, now: Time, node: usize) {
+    pub(crate) fn drop_waiting(&mut self, now: Time, node: usize) {
         for packet in self.fleet.take_waiting(node) {
-            let why = super::DropReason::NodeDown;
+            let why = crate::DropReason::NodeDown;
             self.traffic.dropped(why);
             self.journal.dropped(now, packet.id, why.word());
         }

@@ -16,17 +16,17 @@ use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, ErrorCode, Time};
 use swelkie_workloads::{Invocation, Reply, ReplyFields, Turn};
 
-use super::clients::{Flight, interval};
-use super::config::Rate;
-use super::journal::OpLine;
-use super::{DropReason, Engine, Offence, Packet, Payload, Stage};
+use super::slots::{Flight, interval};
+use crate::config::Rate;
+use crate::journal::OpLine;
+use crate::{DropReason, Engine, Offence, Packet, Payload, Stage};
 
 /// How long a generator without a rate waits when nothing could be sent.
 const IDLE_WAIT: Duration = Duration::from_millis(1);
 
 impl Engine {
     /// When the next operation is to be invoked; never while no client is free.
-    pub(super) fn operation_deadline(&self) -> Time {
+    pub(crate) fn operation_deadline(&self) -> Time {
         if self.clients.free().is_empty() {
             Time::MAX
         } else {
@@ -35,7 +35,7 @@ impl Engine {
     }
 
     /// Invokes the next operation of the generator on a free client.
-    pub(super) fn invoke_next(&mut self, now: Time) {
+    pub(crate) fn invoke_next(&mut self, now: Time) {
         let free = self.clients.free();
         let slot = free[self.arrivals_rng.random_range(0..free.len())];
         self.next_operation = match self.config.rate {
@@ -56,7 +56,7 @@ impl Engine {
     }
 
     /// What a client does next.
-    pub(super) fn generate(&mut self, slot: usize) -> Option<Invocation> {
+    pub(crate) fn generate(&mut self, slot: usize) -> Option<Invocation> {
         let state = self.clients.slot(slot);
         let mut turn = Turn {
             process: state.process,
@@ -71,7 +71,7 @@ impl Engine {
     }
 
     /// Invokes an operation; returns its index in the history.
-    pub(super) fn invoke(
+    pub(crate) fn invoke(
         &mut self,
         now: Time,
         slot: usize,
@@ -140,7 +140,7 @@ impl Engine {
     }
 
     /// A message reached a client.
-    pub(super) fn arrive_at_client(&mut self, now: Time, packet: &Packet<Payload>) {
+    pub(crate) fn arrive_at_client(&mut self, now: Time, packet: &Packet<Payload>) {
         if packet.dest == self.control.client {
             self.control_reply(now, packet);
             return;
@@ -296,7 +296,7 @@ impl Engine {
     }
 
     /// A message to a client that awaits no such reply: dropped and counted.
-    pub(super) fn unawaited(&mut self, now: Time, packet: &Packet<Payload>) {
+    pub(crate) fn unawaited(&mut self, now: Time, packet: &Packet<Payload>) {
         self.traffic.dropped(DropReason::ClientGone);
         let why = DropReason::ClientGone.word();
         self.journal.dropped(now, packet.id, why);
@@ -352,7 +352,7 @@ impl Engine {
     }
 
     /// A client gives up.
-    pub(super) fn operation_timeout(&mut self, now: Time, slot: usize) {
+    pub(crate) fn operation_timeout(&mut self, now: Time, slot: usize) {
         let limit = self.config.rpc_timeout;
         let (client, node) = (self.clients.slot(slot).client, self.clients.slot(slot).node);
         self.monitors.entry(node).or_default();
@@ -368,7 +368,7 @@ impl Engine {
     }
 
     /// The node a client asked went down.
-    pub(super) fn abandon_operation(&mut self, now: Time, slot: usize) {
+    pub(crate) fn abandon_operation(&mut self, now: Time, slot: usize) {
         if self.clients.slot(slot).flight.is_some() {
             let node = &self.config.nodes[self.clients.slot(slot).node];
             let text = format!("{node} went down before it replied");

@@ -18,7 +18,7 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
-use super::directory::Directory;
+use crate::Directory;
 
 /// A client that may have an operation in flight.
 pub struct Slot {

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 use swelkie_network::Packet;
 use swelkie_protocol::Time;
 
-use super::Payload;
+use crate::Payload;
 
 /// Where a node stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -27,14 +27,16 @@
 //!   {"time":7200,"event":"drop","id":95,"src":"n0","dest":"n2","why":"cut","fault":"partition-1"}
 //! ```
 
+mod first_deliveries;
+
 use std::fmt;
 use std::io::Write as _;
 
 use serde::Serialize;
 use swelkie_protocol::{Body, NodeId, Time};
 
-use super::config::JournalConfig;
-use super::news::Deliveries;
+use crate::config::JournalConfig;
+use first_deliveries::Deliveries;
 
 /// Lines waiting to be written to the run's files.
 pub struct Journal {
