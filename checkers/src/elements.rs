@@ -62,25 +62,21 @@ impl Elements {
         }
     }
 
-    /// The elements of a JSON text that was parsed before and is a list.
+    /// Interns each entry of a JSON array.
     ///
     /// # Errors
-    /// If an entry is nested deeper than a parser follows.
+    /// Returns an error if `json` is not an array, or if an entry is nested too deeply.
     pub fn list(&mut self, json: &str) -> serde_json::Result<Vec<Element>> {
-        let mut list = Vec::new();
-        let mut at = 1;
-        while let Some(byte) = json.as_bytes().get(at) {
-            match byte {
-                b']' => break,
-                b',' | b' ' | b'\t' | b'\n' | b'\r' => at += 1,
-                _ => {
-                    let (element, length) = self.entry(&json[at..])?;
-                    list.push(element);
-                    at += length;
-                }
-            }
+        // Integers are the common case, and need no canonicalization.
+        if let Ok(integers) = serde_json::from_str::<Vec<u64>>(json) {
+            let elements = integers.iter().map(|&integer| self.intern_int(integer));
+            return Ok(elements.collect());
         }
-        Ok(list)
+        let entries: Vec<&RawValue> = serde_json::from_str(json)?;
+        entries
+            .iter()
+            .map(|entry| self.intern(entry.get()))
+            .collect()
     }
 
     /// The JSON text of an element.
@@ -99,31 +95,6 @@ impl Elements {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.texts.is_empty()
-    }
-
-    /// The first entry of the inside of a JSON list, and how many bytes it takes.
-    /// Lists of a hundred thousand integers are usual: one costs no allocation.
-    fn entry(&mut self, inside: &str) -> serde_json::Result<(Element, usize)> {
-        const PLAIN: usize = 16;
-        let mut value = 0;
-        for (digits, byte) in inside.bytes().take(PLAIN).enumerate() {
-            match byte {
-                b'0'..=b'9' => value = value * 10 + u64::from(byte - b'0'),
-                b',' | b']' => {
-                    let known = usize::try_from(value)
-                        .ok()
-                        .and_then(|at| self.integers.get(at));
-                    let known = known.copied().filter(|&element| element != Self::UNSEEN);
-                    return Ok((known.unwrap_or_else(|| self.intern_int(value)), digits));
-                }
-                _ => break,
-            }
-        }
-        let mut texts = serde_json::Deserializer::from_str(inside).into_iter::<&RawValue>();
-        let text = texts
-            .next()
-            .expect("an entry of a list that was parsed before")?;
-        Ok((self.intern(text.get())?, texts.byte_offset()))
     }
 
     fn intern_text(&mut self, text: String) -> Element {

@@ -11,6 +11,7 @@ use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use swelkie_checkers::{Element, Elements, Value, canonicalize};
 use swelkie_protocol::Body;
+use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 
 use crate::workload::{Malformed, ReplyValue};
@@ -41,12 +42,7 @@ impl<'a> ReplyFields<'a> {
     #[must_use]
     pub fn kind(&self) -> Option<Cow<'a, str>> {
         let json = self.kind.map_or("\"\"", RawValue::get);
-        match json.as_bytes() {
-            [b'"', inside @ .., _] if !inside.contains(&b'\\') => {
-                Some(json[1..=inside.len()].into())
-            }
-            _ => serde_json::from_str(json).ok(),
-        }
+        serde_json::from_str(json).map(|Str(kind)| kind).ok()
     }
 
     /// `in_reply_to` if it is a non-negative integer.
@@ -64,9 +60,7 @@ impl<'a> Visitor<'a> for ReplyFields<'a> {
     }
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        #[derive(Deserialize)]
-        struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
-        while let Some((FieldName(name), value)) = map.next_entry()? {
+        while let Some((Str(name), value)) = map.next_entry()? {
             match &*name {
                 "type" => self.kind = Some(value),
                 "msg_id" => self.msg_id = Some(value),

@@ -254,7 +254,7 @@ impl Driver<'_> {
                 let TracedNode { home, process, .. } = &mut self.nodes[node];
                 if let Some(process) = process {
                     let mut line = Vec::new();
-                    push_line(&mut line, id, &src, &home.dest, &body);
+                    push_line(&mut line, id, &src, &home.name, &body);
                     self.tracer.write(process.number, &line);
                     process.woken = true;
                     if self.engine.directory().is_client(src.as_str()) {

@@ -12,6 +12,7 @@
 pub mod diagnostic;
 pub mod envelope;
 pub mod hierarchy;
+pub mod json;
 mod labels;
 mod message;
 mod rng;

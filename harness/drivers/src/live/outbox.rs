@@ -28,8 +28,8 @@ impl Outbox {
     }
 
     /// Adds `{"id":…,"src":…,"dest":…,"body":…}` and a newline; returns how many
-    /// bytes. `dest` is `dest_field` of the destination.
-    pub(super) fn push(&mut self, id: u64, src: &NodeId, dest: &[u8], body: &Body) -> u64 {
+    /// bytes.
+    pub(super) fn push(&mut self, id: u64, src: &NodeId, dest: &NodeId, body: &Body) -> u64 {
         if self
             .segments
             .back()
@@ -83,11 +83,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::programs::dest_field;
 
     fn push(outbox: &mut Outbox, id: u64, src: &str, dest: &str, body: &str) -> u64 {
         let body = Body::from_json(Bytes::copy_from_slice(body.as_bytes()));
-        outbox.push(id, &src.into(), &dest_field(&dest.into()), &body)
+        outbox.push(id, &src.into(), &dest.into(), &body)
     }
 
     fn drain(outbox: &mut Outbox) -> Vec<u8> {

@@ -28,7 +28,7 @@ impl<C: Core> Driver<'_, C> {
         let Some(process) = process.as_mut().filter(|process| process.stdin.is_some()) else {
             return;
         };
-        let bytes = process.outbox.push(id, src, &home.dest, body);
+        let bytes = process.outbox.push(id, src, &home.name, body);
         self.backlog.queued(node, src, bytes);
         if !process.dirty && !process.blocked {
             process.dirty = true;

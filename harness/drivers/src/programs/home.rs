@@ -8,13 +8,11 @@ use swelkie_protocol::NodeId;
 use swelkie_store::store::{remove_tree, restore_access};
 
 use super::stderr::StderrLog;
-use super::{Error, NodeSettings, ProgramSettings, dest_field};
+use super::{Error, NodeSettings, ProgramSettings};
 
 /// What outlives a node's processes.
 pub(crate) struct Home {
     pub(crate) name: NodeId,
-    /// The part of a delivered line that names it: see [`dest_field`].
-    pub(crate) dest: Vec<u8>,
     pub(crate) data: PathBuf,
     pub(crate) stderr: StderrLog,
 }
@@ -32,7 +30,6 @@ pub(crate) fn open_homes(settings: &ProgramSettings) -> Result<(Vec<Home>, PathB
         let log = dir.join(format!("{file}.stderr.log"));
         let stderr = StderrLog::create(log.clone(), !settings.temporary);
         Ok(Home {
-            dest: dest_field(&node.name),
             name: node.name.clone(),
             data: dir.join(file).join("data"),
             stderr: stderr.map_err(|error| Error::at("writing", &log, error))?,

@@ -24,7 +24,7 @@ pub use command::{
 };
 pub(crate) use home::{Home, make_data_dir, open_homes};
 pub(crate) use lines::{Fragment, LineReader};
-pub(crate) use wire::{dest_field, push_line};
+pub(crate) use wire::push_line;
 
 /// One node of a run.
 #[derive(Clone, Debug)]

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use swelkie_protocol::Body;
-use swelkie_protocol::envelope::{self, Envelope};
+use swelkie_protocol::envelope::Envelope;
+use swelkie_protocol::json::present;
 use swelkie_protocol::text::excerpt;
 
 use crate::violations::Offence;
@@ -36,15 +37,8 @@ struct Listed<'a> {
     dest: Cow<'a, str>,
     #[serde(borrow)]
     body: &'a RawValue,
-    #[serde(borrow, default, deserialize_with = "written")]
+    #[serde(borrow, default, deserialize_with = "present")]
     id: Option<&'a RawValue>,
-}
-
-/// A field that is there though it is null.
-pub(crate) fn written<'de, D: Deserializer<'de>>(
-    reader: D,
-) -> Result<Option<&'de RawValue>, D::Error> {
-    <&RawValue>::deserialize(reader).map(Some)
 }
 
 /// Whether JSON is an integer, of whatever size.
@@ -59,9 +53,6 @@ pub fn is_integer(json: &RawValue) -> bool {
 /// # Errors
 /// With the kind of offence and its story.
 pub fn parse<'a>(line: &'a Bytes) -> Result<Parsed<'a>, (Offence, String)> {
-    if let Some(parsed) = parse_usual(line) {
-        return Ok(parsed);
-    }
     let (envelope, odd) = match serde_json::from_slice(line) {
         Ok(Listed {
             src,
@@ -104,19 +95,6 @@ pub fn oddity(line: &[u8]) -> String {
         None => "has one `id`, an integer, or none".to_owned(),
     };
     format!("wrote `{}`; a message {what}", excerpt(line, 120))
-}
-
-/// The usual spelling, by position; only the body goes through a parser.
-fn parse_usual<'a>(line: &'a Bytes) -> Option<Parsed<'a>> {
-    let (src, dest, body) = envelope::split(line)?;
-    let body: &RawValue = serde_json::from_slice(body).ok()?;
-    let body = body.get().as_bytes();
-    (body.first() == Some(&b'{')).then(|| Parsed {
-        src: src.into(),
-        dest: dest.into(),
-        body: Body::from_json(line.slice_ref(body)),
-        odd: None,
-    })
 }
 
 const SHAPE: &str = r#"one {"src": string, "dest": string, "body": object} per line"#;

@@ -4,20 +4,19 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use swelkie_protocol::json::present;
 use swelkie_protocol::text::short;
 use swelkie_protocol::{Body, ErrorCode};
-
-use crate::messaging::wire::written;
 
 /// The fields services know, as the node wrote them. A key that is null is there; of all
 /// that has a value, what is missing is null.
 #[derive(Deserialize)]
 pub(super) struct Request<'a> {
-    #[serde(rename = "type", borrow, default, deserialize_with = "written")]
+    #[serde(rename = "type", borrow, default, deserialize_with = "present")]
     kind: Option<&'a RawValue>,
     #[serde(borrow, default)]
     msg_id: Option<&'a RawValue>,
-    #[serde(borrow, default, deserialize_with = "written")]
+    #[serde(borrow, default, deserialize_with = "present")]
     key: Option<&'a RawValue>,
     #[serde(borrow, default)]
     value: Option<&'a RawValue>,

@@ -22,11 +22,11 @@
 //! says nothing itself: it hangs, and others try again. Nodes whose own timers send more than they can
 //! read look the same from outside, and end the same way.
 //!
-//! Which messages are copies is told without knowing the nodes' protocol: see [`likeness`].
+//! Which messages are copies is told without knowing the nodes' protocol: see [`fingerprint`].
 //! Storms of ever different messages cannot be told from busy nodes; those end at the queue
 //! limit, as an overload.
 
-pub mod likeness;
+pub mod fingerprint;
 #[cfg(test)]
 mod tests;
 mod watch;

@@ -15,7 +15,7 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Time};
 
 use super::StormEvidence;
-use super::likeness::likeness;
+use super::fingerprint::fingerprint;
 
 /// So many messages come in while a client waits before any is looked at.
 const FEW: u64 = 8;
@@ -45,7 +45,7 @@ struct RequestWait {
     /// Messages that it was handed by nodes meanwhile, and that it sent them.
     heard: u64,
     said: u64,
-    /// Copies, by sender and likeness.
+    /// Copies, by sender and fingerprint.
     copies: BTreeMap<(Endpoint, u64), u64>,
     most: Option<StormEvidence>,
     /// The most copies of the last request that was answered, and how many it were at most
@@ -122,7 +122,7 @@ impl Watch {
     ) -> Option<StormEvidence> {
         let mut links: BTreeMap<(u64, Endpoint, Endpoint), (u64, &Body)> = BTreeMap::new();
         for (src, dest, body) in messages {
-            if let Some(alike) = likeness(body.as_bytes()) {
+            if let Some(alike) = fingerprint(body.as_bytes()) {
                 links.entry((alike, src, dest)).or_insert((0, body)).0 += 1;
             }
         }
@@ -176,7 +176,7 @@ impl RequestWait {
         (src, dest): (Endpoint, Endpoint),
         body: &Body,
     ) -> Option<&StormEvidence> {
-        let alike = likeness(body.as_bytes())?;
+        let alike = fingerprint(body.as_bytes())?;
         if self.copies.len() >= MANY {
             self.copies.retain(|_, copies| {
                 *copies -= 1;

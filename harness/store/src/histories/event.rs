@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use swelkie_checkers::{Cause, canonicalize};
+use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 use swelkie_workloads::recorded::Fields;
 
@@ -137,9 +138,7 @@ impl<'a> Visitor<'a> for Event<'a> {
     }
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        #[derive(Deserialize)]
-        struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
-        while let Some((FieldName(name), json)) = map.next_entry::<_, &RawValue>()? {
+        while let Some((Str(name), json)) = map.next_entry::<_, &RawValue>()? {
             if !self.set(name.as_bytes(), json.get()) {
                 return Err(Error::custom(format!("`{name}` has two values")));
             }

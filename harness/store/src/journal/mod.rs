@@ -62,10 +62,7 @@ impl<'a> Line<'a> {
     /// What it says; none if it is no record.
     #[must_use]
     pub fn record(&self) -> Option<Record<'a>> {
-        match self.text.strip_suffix(b"\n") {
-            Some(whole) => Record::parse(whole),
-            None => Record::as_json(self.text),
-        }
+        Record::parse(self.text)
     }
 
     /// Whether it is the last one and was not written to its end.

@@ -1,8 +1,4 @@
 //! One line of `messages.jsonl`.
-//!
-//! Lines as the journal writes them are taken apart by hand, a few dozen
-//! nanoseconds each; whatever looks different (another tool may have rewritten
-//! the file) goes through the JSON parser.
 
 use std::borrow::Cow;
 
@@ -10,6 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::Nanos;
 use swelkie_engine::Omitted;
+use swelkie_protocol::json::Str;
 
 /// What one line says.
 #[derive(Debug, PartialEq)]
@@ -57,22 +54,19 @@ pub struct SentMessage<'a> {
 }
 
 impl<'a> Record<'a> {
-    /// Reads a line without its newline; none if it is no record.
+    /// Parses a line. Returns `None` if the line is truncated or is not a record.
     #[must_use]
     pub fn parse(line: &'a [u8]) -> Option<Record<'a>> {
-        Self::as_written(line).or_else(|| Self::as_json(line))
-    }
-
-    /// Reads any spelling of a record, and nothing that was cut short.
-    #[must_use]
-    pub fn as_json(line: &'a [u8]) -> Option<Record<'a>> {
         let line: RecordFields = serde_json::from_str(str::from_utf8(line).ok()?).ok()?;
-        let message = line.src.zip(line.dest).map(|(src, dest)| SentMessage {
-            src,
-            claimed_src: line.claimed_src,
-            dest,
-            body: line.body.map(|body| body.get().as_bytes()),
-        });
+        let message = line
+            .src
+            .zip(line.dest)
+            .map(|(Str(src), Str(dest))| SentMessage {
+                src,
+                claimed_src: line.claimed_src,
+                dest,
+                body: line.body.map(|body| body.get().as_bytes()),
+            });
         let event = match &*line.event {
             "send" => Event::Send(message?),
             "deliver" => Event::Deliver(message),
@@ -90,35 +84,9 @@ impl<'a> Record<'a> {
             event,
         })
     }
-
-    fn as_written(line: &'a [u8]) -> Option<Record<'a>> {
-        let (at, rest) = number(line.strip_prefix(b"{\"time\":")?)?;
-        let rest = rest.strip_prefix(b",\"event\":\"")?;
-        if let Some(rest) = rest.strip_prefix(b"deliver\",\"id\":") {
-            let (id, rest) = number(rest)?;
-            return (rest == b"}").then_some(Record {
-                at,
-                id,
-                event: Event::Deliver(None),
-            });
-        }
-        let (id, rest) = number(rest.strip_prefix(b"send\",\"id\":")?)?;
-        let (src, rest) = name(rest.strip_prefix(b",\"src\":\"")?)?;
-        let (dest, rest) = name(rest.strip_prefix(b",\"dest\":\"")?)?;
-        let body = rest.strip_prefix(b",\"body\":")?.strip_suffix(b"}")?;
-        let (src, dest) = (Cow::Borrowed(src), Cow::Borrowed(dest));
-        let whole = matches!(body, [b'{', .., b'}']);
-        let event = Event::Send(SentMessage {
-            src,
-            claimed_src: None,
-            dest,
-            body: Some(body),
-        });
-        whole.then_some(Record { at, id, event })
-    }
 }
 
-/// Any spelling of a record.
+/// The fields of all kinds of record.
 #[derive(Deserialize)]
 struct RecordFields<'a> {
     time: Nanos,
@@ -126,11 +94,11 @@ struct RecordFields<'a> {
     event: Cow<'a, str>,
     id: u64,
     #[serde(borrow)]
-    src: Option<Cow<'a, str>>,
+    src: Option<Str<'a>>,
     #[serde(borrow)]
     claimed_src: Option<Cow<'a, str>>,
     #[serde(borrow)]
-    dest: Option<Cow<'a, str>>,
+    dest: Option<Str<'a>>,
     #[serde(borrow)]
     body: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -141,41 +109,9 @@ struct RecordFields<'a> {
     what: Option<Cow<'a, str>>,
 }
 
-fn number(text: &[u8]) -> Option<(u64, &[u8])> {
-    let (mut number, mut length) = (0_u64, 0);
-    for byte in text.iter().take_while(|byte| byte.is_ascii_digit()) {
-        number = number
-            .checked_mul(10)?
-            .checked_add(u64::from(byte - b'0'))?;
-        length += 1;
-    }
-    (length > 0).then(|| (number, &text[length..]))
-}
-
-/// Text up to the next quote; none if any of it is escaped.
-fn name(text: &[u8]) -> Option<(&str, &[u8])> {
-    let end = text
-        .iter()
-        .position(|&byte| byte == b'"' || byte == b'\\')?;
-    let (name, rest) = text.split_at(end);
-    Some((std::str::from_utf8(name).ok()?, rest.strip_prefix(b"\"")?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn both_ways_of_reading_a_line_agree() {
-        for line in [
-            r#"{"time":1210,"event":"send","id":12,"src":"c1","dest":"n0","body":{"type":"broadcast","message":3}}"#,
-            r#"{"time":1210,"event":"deliver","id":12}"#,
-        ] {
-            let record = Record::as_written(line.as_bytes());
-            assert!(record.is_some(), "{line}");
-            assert_eq!(record, Record::as_json(line.as_bytes()), "{line}");
-        }
-    }
 
     #[test]
     fn odd_names_forged_sources_and_missing_bodies_are_read() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
-use swelkie_engine::storm::likeness::likeness;
+use swelkie_engine::storm::fingerprint::fingerprint;
 use swelkie_protocol::{Body, Time};
 
 use crate::journal::{Event, Lines};
@@ -40,7 +40,7 @@ impl Copies {
     ) -> io::Result<Copies> {
         let mut copies = Copies::default();
         let mut times = Vec::new();
-        let alike = likeness(message.as_bytes());
+        let alike = fingerprint(message.as_bytes());
         // Copies differ in their numbers alone: most other messages need no closer look.
         let near = |body: &[u8]| body.len().abs_diff(message.len()) <= NUMBERS;
         let mut lines = Lines::new(journal);
@@ -57,7 +57,7 @@ impl Copies {
             if !is_node(&sent.src) || !is_node(&sent.dest) {
                 continue;
             }
-            if (sent.body).is_some_and(|body| near(body) && likeness(body) == alike) {
+            if (sent.body).is_some_and(|body| near(body) && fingerprint(body) == alike) {
                 times.push(record.at);
                 copies.count(Time(record.at), &sent.src);
             }

@@ -1,12 +1,13 @@
 //! A storm in words.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use serde_json::value::RawValue;
 use swelkie_checkers::{Anomaly, History, Value};
 use swelkie_engine::FinishedRun;
 use swelkie_engine::storm::StormEvidence;
-use swelkie_engine::storm::likeness::members;
 use swelkie_protocol::Body;
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_protocol::units::short_duration;
@@ -93,11 +94,8 @@ pub(super) fn suspicion(outcome: &FinishedRun, anomalies: &[Anomaly]) -> Option<
 
 /// The element that a message carries, if one of its members is one and no other could be.
 pub(super) fn element(body: &Body, history: &History) -> Option<String> {
-    let values = members(body.as_bytes()).filter_map(|member| {
-        let colon = member.iter().position(|&byte| byte == b':')?;
-        std::str::from_utf8(member[colon + 1..].trim_ascii()).ok()
-    });
-    let values: Vec<&str> = values.collect();
+    let fields: BTreeMap<String, &RawValue> = body.parse().ok()?;
+    let values: Vec<&str> = fields.values().map(|value| value.get()).collect();
     let asked = history.operations.iter().filter_map(|operation| {
         let Value::Element(element) = operation.input else {
             return None;

@@ -13,9 +13,10 @@
 
 use std::borrow::Cow;
 
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::Element;
+use swelkie_protocol::json::present;
 
 use super::elements::AddedElements;
 
@@ -46,11 +47,6 @@ struct ElementFields<'a> {
     rumors: Option<&'a RawValue>,
     #[serde(borrow, default, deserialize_with = "present")]
     topology: Option<&'a RawValue>,
-}
-
-/// Reads a field whose value may be null, which is then there.
-fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, D::Error> {
-    <&RawValue>::deserialize(json).map(Some)
 }
 
 /// Reads what a client wrote to a node and adds the elements it carries. None if it cannot be read.

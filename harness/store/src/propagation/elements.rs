@@ -1,6 +1,7 @@
 //! The elements of a run, to be found by what a body says.
 
 use rustc_hash::FxHashMap;
+use serde_json::value::RawValue;
 use swelkie_checkers::{Element, Elements, History, Nanos, Outcome, Value};
 
 /// When clients asked for an element to be added.
@@ -117,30 +118,17 @@ impl AddedElements {
 
     /// Adds the elements that a JSON list of values names; false if it is no list.
     pub fn find_all(&self, list: &str, found: &mut Vec<Element>) -> bool {
-        let inner = list
-            .strip_prefix('[')
-            .and_then(|rest| rest.strip_suffix(']'));
-        let Some(inner) = inner.map(str::as_bytes) else {
-            return list == "null";
-        };
-        let plain = inner
-            .iter()
-            .all(|byte| byte.is_ascii_digit() || *byte == b',');
-        if plain {
-            for digits in inner
-                .split(|&byte| byte == b',')
-                .filter(|digits| !digits.is_empty())
-            {
-                found.extend(plain_integer(digits).and_then(|integer| self.find_integer(integer)));
-            }
+        // Integers are the common case, and need no canonicalization.
+        if let Ok(integers) = serde_json::from_str::<Option<Vec<u64>>>(list) {
+            let integers = integers.into_iter().flatten();
+            found.extend(integers.filter_map(|integer| self.find_integer(integer)));
             return true;
         }
-        let values: serde_json::Result<Vec<&serde_json::value::RawValue>> =
-            serde_json::from_str(list);
-        if let Ok(values) = &values {
-            found.extend(values.iter().filter_map(|value| self.find(value.get())));
-        }
-        values.is_ok()
+        let Ok(values) = serde_json::from_str::<Vec<&RawValue>>(list) else {
+            return false;
+        };
+        found.extend(values.iter().filter_map(|value| self.find(value.get())));
+        true
     }
 }
 
