@@ -11,7 +11,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::{exact_fraction, parse_duration, parse_percent};
+use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
 
 use crate::catalogue::{Catalogue, Quantity, nearest};
 use crate::verdict::{Anomaly, Figure, Figures};
@@ -76,24 +76,32 @@ pub struct Assertion {
     text: String,
 }
 
-/// Why an assertion cannot be judged: the user's mistake, in words.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake(String);
-
-impl fmt::Display for Mistake {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.0)
-    }
+/// An assertion that is malformed, or that does not fit its metric.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`{}`: {reason}", short(.assertion))]
+pub struct AssertionError {
+    assertion: String,
+    reason: String,
 }
 
-impl std::error::Error for Mistake {}
+/// An error from parsing the right-hand side of an assertion.
+#[derive(Debug, thiserror::Error)]
+enum OperandError {
+    #[error(transparent)]
+    Duration(#[from] UnitError),
+    #[error("`{}` is not a number with an optional unit, such as `20`, `600ms` or `99%`", short(.0))]
+    NotANumber(String),
+}
 
 impl FromStr for Assertion {
-    type Err = Mistake;
+    type Err = AssertionError;
 
-    fn from_str(text: &str) -> Result<Self, Mistake> {
+    fn from_str(text: &str) -> Result<Self, AssertionError> {
         let example = "expected a figure, one of < <= > >= == != and a value, such as `broadcast.stable-latency.p99 < 600ms`";
-        let wrong = |what: String| Mistake(format!("`{}`: {what}", short(text)));
+        let wrong = |reason| AssertionError {
+            assertion: text.to_owned(),
+            reason,
+        };
         let begin = text
             .find(['<', '>', '=', '!'])
             .ok_or_else(|| wrong(example.to_owned()))?;
@@ -112,7 +120,8 @@ impl FromStr for Assertion {
         if name.is_empty() || name.contains(char::is_whitespace) {
             return Err(wrong(example.to_owned()));
         }
-        let operand = operand(rest[spelling.len()..].trim()).map_err(wrong)?;
+        let operand =
+            operand(rest[spelling.len()..].trim()).map_err(|error| wrong(error.to_string()))?;
         Ok(Assertion {
             name: name.to_owned(),
             comparison,
@@ -122,18 +131,15 @@ impl FromStr for Assertion {
     }
 }
 
-fn operand(value: &str) -> Result<Operand, String> {
+fn operand(value: &str) -> Result<Operand, OperandError> {
     match (value.parse::<f64>(), parse_percent(value)) {
         (Ok(number), _) if number.is_finite() => Ok(Operand::Plain(number)),
         (_, Some(share)) => Ok(Operand::Percent(share)),
         (Err(_), _) if value.contains(char::is_numeric) && !value.ends_with('%') => {
-            let time = parse_duration(value, None).map_err(|error| error.to_string())?;
+            let time = parse_duration(value, None)?;
             Ok(Operand::Time(time.as_nanos() as f64))
         }
-        _ => Err(format!(
-            "`{}` is not a number with an optional unit, such as `20`, `600ms` or `99%`",
-            short(value)
-        )),
+        _ => Err(OperandError::NotANumber(value.to_owned())),
     }
 }
 
@@ -149,7 +155,7 @@ impl Assertion {
     ///
     /// # Errors
     /// If not, with the name that was probably meant or the unit to write.
-    pub fn verify(&self, catalogue: &Catalogue) -> Result<(), Mistake> {
+    pub fn verify(&self, catalogue: &Catalogue) -> Result<(), AssertionError> {
         let problem = match catalogue.find(&self.name) {
             Some(quantity) => self.misfit(quantity),
             None => Some(match catalogue.nearest(&self.name) {
@@ -160,8 +166,11 @@ impl Assertion {
                 }
             }),
         };
-        problem.map_or(Ok(()), |problem| {
-            Err(Mistake(format!("`{}`: {problem}", short(&self.text))))
+        problem.map_or(Ok(()), |reason| {
+            Err(AssertionError {
+                assertion: self.text.clone(),
+                reason,
+            })
         })
     }
 

@@ -7,7 +7,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::{moment, parse_fraction};
+use swelkie_protocol::units::{UnitError, moment, parse_fraction};
 
 use crate::catalogue::{Catalogue, Quantity};
 use crate::history::{History, Outcome, Phase};
@@ -23,17 +23,17 @@ pub enum Availability {
 }
 
 impl FromStr for Availability {
-    type Err = String;
+    type Err = UnitError;
 
     /// `total`, a fraction `0.999`, or a percentage `99.9%`.
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, UnitError> {
         if text == "total" {
             return Ok(Availability::Total);
         }
         let share = parse_fraction(text, true).map_err(|mut error| {
             error.expected =
                 "`total`, a fraction such as `0.999` or a percentage such as `99.9%`".to_owned();
-            error.to_string()
+            error
         });
         share.map(Availability::AtLeast)
     }
@@ -200,6 +200,7 @@ mod tests {
             "99.9"
                 .parse::<Availability>()
                 .unwrap_err()
+                .to_string()
                 .contains("`99.9%`")
         );
         for text in ["-1", "101%", "nan", "most", ""] {

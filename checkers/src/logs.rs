@@ -41,7 +41,7 @@ use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 use order::Order;
 
 pub use reading::Shown;
-use reading::{Key, LogEntry, PollReader};
+use reading::{Key, LogEntry, PollReader, ReadError};
 
 /// Most telling first.
 const KINDS: [&str; 11] = [
@@ -116,7 +116,7 @@ struct Check<'a> {
     /// Messages of a key that were shown one after the other and are no neighbours.
     pairs: FxHashSet<(&'static str, Key, Element, Element)>,
     findings: BTreeMap<&'static str, Findings<Anomaly>>,
-    unreadable: Findings<(usize, String)>,
+    unreadable: Findings<(usize, ReadError)>,
 }
 
 impl<'a> Check<'a> {
@@ -178,13 +178,13 @@ impl<'a> Check<'a> {
         index: usize,
         operation: &Operation,
         ended: usize,
-    ) -> Result<(), String> {
+    ) -> Result<(), ReadError> {
         let (key, message) = self.reader.sent(&operation.input)?;
         let mut offset = i64::MAX;
         if operation.outcome == Outcome::Ok {
             let entry = self.reader.acknowledged(index, &operation.output)?;
             if (entry.key, entry.message) != (key, message) {
-                return Err("its result speaks of another message".to_owned());
+                return Err(ReadError::OtherMessage);
             }
             offset = entry.offset;
         }
@@ -197,10 +197,9 @@ impl<'a> Check<'a> {
         };
         match self.sends.insert((key, message), send) {
             None => Ok(()),
-            Some(_) => Err(format!(
-                "{} was sent once before; messages of a key must differ",
-                self.message((key, message))
-            )),
+            Some(_) => Err(ReadError::DuplicateSend {
+                message: self.message((key, message)),
+            }),
         }
     }
 

@@ -252,7 +252,7 @@ fn forbidden(models: &[Model], kind: &str) -> bool {
 /// Describes the parts of the history that could not be checked.
 fn unchecked(
     analysis: &Analysis,
-    unreadable: Option<(usize, String)>,
+    unreadable: Option<(usize, reading::ReadError)>,
 ) -> impl Iterator<Item = Anomaly> {
     let (log, ambiguous) = (analysis.log, &analysis.versions.ambiguous);
     let unreadable = unreadable.map(|(operation, why)| {

@@ -17,6 +17,57 @@ use swelkie_protocol::text::short;
 use crate::json::{items, null_as_empty, tuple};
 use crate::{kafka, transactions};
 
+pub use transactions::{ReplyError, RequestError};
+
+/// An error from decoding the value of an event.
+#[derive(Debug, thiserror::Error)]
+pub enum DecodeError {
+    /// The event has no `value` field.
+    #[error("`value` is missing")]
+    MissingValue,
+    /// The value does not have the shape that the operation requires.
+    #[error("`value` is {found}; expected {expected}")]
+    UnexpectedValue {
+        /// An excerpt of the value.
+        found: String,
+        /// The required shape.
+        expected: &'static str,
+    },
+    /// The event has a `key` field, but the workload has no registers.
+    #[error("only lin-kv supports a `key` field")]
+    UnsupportedKey,
+    /// A completion names a different key than its invocation.
+    #[error("the key is {found}; expected {expected}, as in its invocation")]
+    KeyMismatch {
+        /// The key of the completion.
+        found: String,
+        /// The key of the invocation.
+        expected: String,
+    },
+    /// Two operations name their keys in different ways.
+    #[error(
+        "{value} has {layout}, but the first operation has {first}\n\
+         help: name keys in one way throughout; if registers hold lists, use a `key` field"
+    )]
+    MixedKeyLayouts {
+        /// An excerpt of the value.
+        value: String,
+        /// How this operation names its key.
+        layout: &'static str,
+        /// How the first operation names its key.
+        first: &'static str,
+    },
+    /// A transaction is malformed.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    /// A transaction's result does not match its invocation.
+    #[error("{0}; expected the steps of its invocation, with the result of each read")]
+    Reply(#[from] ReplyError),
+    /// A value cannot be canonicalized.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
 /// The operations of a workload and the shapes of their values.
 #[derive(Clone, Copy, Debug)]
 pub enum Schema {
@@ -84,19 +135,22 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    fn required(self) -> Result<&'a str, String> {
-        self.value.ok_or_else(|| "`value` is missing".to_owned())
+    fn required(self) -> Result<&'a str, DecodeError> {
+        self.value.ok_or(DecodeError::MissingValue)
     }
 
     fn optional(self) -> &'a str {
         self.value.unwrap_or("null")
     }
 
-    fn expected(self, shape: &str) -> String {
-        format!("`value` is {}; expected {shape}", short(self.optional()))
+    fn expected(self, shape: &'static str) -> DecodeError {
+        DecodeError::UnexpectedValue {
+            found: short(self.optional()),
+            expected: shape,
+        }
     }
 
-    fn mismatch(self) -> String {
+    fn mismatch(self) -> DecodeError {
         self.expected("the value of its invocation")
     }
 }
@@ -153,7 +207,7 @@ impl Decoder {
         f: &str,
         fields: Fields,
         elements: &mut Elements,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, DecodeError> {
         match (self.schema, f) {
             (Schema::Registers, _) => {
                 let [key, value] = self.register(f, fields)?;
@@ -162,7 +216,7 @@ impl Decoder {
                 }
                 Ok(pair(key, value))
             }
-            _ if fields.key.is_some() => Err("only lin-kv supports a `key` field".to_owned()),
+            _ if fields.key.is_some() => Err(DecodeError::UnsupportedKey),
             (Schema::Echo, _) => fields.required().map(json),
             (Schema::UniqueIds, _) | (Schema::Set(_) | Schema::Counter, "read") => {
                 match tuple(fields.optional()) {
@@ -206,7 +260,7 @@ impl Decoder {
         operation: &Operation,
         fields: Fields,
         elements: &mut Elements,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, DecodeError> {
         match (self.schema, operation.f) {
             (Schema::Echo, _) => Ok(echoed(argument(operation), fields.required()?)),
             (Schema::UniqueIds, _) => element(fields, elements),
@@ -215,7 +269,7 @@ impl Decoder {
                 if !list.starts_with('[') {
                     return Err(fields.expected("a list"));
                 }
-                let list = elements.list(list).map_err(|error| error.to_string())?;
+                let list = elements.list(list)?;
                 Ok(Value::View(self.views.observe(operation.node, &list)))
             }
             (Schema::Counter, "read") => integer(fields),
@@ -232,11 +286,10 @@ impl Decoder {
                     ..fields
                 };
                 match self.register(f, fields)? {
-                    [other, _] if other != key => Err(format!(
-                        "the key is {}; expected {}, as in its invocation",
-                        short(other),
-                        short(key)
-                    )),
+                    [other, _] if other != key => Err(DecodeError::KeyMismatch {
+                        found: short(other),
+                        expected: short(key),
+                    }),
                     [_, value] if f == "read" => Ok(pair(key, value)),
                     [_, value] if value == invoked => Ok(Value::Nothing),
                     _ => Err(fields.mismatch()),
@@ -272,9 +325,7 @@ impl Decoder {
             (Schema::Logs, _) => Ok(Value::Nothing),
             (Schema::Transactions(data), _) => {
                 let steps = null_as_empty(fields.required()?);
-                transactions::validate_reply(data, argument(operation), steps).map_err(|found| {
-                    format!("{found}; expected the steps of its invocation, with the result of each read")
-                })?;
+                transactions::validate_reply(data, argument(operation), steps)?;
                 Ok(match &self.initial {
                     Some(initial) => json(&transactions::replace_with_null(steps, initial)),
                     None => json(steps),
@@ -284,7 +335,7 @@ impl Decoder {
     }
 
     /// Returns the key and value of a register operation. A single register has the key null.
-    fn register<'a>(&mut self, f: &str, fields: Fields<'a>) -> Result<[&'a str; 2], String> {
+    fn register<'a>(&mut self, f: &str, fields: Fields<'a>) -> Result<[&'a str; 2], DecodeError> {
         let whole = if f == "read" {
             fields.optional()
         } else {
@@ -301,18 +352,16 @@ impl Decoder {
         }
         let first = *self.layout.get_or_insert(layout);
         if layout != first {
-            return Err(format!(
-                "{} has {}, but the first operation has {}\n\
-                 help: name keys in one way throughout; if registers hold lists, use a `key` field",
-                short(whole),
-                layout.describe(),
-                first.describe(),
-            ));
+            return Err(DecodeError::MixedKeyLayouts {
+                value: short(whole),
+                layout: layout.describe(),
+                first: first.describe(),
+            });
         }
         Ok([key, value])
     }
 
-    fn send(&mut self, fields: Fields) -> Result<Value, String> {
+    fn send(&mut self, fields: Fields) -> Result<Value, DecodeError> {
         let Some((key, message)) = send_step(fields.required()?) else {
             return Err(fields.expected(r#"exactly one step, [["send", key, message]]"#));
         };
@@ -338,14 +387,11 @@ fn argument(operation: &Operation) -> &str {
     }
 }
 
-fn element(fields: Fields, elements: &mut Elements) -> Result<Value, String> {
-    let element = elements.intern(fields.required()?);
-    element
-        .map(Value::Element)
-        .map_err(|error| error.to_string())
+fn element(fields: Fields, elements: &mut Elements) -> Result<Value, DecodeError> {
+    Ok(Value::Element(elements.intern(fields.required()?)?))
 }
 
-fn integer(fields: Fields) -> Result<Value, String> {
+fn integer(fields: Fields) -> Result<Value, DecodeError> {
     let integer = fields.required()?.parse();
     integer
         .map(Value::Int)
@@ -384,7 +430,7 @@ fn send_step(steps: &str) -> Option<(&str, &str)> {
 }
 
 /// Decodes a list of keys, or an object with the offset at which to start each key.
-fn assignment(fields: Fields) -> Result<Value, String> {
+fn assignment(fields: Fields) -> Result<Value, DecodeError> {
     let value = null_as_empty(fields.required()?);
     let keys: Option<Vec<&str>> = items(value).and_then(|keys| keys.map(log_key).collect());
     match keys {

@@ -1,7 +1,5 @@
 //! The workloads by name.
 
-use std::fmt;
-
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
 use swelkie_protocol::text::{hint, short};
@@ -139,28 +137,22 @@ pub fn spreads(name: &str) -> bool {
     build(name, &Options::default()).is_ok_and(|workload| workload.spreads())
 }
 
-/// There is no workload of this name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+fn names() -> impl Iterator<Item = &'static str> {
+    WORKLOADS.iter().map(|entry| entry.name)
+}
+
+/// An unknown workload name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "no workload is called `{}`{} (there are {})",
+    short(.name),
+    hint(.name, names()),
+    names().collect::<Vec<_>>().join(", ")
+)]
 pub struct Unknown {
     /// The name asked for.
     pub name: String,
 }
-
-impl fmt::Display for Unknown {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let names = || WORKLOADS.iter().map(|entry| entry.name);
-        let hint = hint(&self.name, names());
-        let list: Vec<_> = names().collect();
-        let name = short(&self.name);
-        write!(
-            f,
-            "no workload is called `{name}`{hint} (there are {})",
-            list.join(", ")
-        )
-    }
-}
-
-impl std::error::Error for Unknown {}
 
 #[cfg(test)]
 mod tests {

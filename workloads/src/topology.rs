@@ -9,8 +9,6 @@ mod file;
 mod random;
 mod shape;
 
-use std::fmt;
-
 use petgraph::Directed;
 use petgraph::csr::Csr;
 use petgraph::visit::Bfs;
@@ -28,17 +26,10 @@ pub struct Topology {
 /// Directed, one edge per (node, neighbour), neighbours ascending in one array.
 type Graph = Csr<(), (), Directed, usize>;
 
-/// Why a topology cannot be had; the message says what to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An invalid topology name, shape or file. The message says what was expected.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct TopologyError(String);
-
-impl fmt::Display for TopologyError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for TopologyError {}
 
 /// Whether a text names a file with a topology, and not a [`Shape`].
 #[must_use]

@@ -149,8 +149,40 @@ fn parse_steps(steps: &str) -> impl Iterator<Item = [&str; 3]> {
         .filter_map(requested_step)
 }
 
+/// A transaction that is not a list of reads and writes.
+#[derive(Debug, thiserror::Error)]
+#[error(r#"found {found}; expected a list of steps ["r", key, null] and ["{write}", key, non-null value]"#)]
+pub struct RequestError {
+    found: String,
+    write: &'static str,
+}
+
+/// A transaction's result that does not match its request.
+#[derive(Debug, thiserror::Error)]
+pub enum ReplyError {
+    /// The result is not a list.
+    #[error("`txn` is {0}")]
+    NotAList(String),
+    /// The result has a different number of steps.
+    #[error("`txn` has {returned} steps instead of {requested}")]
+    StepCount {
+        /// The number of steps in the result.
+        returned: usize,
+        /// The number of steps in the request.
+        requested: usize,
+    },
+    /// A step differs from the requested step in more than the value read.
+    #[error("{step} came back as {result}")]
+    StepMismatch {
+        /// The requested step.
+        step: String,
+        /// The returned step.
+        result: String,
+    },
+}
+
 /// Checks that canonical JSON is a list of reads and writes.
-pub(crate) fn validate_request(data: Data, steps: &str) -> Result<(), String> {
+pub(crate) fn validate_request(data: Data, steps: &str) -> Result<(), RequestError> {
     let write = data.write();
     let is_valid = |[name, _, value]: [&str; 3]| {
         name == READ || (name.trim_matches('"') == write && value != "null")
@@ -159,29 +191,28 @@ pub(crate) fn validate_request(data: Data, steps: &str) -> Result<(), String> {
         steps.find(|step| !requested_step(step).is_some_and(is_valid))
     });
     invalid.map_or(Ok(()), |found| {
-        Err(format!(
-            r#"found {}; expected a list of steps ["r", key, null] and ["{write}", key, non-null value]"#,
-            short(found)
-        ))
+        Err(RequestError {
+            found: short(found),
+            write,
+        })
     })
 }
 
 /// Checks that `reply` repeats the steps of the valid `request`, with a result in each read.
 /// Both are canonical JSON.
-pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(), String> {
+pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(), ReplyError> {
     let mut requested = items(request).expect("a valid request");
-    let mut returned = items(reply).ok_or_else(|| format!("`txn` is {}", short(reply)))?;
+    let mut returned = items(reply).ok_or_else(|| ReplyError::NotAList(short(reply)))?;
     loop {
         let (step, result) = match (requested.next(), returned.next()) {
             (Some(step), Some(result)) => (step, result),
             (None, None) => return Ok(()),
             _ => {
                 let count = |steps| items(steps).map_or(0, Iterator::count);
-                return Err(format!(
-                    "`txn` has {} steps instead of {}",
-                    count(reply),
-                    count(request)
-                ));
+                return Err(ReplyError::StepCount {
+                    returned: count(reply),
+                    requested: count(request),
+                });
             }
         };
         let fits = match requested_step(step) {
@@ -192,7 +223,10 @@ pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(
             _ => step == result,
         };
         if !fits {
-            return Err(format!("{} came back as {}", short(step), short(result)));
+            return Err(ReplyError::StepMismatch {
+                step: short(step),
+                result: short(result),
+            });
         }
     }
 }
@@ -227,10 +261,10 @@ impl Workload for Transactions {
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
         let answered = self.done.canonical_field(reply.body)?;
         let asked = reply.invocation.json(reply.elements);
-        if let Err(found) = validate_reply(self.data, &asked, &answered) {
+        if let Err(error) = validate_reply(self.data, &asked, &answered) {
             return Err(Malformed {
                 expected: self.done.phrase.to_owned(),
-                found,
+                found: error.to_string(),
             });
         }
         Ok(ReplyValue {

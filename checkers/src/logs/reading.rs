@@ -25,6 +25,21 @@ pub(super) type Key = u32;
 /// The offsets and messages that a poll returned, by key. Null stands for an empty list.
 pub type Shown<'a> = BTreeMap<String, Option<Vec<(i64, &'a RawValue)>>>;
 
+/// The reason why an operation cannot be checked.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReadError {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("its argument is missing")]
+    MissingArgument,
+    #[error("its value is missing")]
+    MissingValue,
+    #[error("its result names a different message")]
+    OtherMessage,
+    #[error("{message} was sent once before; messages of a key must differ")]
+    DuplicateSend { message: String },
+}
+
 /// A message at its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LogEntry {
@@ -71,13 +86,17 @@ impl PollReader {
     }
 
     /// What an operation sends.
-    pub fn sent(&mut self, input: &Value) -> Result<(Key, Element), String> {
+    pub fn sent(&mut self, input: &Value) -> Result<(Key, Element), ReadError> {
         let ((_, key, message),): ((IgnoredAny, Name, &RawValue),) = parse(input)?;
         Ok((self.number(&key.0), self.element(message)?))
     }
 
     /// Where it was stored.
-    pub fn acknowledged(&mut self, operation: usize, output: &Value) -> Result<LogEntry, String> {
+    pub fn acknowledged(
+        &mut self,
+        operation: usize,
+        output: &Value,
+    ) -> Result<LogEntry, ReadError> {
         let ((_, key, (offset, message)),): ((IgnoredAny, Name, (i64, &RawValue)),) =
             parse(output)?;
         let entry = LogEntry {
@@ -91,7 +110,7 @@ impl PollReader {
     }
 
     /// What a poll showed; it stays in `entries`.
-    pub fn poll(&mut self, operation: usize, output: &Value) -> Result<(), String> {
+    pub fn poll(&mut self, operation: usize, output: &Value) -> Result<(), ReadError> {
         let ((_, shown),): ((IgnoredAny, Option<Shown>),) = parse(output)?;
         for (key, entries) in shown.unwrap_or_default() {
             let key = self.number(&key);
@@ -119,9 +138,9 @@ impl PollReader {
     }
 
     /// What a client assigns itself, and where it goes on.
-    pub fn assigned(&mut self, input: &Value, output: &Value) -> Result<Assignment, String> {
+    pub fn assigned(&mut self, input: &Value, output: &Value) -> Result<Assignment, ReadError> {
         let Value::Json(text) = input else {
-            return Err("its argument is missing".to_owned());
+            return Err(ReadError::MissingArgument);
         };
         let goes_on = !text.starts_with('{');
         let offsets = match output {
@@ -154,17 +173,15 @@ impl PollReader {
         number
     }
 
-    fn element(&mut self, message: &RawValue) -> Result<Element, String> {
-        self.messages
-            .intern(message.get())
-            .map_err(|error| error.to_string())
+    fn element(&mut self, message: &RawValue) -> Result<Element, ReadError> {
+        Ok(self.messages.intern(message.get())?)
     }
 }
 
-fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, String> {
+fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, ReadError> {
     match value {
-        Value::Json(text) => serde_json::from_str(text).map_err(|error| error.to_string()),
-        _ => Err("its value is missing".to_owned()),
+        Value::Json(text) => Ok(serde_json::from_str(text)?),
+        _ => Err(ReadError::MissingValue),
     }
 }
 

@@ -7,7 +7,6 @@
 //! respect the order of each process, and the other `strong-*` models respect real time.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::sync::LazyLock;
 
 use Method::{Adya, Bracket, Polygraph, Saturation};
@@ -221,25 +220,15 @@ pub(super) fn weakest(models: &[Model]) -> Vec<Model> {
     models.iter().copied().filter(minimal).collect()
 }
 
-/// There is no model of this name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An unknown consistency model name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "no consistency model is called `{}`{} (there are {})",
+    short(.0),
+    hint(.0, Model::all().map(Model::name)),
+    Model::all().map(Model::name).collect::<Vec<_>>().join(", ")
+)]
 pub struct Unknown(String);
-
-impl fmt::Display for Unknown {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let names = || Model::all().map(Model::name);
-        let list: Vec<_> = names().collect();
-        write!(
-            f,
-            "no consistency model is called `{}`{} (there are {})",
-            short(&self.0),
-            hint(&self.0, names()),
-            list.join(", ")
-        )
-    }
-}
-
-impl std::error::Error for Unknown {}
 
 #[cfg(test)]
 mod tests {

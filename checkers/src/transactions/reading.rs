@@ -19,8 +19,23 @@ struct Written<'a> {
     value: Option<&'a RawValue>,
 }
 
+/// The reason why an operation cannot be read as a transaction.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReadError {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("it is no transaction")]
+    NotATransaction,
+    #[error(r#"its step {name} is neither "r" nor "{write}""#)]
+    UnknownStep { name: String, write: &'static str },
+    #[error("it writes null")]
+    NullWrite,
+    #[error("it read {0}, which is no list")]
+    NotAList(String),
+}
+
 /// The transactions of a history, and the first operation that cannot be read, with why.
-pub(super) fn read(history: &History, data: Data) -> (TransactionLog, Option<(usize, String)>) {
+pub(super) fn read(history: &History, data: Data) -> (TransactionLog, Option<(usize, ReadError)>) {
     let mut log = TransactionLog::new(data);
     let mut unreadable = None;
     let mut ends = vec![0; history.operations.len()];
@@ -57,7 +72,7 @@ fn transaction(
     data: Data,
     elements: &mut Elements,
     steps: &mut Steps,
-) -> Result<(), String> {
+) -> Result<(), ReadError> {
     let ok = operation.outcome == Outcome::Ok;
     let value = if ok {
         &operation.output
@@ -65,41 +80,38 @@ fn transaction(
         &operation.input
     };
     let Value::Json(text) = value else {
-        return Err("it is no transaction".to_owned());
+        return Err(ReadError::NotATransaction);
     };
-    let written: Vec<Written> = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let element = |elements: &mut Elements, text: &RawValue| {
-        elements
-            .intern(text.get())
-            .map_err(|error| error.to_string())
-    };
+    let written: Vec<Written> = serde_json::from_str(text)?;
     for Written { name, key, value } in written {
         let writes = match name.get() {
             "\"r\"" => false,
             name if name.trim_matches('"') == data.write() => true,
             name => {
-                let write = data.write();
-                return Err(format!("its step {name} is neither \"r\" nor \"{write}\""));
+                return Err(ReadError::UnknownStep {
+                    name: name.to_owned(),
+                    write: data.write(),
+                });
             }
         };
         if !writes && !ok {
             continue;
         }
-        let key = element(elements, key)?;
+        let key = elements.intern(key.get())?;
         let values = match (value, writes, data) {
-            (None, true, _) => return Err("it writes null".to_owned()),
+            (None, true, _) => return Err(ReadError::NullWrite),
             (None, false, _) => Vec::new(),
             (Some(value), false, Data::Lists) => list(elements, value)?,
-            (Some(value), ..) => vec![element(elements, value)?],
+            (Some(value), ..) => vec![elements.intern(value.get())?],
         };
         steps.push((key, writes, values));
     }
     Ok(())
 }
 
-fn list(elements: &mut Elements, text: &RawValue) -> Result<Vec<Element>, String> {
+fn list(elements: &mut Elements, text: &RawValue) -> Result<Vec<Element>, ReadError> {
     if !text.get().starts_with('[') {
-        return Err(format!("it read {}, which is no list", short(text.get())));
+        return Err(ReadError::NotAList(short(text.get())));
     }
-    elements.list(text.get()).map_err(|error| error.to_string())
+    Ok(elements.list(text.get())?)
 }

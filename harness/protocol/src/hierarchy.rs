@@ -61,20 +61,31 @@ pub struct Unit {
     pub end: u32,
 }
 
+/// An error from [`HierarchyShape::new`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ShapeError {
+    /// The team size is zero.
+    #[error("a team needs at least one member")]
+    EmptyTeam,
+    /// The branching factor is less than 2.
+    #[error(
+        "branching={0}: at least 2 units make one of the next level, or no leader would ever \
+         lead everybody"
+    )]
+    Branching(u32),
+}
+
 impl HierarchyShape {
-    /// A shape of any depth.
+    /// Creates a shape of any depth.
     ///
     /// # Errors
-    /// If no unit would ever hold everybody: a sentence that says so.
-    pub fn new(team: u32, branching: u32) -> Result<HierarchyShape, String> {
+    /// Returns an error if no unit would ever contain all members.
+    pub fn new(team: u32, branching: u32) -> Result<HierarchyShape, ShapeError> {
         if team == 0 {
-            return Err("a team needs at least one member".to_owned());
+            return Err(ShapeError::EmptyTeam);
         }
         if branching < 2 {
-            return Err(format!(
-                "branching={branching}: at least 2 units make one of the next level, or no \
-                 leader would ever lead everybody"
-            ));
+            return Err(ShapeError::Branching(branching));
         }
         Ok(HierarchyShape { team, branching })
     }
@@ -247,8 +258,10 @@ mod tests {
 
     #[test]
     fn a_shape_that_would_never_unite_everybody_is_refused() {
-        assert!(HierarchyShape::new(0, 3).is_err());
-        let refusal = HierarchyShape::new(3, 1).unwrap_err();
-        assert!(refusal.starts_with("branching=1"), "{refusal}");
+        assert_eq!(HierarchyShape::new(0, 3).err(), Some(ShapeError::EmptyTeam));
+        assert_eq!(
+            HierarchyShape::new(3, 1).err(),
+            Some(ShapeError::Branching(1))
+        );
     }
 }

@@ -77,8 +77,8 @@ impl RunRow {
         };
         let report = match &entry.archive {
             Ok(archive) => &archive.report,
-            Err(why) => {
-                listed.headline.clone_from(why);
+            Err(error) => {
+                listed.headline = error.to_string();
                 return listed;
             }
         };

@@ -21,7 +21,7 @@ use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_protocol::text::short;
 use swelkie_workloads::Workload;
-use swelkie_workloads::recorded::{Decoder, Schema};
+use swelkie_workloads::recorded::{DecodeError, Decoder, Schema};
 
 use event::{Event, flag, name};
 
@@ -53,6 +53,36 @@ pub enum Error {
     ValueOmitted {
         /// The line of the first such event, from 1.
         line: usize,
+    },
+}
+
+/// The reason why an event is rejected. [`Error::Malformed`] adds its line number.
+#[derive(Debug, thiserror::Error)]
+enum EventError {
+    #[error("{field} is {found}; expected {expected}")]
+    UnexpectedField {
+        field: &'static str,
+        found: String,
+        expected: String,
+    },
+    #[error("invalid {f}: {source}")]
+    InvalidValue {
+        f: &'static str,
+        source: DecodeError,
+    },
+    #[error("process {process} invokes {f}, but its {earlier} has not completed")]
+    AlreadyPending {
+        process: u64,
+        f: &'static str,
+        earlier: &'static str,
+    },
+    #[error("process {process} completes {f}, but has invoked nothing")]
+    NotInvoked { process: u64, f: &'static str },
+    #[error("process {process} completes {f}, but has invoked {invoked}")]
+    WrongOperation {
+        process: u64,
+        f: &'static str,
+        invoked: &'static str,
     },
 }
 
@@ -121,12 +151,12 @@ impl<'a> Reader<'a> {
             }
             reader
                 .event(&event)
-                .map_err(|message| source.error(message))?;
+                .map_err(|error| source.error(error.to_string()))?;
         }
         Ok(reader)
     }
 
-    fn event(&mut self, event: &Event) -> Result<(), String> {
+    fn event(&mut self, event: &Event) -> Result<(), EventError> {
         // Elle's transaction histories may omit `f`, and sequential ones `process` too.
         let is_txn = matches!(self.workload.schema(), Schema::Transactions(_));
         let kind = name(event.kind);
@@ -184,7 +214,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Sets the time of the current event. Time never decreases: the order of events is what counts.
-    fn advance(&mut self, time: Option<&str>) -> Result<(), String> {
+    fn advance(&mut self, time: Option<&str>) -> Result<(), EventError> {
         let text = time.unwrap_or("null");
         if let Ok(timestamp) = text.parse() {
             self.time_decreased |= timestamp < self.last_timestamp;
@@ -202,13 +232,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), String> {
+    fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), EventError> {
         let index = self.history.operations.len();
         if let Some(earlier) = self.pending.insert(process, index) {
             let earlier = self.history.operations[earlier].f;
-            return Err(format!(
-                "process {process} invokes {f}, but its {earlier} has not completed"
-            ));
+            return Err(EventError::AlreadyPending {
+                process,
+                f,
+                earlier,
+            });
         }
         let input = event.decode(f, |fields| {
             self.decoder.input(f, fields, &mut self.history.elements)
@@ -245,14 +277,12 @@ impl<'a> Reader<'a> {
     fn complete(
         &mut self,
         process: u64,
-        f: &str,
+        f: &'static str,
         outcome: Outcome,
         event: &Event,
-    ) -> Result<(), String> {
+    ) -> Result<(), EventError> {
         let Some(index) = self.pending.remove(&process) else {
-            return Err(format!(
-                "process {process} completes {f}, but has invoked nothing"
-            ));
+            return Err(EventError::NotInvoked { process, f });
         };
         // Jepsen clients can add fields only to completions.
         if let Some(name) = name(event.node) {
@@ -261,10 +291,11 @@ impl<'a> Reader<'a> {
         self.mark_final(index, event)?;
         let operation = &mut self.history.operations[index];
         if operation.f != f {
-            return Err(format!(
-                "process {process} completes {f}, but has invoked {}",
-                operation.f
-            ));
+            return Err(EventError::WrongOperation {
+                process,
+                f,
+                invoked: operation.f,
+            });
         }
         operation.outcome = outcome;
         operation.completed = Some(self.now);
@@ -281,7 +312,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn mark_final(&mut self, index: usize, event: &Event) -> Result<(), String> {
+    fn mark_final(&mut self, index: usize, event: &Event) -> Result<(), EventError> {
         let phase = &mut self.history.operations[index].phase;
         let recovery = flag("recovery", event.recovery)?;
         if recovery && *phase == Phase::Main {
@@ -316,7 +347,10 @@ fn add_node(history: &mut History, name: String) -> usize {
     history.nodes.len() - 1
 }
 
-fn unexpected(field: &str, found: Option<&str>, expected: &str) -> String {
-    let found = found.map_or("missing".to_owned(), short);
-    format!("{field} is {found}; expected {expected}")
+fn unexpected(field: &'static str, found: Option<&str>, expected: &str) -> EventError {
+    EventError::UnexpectedField {
+        field,
+        found: found.map_or("missing".to_owned(), short),
+        expected: expected.to_owned(),
+    }
 }

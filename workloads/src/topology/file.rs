@@ -21,7 +21,7 @@ pub(super) fn edges(json: &str, members: &[NodeId]) -> Result<Vec<(usize, usize)
     let mut listed = vec![false; members.len()];
     let mut edges = Vec::new();
     for (node, neighbours) in &lists.0 {
-        let index = names.index(node).map_err(TopologyError)?;
+        let index = names.index(node)?;
         if std::mem::replace(&mut listed[index], true) {
             return Err(TopologyError(format!(
                 "`{node}` is there twice; give its neighbours in one list"
@@ -61,19 +61,24 @@ impl<'a> MemberIndex<'a> {
         MemberIndex { indices, members }
     }
 
-    fn index(&self, name: &str) -> Result<usize, String> {
+    fn index(&self, name: &str) -> Result<usize, TopologyError> {
         self.indices.get(name).copied().ok_or_else(|| {
             let hint = hint(name, self.members.iter().map(NodeId::as_str));
             let (first, last) = match self.members {
-                [] => return format!("no node is called `{}`: there are none", short(name)),
+                [] => {
+                    return TopologyError(format!(
+                        "no node is called `{}`: there are none",
+                        short(name)
+                    ));
+                }
                 [first, .., last] => (first, last),
                 [only] => (only, only),
             };
             let count = self.members.len();
-            format!(
+            TopologyError(format!(
                 "no node is called `{}`{hint} (there are {count}, {first} … {last})",
                 short(name)
-            )
+            ))
         })
     }
 
@@ -87,10 +92,10 @@ impl<'a> MemberIndex<'a> {
         let mut listed = Vec::with_capacity(neighbours.len());
         for name in neighbours {
             let in_list =
-                |story: String| TopologyError(format!("in the list of `{node}`: {story}"));
-            let neighbour = self.index(name).map_err(in_list)?;
+                |reason: &str| TopologyError(format!("in the list of `{node}`: {reason}"));
+            let neighbour = self.index(name).map_err(|error| in_list(&error.0))?;
             if neighbour == index {
-                return Err(in_list("a node is not its own neighbour".to_owned()));
+                return Err(in_list("a node is not its own neighbour"));
             }
             listed.push(neighbour);
         }

@@ -217,6 +217,17 @@ fn unknown(name: &str) -> TopologyError {
     ))
 }
 
+/// The reason why a shape does not exist for a number of nodes.
+#[derive(Debug, thiserror::Error)]
+enum SizeError {
+    #[error("it needs at least {0}")]
+    TooFewNodes(usize),
+    #[error("with one neighbour each, only 2 nodes are connected")]
+    Disconnected,
+    #[error("{n} × {degree} is odd, and a link has two ends")]
+    OddDegreeSum { n: usize, degree: usize },
+}
+
 impl Shape {
     /// Arranges `n` nodes. Only the shapes that are random use `rng`.
     ///
@@ -247,20 +258,20 @@ impl Shape {
         })
     }
 
-    /// Why there is no such shape of `n` nodes, if there is none.
-    fn fits(self, n: usize) -> Result<(), String> {
+    /// Checks that the shape exists for `n` nodes.
+    fn fits(self, n: usize) -> Result<(), SizeError> {
         let least = |least: usize| match n < least {
-            true => Err(format!("it needs at least {least}")),
+            true => Err(SizeError::TooFewNodes(least)),
             false => Ok(()),
         };
         match self {
             Shape::RandomRegular { degree } => {
                 least(degree + 1)?;
                 if degree == 1 && n > 2 {
-                    return Err("with one neighbour each, only 2 nodes are connected".to_owned());
+                    return Err(SizeError::Disconnected);
                 }
                 if n * degree % 2 == 1 {
-                    return Err(format!("{n} × {degree} is odd, and a link has two ends"));
+                    return Err(SizeError::OddDegreeSum { n, degree });
                 }
                 Ok(())
             }

@@ -1,7 +1,6 @@
 //! What a node's process is started with.
 
 use std::ffi::{OsStr, OsString};
-use std::fmt;
 use std::fs;
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
@@ -92,17 +91,10 @@ pub fn node_seed(run: Seed, name: &NodeId, incarnation: u32) -> Seed {
         .child(&incarnation.to_string())
 }
 
-/// Why a program cannot be a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A program that cannot be found or started. The message says how to fix the problem.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct ProgramError(String);
-
-impl fmt::Display for ProgramError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for ProgramError {}
 
 /// Finds the program that `name` means: a path from `caller_dir`, or a bare name
 /// in `path` (the variable `PATH`). Looks whether the system can start it.

@@ -9,7 +9,6 @@ mod panics;
 mod stderr;
 mod wire;
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -102,7 +101,8 @@ pub struct Hooks<'a, C> {
 }
 
 /// Why a run could not go on: our failure or the machine's, never a node's.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{doing}: {source}")]
 pub struct Error {
     doing: String,
     source: io::Error,
@@ -116,17 +116,5 @@ impl Error {
 
     pub(crate) fn at(doing: &str, path: &Path, source: io::Error) -> Error {
         Error::new(format!("{doing} {}", path.display()), source)
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(f, "{}: {}", self.doing, self.source)
-    }
-}
-
-impl std::error::Error for Error {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.source)
     }
 }

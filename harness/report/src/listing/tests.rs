@@ -67,7 +67,10 @@ fn some() -> Vec<RunRow> {
         StoredRun {
             name: "broadcast/d".into(),
             directory: "store".into(),
-            archive: Err("d/results.json: \u{1b}torn".into()),
+            archive: Err(swelkie_store::archive::Error {
+                path: "d/results.json".into(),
+                reason: "\u{1b}torn".into(),
+            }),
         },
     ]
     .map(|entry| RunRow::of(&entry, now()))

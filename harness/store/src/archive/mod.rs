@@ -18,7 +18,6 @@ mod messages;
 mod operations;
 mod runs;
 
-use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
@@ -49,20 +48,15 @@ pub struct Archive {
     pub state: RunState,
 }
 
-/// Why a directory cannot be read as a run.
-#[derive(Debug)]
+/// An error from [`Archive::open`].
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{}: {reason}", path.display())]
 pub struct Error {
-    /// What is wrong, what was expected, what to do.
-    text: String,
+    /// The path of the run's `results.json`.
+    pub path: PathBuf,
+    /// What is wrong and what was expected.
+    pub reason: String,
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
-impl std::error::Error for Error {}
 
 impl Archive {
     /// Opens the directory of a run; `store/latest` will do.
@@ -71,8 +65,9 @@ impl Archive {
     /// If there is no run in it, or one of a newer version.
     pub fn open(directory: &Path) -> Result<Archive, Error> {
         let path = directory.join("results.json");
-        let fail = |what: String| Error {
-            text: format!("{}: {what}", path.display()),
+        let fail = |reason| Error {
+            path: path.clone(),
+            reason,
         };
         let json = fs::read(&path).map_err(|error| {
             fail(format!(

@@ -69,7 +69,7 @@ pub struct StoredRun {
     /// The directory.
     pub directory: PathBuf,
     /// The run, or why it cannot be read.
-    pub archive: Result<Archive, String>,
+    pub archive: Result<Archive, super::Error>,
 }
 
 impl StoredRun {
@@ -79,7 +79,7 @@ impl StoredRun {
         let directory = store.join(name);
         StoredRun {
             name: name.to_owned(),
-            archive: Archive::open(&directory).map_err(|error| error.to_string()),
+            archive: Archive::open(&directory),
             directory,
         }
     }

@@ -12,7 +12,9 @@ use serde_json::value::RawValue;
 use swelkie_checkers::{Cause, canonicalize};
 use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
-use swelkie_workloads::recorded::Fields;
+use swelkie_workloads::recorded::{DecodeError, Fields};
+
+use super::EventError;
 
 /// The deepest nesting of arrays that the fast path follows.
 const DEPTH: u8 = 4;
@@ -45,14 +47,14 @@ impl<'a> Event<'a> {
     /// Passes the canonical value and key of an operation `f` to `decoder`.
     pub fn decode<T>(
         &self,
-        f: &str,
-        decoder: impl FnOnce(Fields) -> Result<T, String>,
-    ) -> Result<T, String> {
-        let invalid = |reason: &dyn fmt::Display| format!("invalid {f}: {reason}");
+        f: &'static str,
+        decoder: impl FnOnce(Fields) -> Result<T, DecodeError>,
+    ) -> Result<T, EventError> {
+        let invalid = |source| EventError::InvalidValue { f, source };
         let canonical = |json: Option<&'a str>| {
             json.map(canonicalize)
                 .transpose()
-                .map_err(|error| invalid(&error))
+                .map_err(|error| invalid(DecodeError::Json(error)))
         };
         let (value, key) = (canonical(self.value)?, canonical(self.key)?);
         let fields = Fields {
@@ -60,7 +62,7 @@ impl<'a> Event<'a> {
             key: key.as_deref().filter(|&key| key != "null"),
             rewind: flag("seek-to-beginning?", self.rewind)?,
         };
-        decoder(fields).map_err(|reason| invalid(&reason))
+        decoder(fields).map_err(invalid)
     }
 
     /// Returns the cause in `error`: a string, or a list that starts with one.
@@ -160,7 +162,7 @@ pub(super) fn name(json: Option<&str>) -> Option<Cow<'_, str>> {
 }
 
 /// Parses an optional boolean field.
-pub(super) fn flag(field: &str, json: Option<&str>) -> Result<bool, String> {
+pub(super) fn flag(field: &'static str, json: Option<&str>) -> Result<bool, EventError> {
     match json {
         None | Some("null" | "false") => Ok(false),
         Some("true") => Ok(true),

@@ -188,7 +188,7 @@ impl Handler {
         let entry = self.open(run)?;
         let archive = entry
             .archive
-            .map_err(|error| Problem(StatusCode::INTERNAL_SERVER_ERROR, error))?;
+            .map_err(|error| Problem(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
         let (from, to) = (target.moment("from")?, target.moment("to")?);
         if from.is_none()
             && to.is_none()
