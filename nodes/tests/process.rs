@@ -22,8 +22,9 @@ fn program() -> PathBuf {
 
 /// The program, ended by the system after a minute: no wait for it is endless.
 fn node() -> Command {
-    let mut command = Command::new("perl");
-    command.args(["-e", "alarm 60; exec @ARGV"]).arg(program());
+    let script = "import os, signal, sys; signal.alarm(60); os.execv(sys.argv[1], sys.argv[1:])";
+    let mut command = Command::new("python3");
+    command.args(["-c", script]).arg(program());
     command
 }
 

@@ -379,6 +379,7 @@ fn a_slow_reader_is_only_slow() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn what_maelstrom_would_refuse_is_told_in_a_line_and_counts_in_a_strict_run_alone() {
     let run = Run::script("broadcast", "verbose.js", &[]).nodes(7);
     let report = run.with(|options| options.strict = true).report();

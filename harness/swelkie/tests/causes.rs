@@ -132,6 +132,7 @@ fn a_beginners_mistake_is_named_by_the_first_sentence() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn a_sum_that_rests_on_an_old_value_of_seq_kv_is_told_with_that_value() {
     // The last read of each node shows the newest value or an older one, by chance.
     let mut reports = (1..10).map(|seed| {

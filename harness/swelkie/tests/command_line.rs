@@ -443,6 +443,7 @@ fn called_as_maelstrom_it_ends_with_the_line_that_scripts_look_for() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_series_that_could_not_go_on_does_not_end_with_the_verdict_of_the_run_before() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom");

@@ -66,6 +66,12 @@ struct Example {
     files: BTreeMap<String, String>,
 }
 
+impl Example {
+    fn needs_jq(&self) -> bool {
+        self.text.split_whitespace().any(|word| word == "jq")
+    }
+}
+
 fn examples(page: &str) -> Vec<Example> {
     let named = Regex::new(r"`([\w.]+)`:\s*$").unwrap();
     let (mut examples, mut files) = (Vec::new(), BTreeMap::new());
@@ -204,15 +210,29 @@ fn run(example: &Example) -> Result<(), String> {
 
 #[test]
 fn every_example_prints_what_stands_below_it() {
+    let count = check_examples(|example| !example.needs_jq());
+    assert!(count > 5, "{count} examples");
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs jq")]
+fn jq_examples_match_their_output() {
+    assert!(check_examples(Example::needs_jq) > 0);
+}
+
+/// Runs the selected examples concurrently and fails if any of them prints something else.
+/// Returns the number of examples.
+fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
+    let mut count = 0;
     let pages = pages();
     let wrong: Vec<String> = std::thread::scope(|scope| {
         let mut runs = Vec::new();
         for (path, page) in &pages {
-            for example in examples(page) {
+            for example in examples(page).into_iter().filter(is_selected) {
                 runs.push((path, scope.spawn(move || run(&example))));
             }
         }
-        assert!(runs.len() > 5, "{} examples", runs.len());
+        count = runs.len();
         let ended = runs
             .into_iter()
             .map(|(path, run)| (path, run.join().unwrap()));
@@ -221,6 +241,7 @@ fn every_example_prints_what_stands_below_it() {
             .collect()
     });
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+    count
 }
 
 #[test]

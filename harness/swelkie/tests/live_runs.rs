@@ -79,6 +79,7 @@ fn a_gossip_in_python_survives_partitions() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn a_counter_in_javascript_that_only_reads_seq_kv_and_adds_by_cas_is_valid() {
     let (report, _) = valid(&script("g-counter", "counter.js").nodes(3));
     assert!(report.offences.is_empty(), "{:?}", report.offences);
@@ -95,6 +96,7 @@ fn hasty(workload: &str, program: &str) -> Run {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_counter_in_perl_that_counts_a_late_retry_twice_is_invalid() {
     let (report, _) = carry_out(&hasty("g-counter", "recount.pl"));
     assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
@@ -126,6 +128,7 @@ fn first_lost(report: &Report) -> &Anomaly {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_flood_without_retries_loses_messages_to_a_partition_and_the_evidence_names_it() {
     let schedule = "[[fault]]\nname = \"alone\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
     let run = script("broadcast", "flood.pl")
@@ -292,6 +295,7 @@ fn a_node_is_told_its_directory_a_seed_for_each_life_and_what_the_user_adds() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn nodes_in_two_languages_make_one_cluster() {
     let run = script("broadcast", "flood.py").nodes(4).with(|options| {
         let Target::Binary(binary) = &mut options.target else {

@@ -50,6 +50,7 @@ fn slow_nodes_have_the_same_storms_as_fast_ones() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn what_goes_round_for_ever_is_no_storm_and_neither_are_heartbeats_nor_errors() {
     for pace in ["0", "2"] {
         let report = nodes("endless.pl", pace).report();
@@ -58,6 +59,7 @@ fn what_goes_round_for_ever_is_no_storm_and_neither_are_heartbeats_nor_errors() 
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn virtual_time_has_the_same_storms_in_every_run_and_slows_down_what_goes_round_for_ever() {
     let simulated = |script: &str| {
         nodes(script, "0").with(|options| {

@@ -11,9 +11,6 @@ use swelkie_store::archive::Archive;
 use crate::common::runtimes::{TICKING, prepare};
 use crate::common::{Run, eventually, nodes_directory, program, story, swelkie, text};
 
-/// So many of the runtimes have to be there, and are tested always.
-const REQUIRED: usize = 6;
-
 /// Plays three virtual seconds; gives the bytes of history, messages and schedule.
 fn play(node: &[String], store: &Path) -> Vec<Vec<u8>> {
     let mut command = program();
@@ -66,7 +63,13 @@ fn all_repeat(sources: &[&str], turns: usize, required: bool) {
 
 #[test]
 fn the_same_seed_gives_the_same_bytes_in_every_runtime_under_faults() {
-    all_repeat(&TICKING[..REQUIRED], 2, true);
+    all_repeat(&["node.c", "node.rs", "threads.py", "tasks.py"], 2, true);
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl and Node.js")]
+fn perl_and_javascript_nodes_are_deterministic_under_faults() {
+    all_repeat(&["node.pl", "node.js"], 2, true);
 }
 
 #[test]
@@ -153,6 +156,7 @@ fn unending(what: &str, kind: &str) -> Vec<u8> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn what_a_node_does_without_end_ends_the_run_and_it_is_named() {
     unending("computes", "overload");
     unending("reads", "silent");
@@ -320,6 +324,7 @@ fn refused(calls: &str, directory: &Path) -> Command {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_container_that_forbids_namespaces_and_a_look_at_descriptors_gives_the_same_bytes_and_is_named()
 {
     // unshare, mount, pidfd_getfd, process_vm_readv and _writev: so does Docker unless it is told otherwise.
@@ -370,6 +375,7 @@ fn the_doctor_says_what_a_machine_allows_and_what_would_allow_more() {
 
 /// Runtimes do it behind their user's back, to see whether there is a newer version.
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn who_asks_a_server_is_told_that_another_time_it_may_answer_otherwise() {
     let script = "IO::Socket::INET->new('127.0.0.1:9')";
     let run = [

@@ -44,6 +44,7 @@ fn expect_no_children(directory: &Path) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn what_a_node_answered_while_the_harness_was_stopped_counts_and_the_absence_is_told() {
     let directory = tempfile::tempdir().unwrap();
     let (status, text) = run(directory.path(), "away");
@@ -52,6 +53,7 @@ fn what_a_node_answered_while_the_harness_was_stopped_counts_and_the_absence_is_
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_node_that_keeps_stopping_its_parent_stops_nothing_and_leaves_nothing_behind() {
     let directory = tempfile::tempdir().unwrap();
     let (status, text) = run(directory.path(), "stop");
@@ -60,6 +62,7 @@ fn a_node_that_keeps_stopping_its_parent_stops_nothing_and_leaves_nothing_behind
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_node_that_kills_its_parent_ends_the_run_and_leaves_nothing_behind() {
     let directory = tempfile::tempdir().unwrap();
     let (status, text) = run(directory.path(), "kill");
@@ -72,6 +75,7 @@ fn a_node_that_kills_its_parent_ends_the_run_and_leaves_nothing_behind() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn a_killed_run_leaves_nothing_in_the_temporary_directory() {
     let directory = tempfile::tempdir().unwrap();
     let tmp = directory.path().join("tmp");
