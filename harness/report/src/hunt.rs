@@ -58,7 +58,7 @@ impl HuntFinding {
     fn story(&self) -> Vec<String> {
         let Some(cause) = self.cause() else {
             return vec![
-                "It did not fail so when it was played again: see `swelkie audit`.".into(),
+                "It did not fail so when it was played again: see `swelkie doctor audit`.".into(),
             ];
         };
         let lines = cause.story(&self.report.anomalies).lines().map(safe);

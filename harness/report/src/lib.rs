@@ -4,7 +4,6 @@
 //! node controls is escaped. How a run is made is not known here.
 
 pub mod ci;
-pub mod diff;
 pub mod export;
 pub mod hunt;
 pub mod layout;

@@ -177,7 +177,7 @@ impl<'a> Shrinker<'a> {
         self.first(vec![setup]).ok_or_else(|| {
             let (reason, runs) = (&self.reason, self.runs());
             RunError::Usage(UsageError(format!(
-                "it does not fail with {reason} again: {runs} runs did not; `swelkie audit` says whether the program does something else each time"
+                "it does not fail with {reason} again: {runs} runs did not; `swelkie doctor audit` says whether the program does something else each time"
             )))
         })
     }

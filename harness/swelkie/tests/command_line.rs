@@ -216,20 +216,21 @@ fn a_dry_run_shows_the_plan_and_runs_nothing() {
 #[test]
 fn help_and_lists_exit_with_0_and_name_what_there_is() {
     let directory = tempfile::tempdir().unwrap();
-    let cases: [(&[&str], &str); 10] = [
+    let cases: [(&[&str], &str); 11] = [
         (&["--help"], "Commands:"),
         (&["test", "--help"], "What is tested:"),
-        (&["nodes"], "flood-retry"),
-        (&["workloads"], "init_ok"),
-        (&["workloads", "broadcast"], "broadcast_ok"),
-        (&["services", "lin-kv"], "cas_ok"),
+        (&["list", "nodes"], "flood-retry"),
+        (&["list", "faults"], "partition"),
+        (&["list", "workloads"], "init_ok"),
+        (&["list", "workloads", "broadcast"], "broadcast_ok"),
+        (&["list", "services", "lin-kv"], "cas_ok"),
         (
-            &["schema", "faults"],
+            &["generate", "schema", "faults"],
             "https://json-schema.org/draft/2020-12/schema",
         ),
-        (&["completions", "bash"], "--nemesis-interval"),
-        (&["man"], ".TH swelkie 1"),
-        (&["man", "test"], "swelkie\\-test"),
+        (&["generate", "completions", "bash"], "--nemesis-interval"),
+        (&["generate", "man"], ".TH swelkie 1"),
+        (&["generate", "man", "test"], "swelkie\\-test"),
     ];
     for (arguments, expected) in cases {
         let output = swelkie(directory.path(), arguments);
@@ -238,7 +239,7 @@ fn help_and_lists_exit_with_0_and_name_what_there_is() {
         assert!(out.contains(expected), "{arguments:?}: {out}");
     }
     assert_eq!(status(&swelkie(directory.path(), &[])), 254);
-    let output = swelkie(directory.path(), &["man", "tset"]);
+    let output = swelkie(directory.path(), &["generate", "man", "tset"]);
     assert!(text(&output.stderr).contains("there is no command `tset`; there are test,"));
 }
 

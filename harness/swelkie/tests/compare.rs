@@ -119,7 +119,10 @@ fn every_strategy_does_the_task_of_the_scoreboard() {
         "{out}{}",
         text(&output.stderr)
     );
-    let strategies = program().arg("strategies").output().expect("it starts");
+    let strategies = program()
+        .args(["list", "strategies"])
+        .output()
+        .expect("it starts");
     let strategies = text(&strategies.stdout);
     let names = strategies.lines().filter_map(|line| line.split_once("  ["));
     let names: Vec<&str> = names.map(|(name, _)| name).collect();

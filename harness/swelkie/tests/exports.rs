@@ -1,14 +1,11 @@
-//! What is exported is what happened, in the form that each reader expects. The readers
-//! themselves are tried by `tests/exports/check.py`.
+//! The Perfetto trace matches the run. `tests/exports/check.py` opens it with Perfetto itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use regex_lite::Regex;
 use serde_json::Value;
-use swelkie_report::export::csv::{self, Series};
-use swelkie_report::export::{ExportSource, dot, perfetto};
+use swelkie_report::export::{ExportSource, perfetto};
 use swelkie_store::archive::{Archive, MessageOutcome};
 
 use crate::common::Run;
@@ -34,15 +31,10 @@ fn archive(run: &Run) -> Archive {
     Archive::open(&run.options.store.join("latest")).expect("a run")
 }
 
-fn exported(source: &ExportSource, write: impl FnOnce(&ExportSource, &mut Vec<u8>)) -> String {
-    let mut out = Vec::new();
-    write(source, &mut out);
-    String::from_utf8(out).expect("UTF-8")
-}
-
 fn trace(source: &ExportSource) -> Vec<Value> {
-    let json = exported(source, |source, out| perfetto::write(source, out).unwrap());
-    let document: Value = serde_json::from_str(&json).expect("one JSON document");
+    let mut json = Vec::new();
+    perfetto::write(source, &mut json).unwrap();
+    let document: Value = serde_json::from_slice(&json).expect("one JSON document");
     document["traceEvents"].as_array().expect("a list").clone()
 }
 
@@ -228,129 +220,15 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
 }
 
 #[test]
-fn a_graph_has_all_messages_between_nodes_on_its_links() {
-    let run = troubled();
-    let archive = archive(&run);
-    let source = ExportSource::read(&archive, ALL).unwrap();
-    let dot = exported(&source, |source, out| dot::write(source, out).unwrap());
-    assert!(
-        dot.starts_with("graph topology {") && dot.contains("topology grid"),
-        "{dot}"
-    );
-    let number = |name: &str| -> u64 {
-        let regex = Regex::new(&format!("[ ,]{name}=([0-9]+)")).unwrap();
-        let found = regex.captures_iter(&dot);
-        found.map(|found| found[1].parse::<u64>().unwrap()).sum()
-    };
-    let figure = |name: &str| archive.report.figures.get(name).unwrap().as_f64() as u64;
-    assert_eq!(number("messages"), figure("net.servers.msgs"));
-    assert_eq!(number("dropped"), figure("net.dropped"));
-}
-
-#[test]
-fn a_run_without_messages_has_the_links_of_its_report() {
+fn a_trace_without_messages_still_has_operations() {
     let run = Run::sim("broadcast", "flood").with(|options| options.journal_messages = false);
     run.unchecked();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
     assert!(!source.has_messages());
-    let dot = exported(&source, |source, out| dot::write(source, out).unwrap());
-    assert!(
-        dot.contains("links that carried messages") && dot.contains(" -- "),
-        "{dot}"
-    );
     let events = trace(&source);
     let operations = events.iter().filter(|event| event["cat"] == "operation");
     assert_eq!(operations.count(), source.operations.all.len());
-    for series in Series::ALL {
-        csv::write(&source, series, &mut Vec::new()).unwrap();
-    }
-}
-
-fn table(source: &ExportSource, series: Series) -> Vec<BTreeMap<String, String>> {
-    let text = exported(source, |source, out| {
-        csv::write(source, series, out).unwrap();
-    });
-    let mut reader = ::csv::Reader::from_reader(text.as_bytes());
-    reader
-        .deserialize()
-        .map(|row| row.expect("a row as wide as the first"))
-        .collect()
-}
-
-fn sum(rows: &[BTreeMap<String, String>], column: &str) -> u64 {
-    rows.iter()
-        .map(|row| row[column].parse::<u64>().expect("a number"))
-        .sum()
-}
-
-#[test]
-fn tables_agree_with_each_other_and_with_the_report() {
-    let run = troubled();
-    let archive = archive(&run);
-    let source = ExportSource::read(&archive, ALL).unwrap();
-    let figure = |name: &str| archive.report.figures.get(name).unwrap().as_f64() as u64;
-    let messages = table(&source, Series::Messages);
-    assert_eq!(messages.len(), source.messages.rows.len());
-    let with = |column: &str, value: &str| {
-        messages.iter().filter(|row| row[column] == value).count() as u64
-    };
-    assert_eq!(with("fate", "dropped"), figure("net.dropped"));
-    assert_eq!(with("copy", "true"), figure("net.duplicates"));
-    let links = table(&source, Series::Links);
-    assert_eq!(sum(&links, "messages"), with("copy", "false"));
-    let operations = table(&source, Series::Operations);
-    let ok = operations
-        .iter()
-        .filter(|row| row["completion"] == "ok" && row["recovery"] == "false");
-    assert!(ok.count() > 0);
-    let figures = table(&source, Series::Figures);
-    assert_eq!(figures.len(), archive.report.figures.0.len());
-    assert_eq!(
-        table(&source, Series::Faults).len(),
-        archive.report.faults.len()
-    );
-}
-
-#[test]
-fn every_arrival_of_an_element_was_brought_by_the_message_it_names() {
-    let run = troubled();
-    let archive = archive(&run);
-    let source = ExportSource::read(&archive, ALL).unwrap();
-    let arrivals = table(&source, Series::Propagation);
-    let elements = table(&source, Series::Elements);
-    let mut reached: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for arrival in &arrivals {
-        let id: u64 = arrival["message"].parse().unwrap();
-        let at: u64 = arrival["time_ns"].parse().unwrap();
-        let messages = &source.messages;
-        let mut rows = messages.rows.iter().filter(|row| row.id == id);
-        let row = rows
-            .find(|row| row.ended == Some(at))
-            .expect("it came then");
-        assert_eq!(messages.end(row.src), arrival["src"]);
-        assert_eq!(messages.end(row.dest), arrival["node"]);
-        assert_eq!(
-            arrival["hops"] == "0",
-            arrival["src"].starts_with('c'),
-            "{arrival:?}"
-        );
-        let body = messages.body(row).unwrap().unwrap();
-        assert!(body.contains(&arrival["element"]), "{body}");
-        reached
-            .entry(&arrival["element"])
-            .or_default()
-            .insert(&arrival["node"]);
-    }
-    assert!(
-        arrivals.iter().any(|arrival| arrival["life"] != "1"),
-        "some were told again"
-    );
-    for element in &elements {
-        let nodes = reached.get(&*element["element"]).map_or(0, BTreeSet::len);
-        assert_eq!(element["reached"], nodes.to_string(), "{element:?}");
-        assert_eq!(element["to_all_ms"].is_empty(), nodes < 5);
-    }
 }
 
 #[test]
@@ -376,7 +254,6 @@ fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_num
             .filter(|row| row.fate != MessageOutcome::InFlight)
             .count()
     );
-    assert_eq!(table(&source, Series::Messages).len(), rows.len());
 }
 
 #[test]
@@ -391,14 +268,6 @@ fn text_that_breaks_parsers_breaks_none_of_ours() {
         "{:?}",
         source.messages.kinds
     );
-    let rows = source.messages.rows.len();
-    assert_eq!(table(&source, Series::Messages).len(), rows);
-    for row in table(&source, Series::Messages) {
-        for (column, cell) in &row {
-            let acts = cell.starts_with(['=', '+', '-', '@', '\t', '\r']);
-            assert!(!acts || cell.parse::<f64>().is_ok(), "{column}: {cell}");
-        }
-    }
     let events = trace(&source);
     let longest = events.iter().map(|event| event.to_string().len()).max();
     assert!(longest < Some(20_000), "bodies are bounded");
@@ -416,6 +285,9 @@ fn hostile_elements_and_names_in_the_files_of_a_run_are_text_everywhere() {
     let torn =
         history.replacen("\"value\":0", &format!("\"value\":{element}"), 2) + "{\"time\":12,\"pro";
     std::fs::write(run.file("history.jsonl"), torn).unwrap();
+    let journal = String::from_utf8(run.bytes("messages.jsonl")).unwrap();
+    let renamed = journal.replace("\"n0\"", &element);
+    std::fs::write(run.file("messages.jsonl"), renamed).unwrap();
     let results: Value = serde_json::from_slice(&run.bytes("results.json")).unwrap();
     let mut results = results;
     results["plan"]["nodes"][0] = ugly.into();
@@ -423,15 +295,13 @@ fn hostile_elements_and_names_in_the_files_of_a_run_are_text_everywhere() {
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
     assert_eq!(source.operations.unread, 1, "the torn line");
-    let elements = table(&source, Series::Elements);
-    assert!(
-        elements.iter().any(|row| row["element"] == element),
-        "{elements:?}"
+    let events = trace(&source);
+    let process_names = events
+        .iter()
+        .filter(|event| event["name"] == "process_name");
+    let hostile = process_names.filter_map(|event| event["args"]["name"].as_str());
+    assert_eq!(
+        hostile.filter(|name| name.starts_with("</script>")).count(),
+        1
     );
-    let dot = exported(&source, |source, out| dot::write(source, out).unwrap());
-    assert!(
-        !dot.contains("\n  n0 --") && !dot.contains('\u{202e}'),
-        "{dot}"
-    );
-    trace(&source);
 }

@@ -288,11 +288,15 @@ fn the_page_on_faults_has_a_row_for_every_kind() {
     }
 }
 
-/// The messages on a page that `swelkie …` prints: those that ask, as lines, and the replies.
+/// The messages on a page that `swelkie list …` prints: those that ask, as lines, and the replies.
 fn messages(pages: &[String]) -> (String, Vec<Value>) {
     let (mut requests, mut replies) = (String::new(), Vec::new());
     for page in pages {
-        let output = program().args(page.split(' ')).output().unwrap();
+        let output = program()
+            .arg("list")
+            .args(page.split(' '))
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{page}");
         let text = String::from_utf8(output.stdout).unwrap();
         for line in text.lines().filter(|line| line.starts_with('{')) {

@@ -505,7 +505,7 @@ fn a_run_in_progress_shows_how_far_it_is_and_then_that_it_is_over() {
         let page = server.page(&base);
         page.contains("nemesis-pause-1").then_some(page)
     });
-    for part in ["in progress", "id=\"live\"", "slowest ok", "\nmessages "] {
+    for part in ["in progress", "id=\"live\"", "\noperations ", "\nmessages "] {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(server.page("/?verdict=in-progress").contains(&base));

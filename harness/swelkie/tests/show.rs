@@ -1,4 +1,4 @@
-//! `swelkie show`, `ls` and `diff` as a user meets them.
+//! `swelkie show` as a user meets them.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -44,7 +44,7 @@ fn simulate(directory: &Path, node: &str, seed: &str, more: &[&str]) -> String {
 }
 
 #[test]
-fn the_newest_run_is_shown_as_after_the_run_with_plots_below() {
+fn shows_the_summary_of_the_latest_run() {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
     simulate(directory, "flood", "3", &[]);
@@ -57,21 +57,9 @@ fn the_newest_run_is_shown_as_after_the_run_with_plots_below() {
         "operations  ok",
         "fault   ",
         "\nseed          3",
-        "\nmessages ",
-        "\nreached ",
-        "│0 s",
-        "━━━",
     ] {
         assert!(shown.contains(part), "{part} in {shown}");
     }
-    let widest = shown
-        .lines()
-        .skip_while(|line| !line.starts_with("files"))
-        .skip(1);
-    assert!(
-        widest.map(|line| line.chars().count()).max() <= Some(100),
-        "{shown}"
-    );
     let all = out(directory, &["show", "--all"]);
     assert!(
         all.len() > shown.len() && !all.contains("One of them"),
@@ -152,31 +140,13 @@ fn a_message_that_is_lost_is_followed_to_where_it_stopped() {
     assert!(
         refused(directory, &["show", "--follow-value", "0", "--node", "n7"]).contains("n0, n1")
     );
-    assert!(refused(directory, &["show", "--node", "n0"]).contains("--at"));
 }
 
 #[test]
-fn a_moment_is_shown_line_by_line_and_figures_by_pattern() {
+fn metrics_are_selected_by_pattern() {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
     simulate(directory, "flood", "3", &[]);
-    let log = out(
-        directory,
-        &["show", "--at", "5s", "--for", "4s", "--limit", "10"],
-    );
-    assert!(log.starts_with("3.000000 s to 7.000000 s\n… "), "{log}");
-    assert_eq!(log.matches(" more ").count(), 2, "{log}");
-    let json = out(
-        directory,
-        &["show", "--at", "5", "--for", "4s", "--node", "n1", "--json"],
-    );
-    let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
-    let about_n1 = |event: &serde_json::Value| {
-        event["to"].is_null() || event["from"] == "n1" || event["to"] == "n1"
-    };
-    let events = json["events"].as_array().expect("a list");
-    assert!(!events.is_empty() && events.iter().all(about_n1), "{json}");
-    assert!(out(directory, &["show", "--at", "1h"]).contains("Nothing was recorded then"));
     let figures = out(directory, &["show", "--figures", "broadcast.*"]);
     assert!(
         figures.lines().all(|line| line.starts_with("broadcast.")),
@@ -199,7 +169,7 @@ fn a_narrow_terminal_a_plain_locale_and_a_closed_pipe_are_put_up_with() {
         .output();
     let ascii = text(&ascii.expect("it starts").stdout);
     assert!(ascii.is_ascii(), "{ascii}");
-    assert!(ascii.contains("====") && ascii.contains("|0 s"), "{ascii}");
+    assert!(ascii.starts_with("INVALID: lost x"), "{ascii}");
     assert!(out(directory, &["show", "--ascii", "--follow-value", "0"]).is_ascii());
     let colored = out(directory, &["show", "--color", "always"]);
     assert!(colored.contains("\u{1b}["));
@@ -215,7 +185,7 @@ fn a_narrow_terminal_a_plain_locale_and_a_closed_pipe_are_put_up_with() {
 fn runs_are_listed_newest_first_and_filtered() {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
-    assert!(out(directory, &["ls"]).contains("no runs in store"));
+    assert!(out(directory, &["show", "--list"]).contains("no runs in store"));
     let invalid = simulate(directory, "flood", "3", &[]);
     let valid = simulate(directory, "flood-retry", "5", &[]);
     std::fs::create_dir_all(directory.join("store/lab/threshold")).expect("made");
@@ -225,27 +195,30 @@ fn runs_are_listed_newest_first_and_filtered() {
         "{\"a\":",
     )
     .expect("written");
-    let all = out(directory, &["ls"]);
+    let all = out(directory, &["show", "--list"]);
     assert_eq!(all.lines().count(), 2 + 3 + 2, "{all}");
     assert!(all.find(&valid) < all.find(&invalid), "{all}");
     assert!(
         all.contains("unreadable: store/echo/") && !all.contains("threshold"),
         "{all}"
     );
-    let some = out(directory, &["ls", "--verdict", "invalid", "--json"]);
+    let some = out(
+        directory,
+        &["show", "--list", "--verdict", "invalid", "--json"],
+    );
     let some: serde_json::Value = serde_json::from_str(&some).expect("JSON");
     assert_eq!(some.as_array().map(Vec::len), Some(1));
     assert_eq!(
         (&some[0]["name"], &some[0]["seed"]),
         (&invalid.clone().into(), &3.into())
     );
-    let newest = out(directory, &["ls", "--limit", "1"]);
+    let newest = out(directory, &["show", "--list", "--limit", "1"]);
     assert!(
         newest.contains(&valid) && !newest.contains(&invalid),
         "{newest}"
     );
-    assert!(out(directory, &["ls", "-w", "g-set"]).contains("None of the 3 runs"));
-    assert!(refused(directory, &["ls", "-w", "brodcast"]).contains("no workload"));
+    assert!(out(directory, &["show", "--list", "-w", "g-set"]).contains("None of the 3 runs"));
+    assert!(refused(directory, &["show", "--list", "-w", "brodcast"]).contains("no workload"));
 }
 
 #[test]
@@ -270,7 +243,7 @@ fn a_run_that_goes_on_is_told_from_one_whose_harness_was_killed() {
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-    let running = out(directory, &["ls"]);
+    let running = out(directory, &["show", "--list"]);
     let shown = out(directory, &["show"]);
     harness.kill().expect("it is killed");
     harness.wait().expect("it ends");
@@ -282,19 +255,15 @@ fn a_run_that_goes_on_is_told_from_one_whose_harness_was_killed() {
         shown.starts_with("UNKNOWN: the run is not over yet") && shown.contains("messages "),
         "{shown}"
     );
-    let killed = out(directory, &["ls"]);
+    let killed = out(directory, &["show", "--list"]);
     assert!(killed.contains(" killed "), "{killed}");
     let shown = out(directory, &["show"]);
     assert!(
-        shown.contains("Swelkie was killed") && shown.contains("reached "),
+        shown.contains("Swelkie was killed") && shown.contains("\nmessages "),
         "{shown}"
     );
     assert!(out(directory, &["show", "--follow-value", "0"]).contains("came to"));
-    assert!(!out(directory, &["show", "--at", "1s"]).contains("Nothing"));
     assert!(refused(directory, &["show", "--figures"]).contains("not over"));
-    let diff = swelkie(directory, &["diff", "latest", "latest"]);
-    assert_eq!(diff.status.code(), Some(0));
-    assert!(text(&diff.stderr).contains("is not over, or was killed"));
 }
 
 #[test]
@@ -303,13 +272,8 @@ fn a_run_without_messages_is_shown_as_far_as_it_is_known() {
     let directory = directory.path();
     simulate(directory, "flood", "3", &["--no-messages"]);
     let shown = out(directory, &["show"]);
-    assert!(
-        shown.contains("the run recorded no messages") && shown.contains("operations  "),
-        "{shown}"
-    );
-    assert!(!shown.contains("reached  "), "{shown}");
+    assert!(shown.contains("operations  "), "{shown}");
     assert!(out(directory, &["show", "--follow-value", "0"]).contains("recorded no messages"));
-    assert!(out(directory, &["show", "--at", "5s", "--for", "5s"]).contains("invoke"));
     std::fs::remove_file(directory.join("store/latest/messages.jsonl")).expect("removed");
     std::fs::remove_file(directory.join("store/latest/history.jsonl")).expect("removed");
     assert!(out(directory, &["show"]).starts_with("INVALID"));
@@ -330,47 +294,23 @@ fn a_torn_journal_without_bodies_is_no_obstacle() {
     journal.truncate(journal.len() - 7);
     journal.extend_from_slice(b"\n\xff\xfe none of ours\n{\"time\":1");
     std::fs::write(&path, journal).expect("written");
-    assert!(out(directory, &["show"]).contains("none of Swelkie's: 3 lines of messages.jsonl"));
+    assert!(out(directory, &["show"]).starts_with("INVALID"));
     assert!(out(directory, &["show", "--follow-value", "0"]).contains("holds no bodies"));
-    assert!(
-        out(directory, &["show", "--at", "9s", "--for", "2s"]).contains("body was not recorded")
-    );
 }
 
 #[test]
-fn two_runs_are_compared_and_a_regression_can_fail_a_pipeline() {
+fn flags_of_different_views_cannot_be_mixed() {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
-    let one = simulate(directory, "flood-retry", "3", &["--rate", "50"]);
-    let again = simulate(directory, "flood-retry", "3", &["--rate", "50"]);
-    let worse = simulate(directory, "flood", "3", &["--rate", "50"]);
-    let equal = out(directory, &["diff", &one, &again, "--fail-on-regression"]);
-    assert!(equal.contains("Both ran the same plan."), "{equal}");
-    assert!(!equal.contains("\nfigure "), "the same seed: {equal}");
-    let page = out(directory, &["diff", &one, &worse]);
-    for part in [
-        "what was run",
-        "target",
-        "flood-retry",
-        "evidence",
-        "only in the second",
-        "net.servers.msgs-per-op",
-        "better",
-        "The second run is worse.",
+    simulate(directory, "flood", "3", &[]);
+    for arguments in [
+        &["show", "--node", "n0"][..],
+        &["show", "--verdict", "invalid"],
+        &["show", "--all", "--limit", "1"],
+        &["show", "--list", "latest"],
+        &["show", "--list", "--follow-value", "0"],
     ] {
-        assert!(page.contains(part), "{part} in {page}");
+        let output = swelkie(directory, arguments);
+        assert_eq!(output.status.code(), Some(254), "{arguments:?}");
     }
-    let all = out(directory, &["diff", &one, &worse, "--all"]);
-    assert!(all.lines().count() > page.lines().count() + 20, "{all}");
-    let failed = swelkie(
-        directory,
-        &["diff", &one, &worse, "--fail-on-regression", "--json"],
-    );
-    assert_eq!(failed.status.code(), Some(1));
-    let json: serde_json::Value = serde_json::from_slice(&failed.stdout).expect("JSON");
-    assert_eq!(json["regression"], true);
-    let larger = out(directory, &["diff", &one, &worse, "--at-least", "100%"]);
-    assert!(larger.contains("less than 100% apart"), "{larger}");
-    assert!(larger.lines().count() < page.lines().count(), "{larger}");
-    assert!(refused(directory, &["diff", &one, "nothing"]).contains("there is no run nothing"));
 }

@@ -574,7 +574,7 @@ fn real_runs_that_are_valid_lose_their_logs_and_data_too() {
 #[test]
 fn the_schema_knows_every_key_of_the_example() {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let (status, out, _) = swelkie(directory.path(), &["schema", "suite"]);
+    let (status, out, _) = swelkie(directory.path(), &["generate", "schema", "suite"]);
     assert_eq!(status, 0);
     let schema = json(&out);
     let text = include_str!("suites/builtin.toml");

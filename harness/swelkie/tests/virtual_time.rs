@@ -407,6 +407,7 @@ fn an_audit_names_the_file_that_a_program_keeps_from_run_to_run() {
     );
     let audit = |script: &str| {
         let run = [
+            "doctor",
             "audit",
             "--node-count",
             "1",

@@ -1,21 +1,12 @@
-//! A run in a terminal: small plots under its summary, the way of one message, what
-//! happened around a moment.
+//! Terminal views of a stored run: its summary ([`run`]), its metrics ([`figures`]) and the path
+//! of one value ([`following`]).
 //!
-//! ```text
-//!   Archive ─► run                           all of this one: summary and plots
-//!           ─► plots                     operations, messages, drops, faults over time
-//!           ─► Following ─► following::page  one element from node to node
-//!           ─► Moment    ─► moment::page     a log of some milliseconds
-//! ```
-//!
-//! What reads files is the left column; pages are made of data alone. All that a node may
-//! have written is escaped, nothing is told by colour alone.
+//! Text that a node controls is escaped, and colour is never the only carrier of information.
 
 pub mod figures;
 pub mod following;
 mod glyphs;
-pub mod moment;
-mod plots;
+mod progress;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -45,7 +36,8 @@ impl Screen {
     }
 }
 
-/// A run: its summary, and plots of what it recorded; `all` of the evidence and faults.
+/// Renders the summary of a run, followed by its progress if it is unfinished. `all` includes
+/// all evidence and faults.
 #[must_use]
 pub fn run(archive: &Archive, screen: &Screen, all: bool) -> String {
     // The recorded directory is stale if the run was moved, or made in another working directory.
@@ -66,13 +58,13 @@ pub fn run(archive: &Archive, screen: &Screen, all: bool) -> String {
     if screen.ascii {
         text = ascii(&text);
     }
-    // The summary stands whatever became of the streams.
-    let plots = plots::page(archive, screen, all).unwrap_or_else(|error| {
-        let directory = archive.directory.display();
-        format!("no plots: {directory}: {error}\n")
-    });
-    match plots.is_empty() {
-        true => text,
-        false => format!("{text}\n{plots}"),
+    if report.is_over() {
+        return text;
     }
+    // The summary is useful even if the history or journal is unreadable.
+    let progress = progress::render(archive, screen, all).unwrap_or_else(|error| {
+        let directory = archive.directory.display();
+        format!("cannot read the progress of {directory}: {error}\n")
+    });
+    format!("{text}\n{progress}")
 }

@@ -15,8 +15,7 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::{PlanSummary, Report, RunInfo};
 
 use super::following::{Error, Following};
-use super::moment::{LogWindow, Window};
-use super::{Screen, following, moment, plots};
+use super::{Screen, following, progress};
 
 const SCREEN: Screen = Screen {
     width: 80,
@@ -135,53 +134,17 @@ fn same(page: &str, expected: &str) {
     );
 }
 
-fn plotted(archive: &Archive, screen: &Screen) -> String {
-    plots::page(archive, screen, false).expect("read")
-}
-
 #[test]
-fn plots_share_one_axis_with_the_faults() {
-    let (_keep, archive) = run(true, MESSAGES);
+fn progress_of_an_unfinished_run_is_counted_from_its_files() {
+    let (_keep, archive) = run(false, MESSAGES);
     same(
-        &plotted(&archive, &SCREEN),
+        &progress::render(&archive, &SCREEN, false).expect("read"),
         "
-ok 2                              █    █                              8.60/s
-fail 1                                                  █             8.60/s
-final reads 2                                               █         17.2/s
-slowest ok                        ▂    █                              40.0 ms
-messages 4                        █▄  ▄                               17.2/s
-dropped: cut 2                     █  █                               8.60/s
-reached 66.7%                     ▄██████████████████████████████████ 66.7%
-                          │0 s             │2 s             │4 s
-partition-1                        ━━━━━━━━━━━━━━━━━                  cut
-kill-1                                   ━━━                          kill
-
-passed over, torn or none of Swelkie's: 1 line of messages.jsonl
-",
-    );
-}
-
-#[test]
-fn a_run_that_was_cut_short_has_its_faults_from_its_history() {
-    let (_keep, archive) = run(false, "");
-    same(
-        &plotted(
-            &archive,
-            &Screen {
-                width: 60,
-                ascii: true,
-                ..SCREEN
-            },
-        ),
-        "
-ok 2                           #  #               5.74/s
-fail 1                                        #   5.74/s
-final reads 2                                   # 11.5/s
-slowest ok                     .  #               40.0 ms
-                          |0 s       |2 s       |4 s
-partition-1                     ============      cut
-
-nothing of the network: the run recorded no messages
+recorded      up to 4.010 s
+operations    5 invoked, 4 ok
+messages      8
+faults        1
+              partition-1: cut n2 | n0 n1, 1.050 s to 3.000 s
 ",
     );
 }
@@ -261,103 +224,13 @@ the path between nodes is not known: the run recorded no messages
 }
 
 #[test]
-fn a_moment_is_a_log_in_order_with_nothing_that_acts_on_a_terminal() {
-    let (_keep, archive) = run(true, MESSAGES);
-    let window = Window {
-        at: 1_100_000_000,
-        around: 100_000_000,
-        node: None,
-        limit: 100,
-    };
-    let log = LogWindow::read(&archive, &window).expect("read");
-    same(
-        &moment::page(
-            &log,
-            &window,
-            &Screen {
-                width: 120,
-                ..SCREEN
-            },
-        ),
-        "
-1.000000 s to 1.200000 s
-  1.000000 s  invoke       c1 → n0  operation 0 broadcast 7
-  1.000000 s  send         c1 → n0  message 2 broadcast {\"message\":7,\"msg_id\":1}
-  1.000000 s  deliver      c1 → n0  message 2 broadcast after 0 s
-  1.000000 s  send         n0 → n1  message 3 gossip {\"messages\":[7]}
-  1.000000 s  send         n0 → n2  message 4 gossip {\"messages\":[7]}
-  1.010000 s  send         n0 → c1  message 5 broadcast_ok {\"in_reply_to\":1}
-  1.010000 s  deliver      n0 → c1  message 5 broadcast_ok after 0 s
-  1.010000 s  ok           c1 → n0  operation 0 broadcast 7
-  1.050000 s  FAULT begin  partition-1  cut n2 | n0 n1
-  1.100000 s  ·
-  1.100000 s  drop         n0 → n2  message 4 gossip cut by partition-1 after 100 ms
-  1.100000 s  deliver      n0 → n1  message 3 gossip after 100 ms
-  1.100000 s  send         n1 → n0  message 6 gossip {\"messages\":[7],\"note\":\"\\u001b[2J\\u{202e}\"}
-  1.200000 s  deliver      n1 → n0  message 6 gossip after 100 ms
-",
-    );
-}
-
-#[test]
-fn a_log_is_cut_at_both_ends_of_its_moment() {
-    let (_keep, archive) = run(true, MESSAGES);
-    let all = Window {
-        at: 1_100_000_000,
-        around: 5_000_000_000,
-        node: None,
-        limit: usize::MAX,
-    };
-    let whole = LogWindow::read(&archive, &all).expect("read");
-    assert_eq!((whole.left_out_before, whole.left_out_after), (0, 0));
-    assert!(whole.events.is_sorted_by_key(|event| event.time_ns));
-    for limit in [1, 2, 6, 10] {
-        let part = LogWindow::read(
-            &archive,
-            &Window {
-                limit,
-                ..all.clone()
-            },
-        )
-        .expect("read");
-        let begin = part.left_out_before as usize;
-        let end = whole.events.len() - part.left_out_after as usize;
-        assert_eq!(part.events, whole.events[begin..end], "limit {limit}");
-        assert!(part.events.len() <= limit + 1);
-    }
-    let of_n2 = LogWindow::read(
-        &archive,
-        &Window {
-            node: Some("n2"),
-            ..all
-        },
-    )
-    .expect("read");
-    let concerned = |event: &moment::LoggedEvent| {
-        event.to.is_none() || event.from == "n2" || event.to.as_deref() == Some("n2")
-    };
-    assert!(
-        of_n2.events.iter().all(concerned) && of_n2.events.len() == 8,
-        "{of_n2:?}"
-    );
-}
-
-#[test]
 fn colours_change_nothing_but_colours_and_ascii_has_no_other_characters() {
     let (_keep, archive) = run(true, MESSAGES);
     let following = Following::read(&archive, "7", None).expect("it is there");
-    let window = Window {
-        at: 1_100_000_000,
-        around: 100_000_000,
-        node: None,
-        limit: 100,
-    };
-    let log = LogWindow::read(&archive, &window).expect("read");
     let pages = |screen: &Screen| {
         [
-            plotted(&archive, screen),
+            progress::render(&archive, screen, false).expect("read"),
             following::page(&following, screen, false),
-            moment::page(&log, &window, screen),
         ]
     };
     let colored = pages(&Screen {
@@ -378,18 +251,5 @@ fn colours_change_nothing_but_colours_and_ascii_has_no_other_characters() {
         ..SCREEN
     }) {
         assert!(page.is_ascii(), "{page}");
-    }
-}
-
-#[test]
-fn no_plot_is_wider_than_the_screen() {
-    let (_keep, archive) = run(true, MESSAGES);
-    for width in [40, 60, 80, 133, 250] {
-        let page = plotted(&archive, &Screen { width, ..SCREEN });
-        let drawn = page
-            .lines()
-            .take_while(|line| !line.starts_with("passed over"));
-        let widest = drawn.map(|line| line.chars().count()).max().expect("lines");
-        assert!(widest <= width.max(50), "{widest} of {width}\n{page}");
     }
 }

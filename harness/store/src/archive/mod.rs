@@ -71,7 +71,7 @@ impl Archive {
         };
         let json = fs::read(&path).map_err(|error| {
             fail(format!(
-                "{error}; expected the directory of a run, such as store/latest (`swelkie ls` lists them)"
+                "{error}; expected the directory of a run, such as store/latest (`swelkie show --list` lists them)"
             ))
         })?;
         let report = Report::from_json(&json)

@@ -78,7 +78,7 @@ pub struct TargetFlags {
     /// The node program; NODE=PATH for one node alone (repeatable)
     #[arg(long, value_name = "PATH", value_parser = OsStringValueParser::new().try_map(values::program))]
     pub bin: Vec<Program>,
-    /// A built-in node instead: flood, flood-retry:retry=50ms (`swelkie nodes` lists them)
+    /// A built-in node instead: flood, flood-retry:retry=50ms (`swelkie list nodes` lists them)
     #[arg(long, value_name = "SPEC", hide_possible_values = true, value_parser = Word { known: lists::node_words, check: lists::check_node })]
     pub builtin: Option<String>,
     /// In virtual time: a minute takes a second, and the same seed gives the same bytes

@@ -1,16 +1,21 @@
-//! `swelkie doctor`: what this machine allows.
+//! `swelkie doctor`: checks that this machine supports virtual time.
+
+mod audit;
 
 use std::time::Duration;
+
+use clap::{Args, Subcommand};
 
 use crate::options::{Binary, Options, Target};
 use crate::run::RunError;
 use swelkie_store::report::Level;
 
+use super::arguments::TestArguments;
 use super::{Failure, print, screen};
 
 /// Shown under `swelkie doctor --help`.
 pub const NOTES: &str = "\
-It runs a small node for a moment, prints, and changes nothing.
+Without a command, runs a small node in virtual time and reports the result. Changes nothing.
 
 Exit status: 0 the same seed gives the same bytes, 1 nearly, 255 there is no virtual time here.";
 
@@ -38,8 +43,30 @@ they are.
       does until the next start of the machine.
 ";
 
-/// Tries, and says what would allow more.
-pub fn run() -> Result<u8, Failure> {
+/// Arguments of `swelkie doctor`.
+#[derive(Args, Debug)]
+pub struct DoctorArguments {
+    #[command(subcommand)]
+    command: Option<DoctorCommand>,
+}
+
+#[derive(Subcommand, Debug)]
+enum DoctorCommand {
+    /// Check determinism: run twice with one seed and report the first divergence
+    #[command(after_help = audit::EXAMPLES, args_override_self = true)]
+    Audit(Box<TestArguments>),
+}
+
+/// Runs the requested check. Returns the exit status.
+pub fn run(arguments: &DoctorArguments) -> Result<u8, Failure> {
+    match &arguments.command {
+        None => check_machine(),
+        Some(DoctorCommand::Audit(test)) => audit::run(test),
+    }
+}
+
+/// Runs a node in virtual time, and explains how to lift any restriction that it hits.
+fn check_machine() -> Result<u8, Failure> {
     let program = std::env::current_exe()?;
     let binary = Binary {
         program,

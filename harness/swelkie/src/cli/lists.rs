@@ -1,12 +1,50 @@
-//! What there is: workloads, built-in nodes, kinds of faults; for people, for help
-//! and for completions.
+//! `swelkie list`, and the same lists for help texts, argument validation and completions.
 
 use std::fmt::Write as _;
 
+use clap::Subcommand;
 use swelkie_network::faults::FaultKind;
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::text::hint;
 use swelkie_workloads::registry as workloads;
+
+use super::values::Word;
+use super::{Failure, print};
+
+/// The subcommands of `swelkie list`.
+#[derive(Subcommand, Debug)]
+pub enum Topic {
+    /// List the built-in nodes
+    Nodes,
+    /// List the gossip strategies and their parameters
+    Strategies,
+    /// Explain the protocol and list the workloads, or show the messages of one workload
+    Workloads {
+        /// The workload: echo, broadcast, …
+        #[arg(value_parser = Word { known: workload_words, check: check_workload })]
+        name: Option<String>,
+    },
+    /// List the services that nodes may use, or show the messages of one service
+    Services {
+        /// The service
+        #[arg(value_parser = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"])]
+        name: Option<String>,
+    },
+    /// List the fault kinds that --nemesis accepts
+    Faults,
+}
+
+/// Prints the list to stdout.
+pub fn run(topic: &Topic) -> Result<u8, Failure> {
+    match topic {
+        Topic::Nodes => print(&nodes()),
+        Topic::Strategies => print(&strategies()),
+        Topic::Workloads { name } => print(workloads(name.as_deref())),
+        Topic::Services { name } => print(services(name.as_deref())),
+        Topic::Faults => print(&faults()),
+    }?;
+    Ok(0)
+}
 
 /// Every workload and what it demands.
 pub fn workload_words() -> Vec<(&'static str, &'static str)> {
@@ -76,13 +114,13 @@ pub fn nodes_for(workload: &str) -> String {
     names.join(", ")
 }
 
-/// `swelkie workloads`: the guide's page on the protocol, up to the workloads, or on one of them.
-pub fn workloads(name: Option<&str>) -> &'static str {
+/// `swelkie list workloads`: the guide's page on the protocol, up to the workloads, or on one of them.
+fn workloads(name: Option<&str>) -> &'static str {
     part(include_str!("../../../guide/protocol.md"), name)
 }
 
-/// `swelkie services`: the guide's page on services, up to the first, or on one of them.
-pub fn services(name: Option<&str>) -> &'static str {
+/// `swelkie list services`: the guide's page on services, up to the first, or on one of them.
+fn services(name: Option<&str>) -> &'static str {
     part(include_str!("../../../guide/services.md"), name)
 }
 
@@ -108,12 +146,12 @@ pub fn some_nodes_for(workload: &str) -> String {
     names.sort_by_key(|name| !name.starts_with("flood"));
     match names.len() {
         0..=SHOWN => names.join(", "),
-        _ => format!("{}, …: swelkie strategies", names[..SHOWN].join(", ")),
+        _ => format!("{}, …: swelkie list strategies", names[..SHOWN].join(", ")),
     }
 }
 
-/// `swelkie nodes`
-pub fn nodes() -> String {
+/// `swelkie list nodes`
+fn nodes() -> String {
     let mut out = String::new();
     for planted in [false, true] {
         out.push_str(match planted {
@@ -125,7 +163,7 @@ pub fn nodes() -> String {
             describe(entry, &mut out);
         }
     }
-    out.push_str("\nThe dissemination strategies: swelkie strategies\n");
+    out.push_str("\nThe dissemination strategies: swelkie list strategies\n");
     out.push_str(
         "\nSet parameters after a colon: swelkie test -w broadcast --builtin flood-retry:retry=50ms,batch=16\n\
          As a process of its own:      swelkie node flood\n",
@@ -133,8 +171,8 @@ pub fn nodes() -> String {
     out
 }
 
-/// `swelkie strategies`
-pub fn strategies() -> String {
+/// `swelkie list strategies`
+fn strategies() -> String {
     let mut out = String::new();
     let mut family = "";
     for entry in nodes::entries() {
@@ -149,6 +187,19 @@ pub fn strategies() -> String {
         "\nAs processes:     swelkie test -w broadcast --builtin sample:fanout=7\n\
          Simulated:        swelkie test -w broadcast --builtin sample:fanout=7 --sim\n\
          In the lab:       swelkie lab list\n",
+    );
+    out
+}
+
+/// `swelkie list faults`
+fn faults() -> String {
+    let mut out = String::new();
+    for (name, description) in fault_words() {
+        let _ = writeln!(out, "{name}\n    {description}");
+    }
+    out.push_str(
+        "\nAt random:      swelkie test -w broadcast --builtin flood --nemesis partition,kill\n\
+         By a schedule:  swelkie test -w broadcast --builtin flood --faults faults.toml\n",
     );
     out
 }

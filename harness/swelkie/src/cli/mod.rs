@@ -5,18 +5,14 @@
 //! when we fail.
 
 mod arguments;
-mod audit;
 mod carried;
 mod check;
 mod compare;
-mod diff;
 mod doctor;
-mod export;
+mod generate;
 mod hunt;
 mod lab;
 mod lists;
-mod ls;
-mod manual;
 mod node;
 mod plan;
 mod progress;
@@ -50,18 +46,17 @@ use clap::{Parser, Subcommand, ValueEnum};
 use arguments::TestArguments;
 use check::CheckArguments;
 use compare::CompareArguments;
-use diff::DiffArguments;
-use export::ExportArguments;
+use doctor::DoctorArguments;
+use generate::Artifact;
 use hunt::HuntArguments;
 use lab::LabArguments;
-use ls::LsArguments;
+use lists::Topic;
 use replay::ReplayArguments;
 use report::ReportArguments;
 use serve::ServeArguments;
 use show::ShowArguments;
 use shrink::ShrinkArguments;
 use suite::SuiteArguments;
-use values::Word;
 
 pub use signals::{Signals, heed_interrupts};
 
@@ -80,7 +75,8 @@ const STYLES: Styles = Styles::styled()
 #[derive(Parser, Debug)]
 #[command(name = "swelkie", version, styles = STYLES, max_term_width = 110, disable_help_subcommand = true)]
 #[command(
-    after_help = "Try it: swelkie test -w broadcast --builtin flood --sim --nemesis partition"
+    after_help = "Try it: swelkie test -w broadcast --builtin flood --sim --nemesis partition\n\
+                  Shell completions, man pages and JSON Schemas: swelkie generate --help"
 )]
 pub struct Cli {
     /// Colours: when the output is a terminal and NO_COLOR is not set, or as told
@@ -105,99 +101,54 @@ pub enum Color {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Runs a workload against nodes and judges what they did
+    /// Run a workload against nodes and check the result
     #[command(after_help = test::EXAMPLES, args_override_self = true)]
     Test(Box<TestArguments>),
-    /// Plays a run twice in virtual time: where does a program not do the same again?
-    #[command(after_help = audit::EXAMPLES, args_override_self = true)]
-    Audit(Box<TestArguments>),
-    /// Says whether there is virtual time on this machine, and what would allow more
-    #[command(after_help = doctor::NOTES)]
-    Doctor,
-    /// Plays the rungs of a file: the same node under growing trouble, one table, one status
+    /// Run the tests in a suite file
     #[command(after_help = suite::EXAMPLES)]
     Suite(Box<SuiteArguments>),
-    /// Judges a history that was recorded anywhere
-    #[command(after_help = check::EXAMPLES)]
-    Check(CheckArguments),
-    /// Shows a run: its verdict with plots, the path of one message, a moment
-    #[command(after_help = show::EXAMPLES)]
-    Show(Box<ShowArguments>),
-    /// Looks for ways to make a program fail, and shows the smallest run of each
+    /// Search for failures and show a minimal run for each cause
     #[command(after_help = hunt::EXAMPLES, args_override_self = true)]
     Hunt(Box<HuntArguments>),
-    /// Makes a failing run small: fewer faults, nodes and operations, and the same failure
+    /// Minimize a failing run: fewer faults, nodes and operations
     #[command(after_help = shrink::EXAMPLES)]
     Shrink(ShrinkArguments),
-    /// Lists the runs, newest first
-    #[command(after_help = ls::EXAMPLES)]
-    Ls(LsArguments),
-    /// Compares two runs: what was run, evidence, figures
-    #[command(after_help = diff::EXAMPLES)]
-    Diff(DiffArguments),
-    /// Runs several strategies on one task and shows them side by side
+    /// Check a history recorded by Swelkie or another tool
+    #[command(after_help = check::EXAMPLES)]
+    Check(CheckArguments),
+    /// Run several nodes on the same workload and compare their metrics
     #[command(after_help = compare::EXAMPLES)]
     Compare(Box<CompareArguments>),
-    /// Feeds one node its recorded input again, for a debugger
-    #[command(after_help = replay::EXAMPLES)]
-    Replay(ReplayArguments),
-    /// Writes the page of a run: one HTML file with everything that happened
+    /// Run experiments on thousands of simulated clusters
+    #[command(after_help = lab::EXAMPLES)]
+    Lab(Box<LabArguments>),
+    /// Show a stored run or the path of one value, or list the stored runs
+    #[command(after_help = show::EXAMPLES)]
+    Show(Box<ShowArguments>),
+    /// Write the HTML report or the Perfetto trace of a run
     #[command(after_help = report::EXAMPLES)]
     Report(ReportArguments),
-    /// Writes a run for other programs: Perfetto, Graphviz, CSV
-    #[command(after_help = export::EXAMPLES)]
-    Export(ExportArguments),
-    /// Runs a built-in node on stdin and stdout
+    /// Browse stored and running tests on a local web server
+    #[command(after_help = serve::EXAMPLES)]
+    Serve(ServeArguments),
+    /// Replay the recorded input of one node, for example in a debugger
+    #[command(after_help = replay::EXAMPLES)]
+    Replay(ReplayArguments),
+    /// Run a built-in node on stdin and stdout
     #[command(after_help = node::NOTES)]
     Node {
         /// The node: flood, flood-retry:retry=50ms
         spec: String,
     },
-    /// Plays experiments: how a strategy behaves over thousands of simulated clusters
-    #[command(after_help = lab::EXAMPLES)]
-    Lab(Box<LabArguments>),
-    /// Shows the runs of a store in a browser, also those in progress
-    #[command(after_help = serve::EXAMPLES)]
-    Serve(ServeArguments),
-    /// Lists the built-in nodes
-    Nodes,
-    /// Lists the dissemination strategies and their parameters
-    Strategies,
-    /// Explains the protocol and lists the workloads, or shows the messages of one
-    Workloads {
-        /// Of this workload: echo, broadcast, …
-        #[arg(value_parser = Word { known: lists::workload_words, check: lists::check_workload })]
-        name: Option<String>,
-    },
-    /// Lists the services that nodes may use, or shows the messages of one
-    Services {
-        /// Of this service
-        #[arg(value_parser = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"])]
-        name: Option<String>,
-    },
-    /// Prints a JSON Schema, for editors
-    Schema {
-        /// Of which file
-        file: SchemaFile,
-    },
-    /// Prints shell completions
-    Completions {
-        /// For which shell
-        shell: clap_complete::Shell,
-    },
-    /// Prints a man page
-    Man {
-        /// Of this command rather than all of them: test, replay, …
-        command: Option<String>,
-    },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum SchemaFile {
-    /// A schedule of faults
-    Faults,
-    /// A suite
-    Suite,
+    /// List built-in nodes, strategies, workloads, services or fault kinds
+    #[command(subcommand)]
+    List(Topic),
+    /// Check that this machine supports virtual time, or that a program is deterministic
+    #[command(after_help = doctor::NOTES)]
+    Doctor(DoctorArguments),
+    /// Print a JSON Schema, shell completions or a man page
+    #[command(subcommand, hide = true)]
+    Generate(Artifact),
 }
 
 /// Why a command did not get to its end.
@@ -262,37 +213,22 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
 
 fn carry_out(command: Command, arguments: &[OsString]) -> Result<u8, Failure> {
     match command {
-        Command::Test(test) => return test::run(&test, arguments),
-        Command::Audit(audit) => return audit::run(&audit),
-        Command::Doctor => return doctor::run(),
-        Command::Suite(suite) => return suite::run(&suite, arguments),
-        Command::Check(check) => return check::run(&check),
-        Command::Show(show) => return show::run(&show),
-        Command::Hunt(hunt) => return hunt::run(&hunt, arguments),
-        Command::Shrink(shrink) => return shrink::run(&shrink),
-        Command::Ls(ls) => return ls::run(&ls),
-        Command::Diff(diff) => return diff::run(&diff),
-        Command::Compare(compare) => return compare::run(&compare, arguments),
-        Command::Replay(replay) => return replay::run(&replay),
-        Command::Lab(lab) => return lab::run(&lab),
-        Command::Report(report) => return report::run(&report),
-        Command::Serve(serve) => return serve::run(&serve),
-        Command::Export(export) => return export::run(&export),
-        Command::Node { spec } => return node::run(&spec),
-        Command::Nodes => print(&lists::nodes())?,
-        Command::Strategies => print(&lists::strategies())?,
-        Command::Workloads { name } => print(lists::workloads(name.as_deref()))?,
-        Command::Services { name } => print(lists::services(name.as_deref()))?,
-        Command::Schema {
-            file: SchemaFile::Faults,
-        } => print(&manual::fault_schema())?,
-        Command::Schema {
-            file: SchemaFile::Suite,
-        } => print(&format!("{:#}\n", suite::schema()))?,
-        Command::Completions { shell } => print_bytes(&manual::completions(shell))?,
-        Command::Man { command } => print_bytes(&manual::page(command.as_deref())?)?,
+        Command::Test(test) => test::run(&test, arguments),
+        Command::Suite(suite) => suite::run(&suite, arguments),
+        Command::Hunt(hunt) => hunt::run(&hunt, arguments),
+        Command::Shrink(shrink) => shrink::run(&shrink),
+        Command::Check(check) => check::run(&check),
+        Command::Compare(compare) => compare::run(&compare, arguments),
+        Command::Lab(lab) => lab::run(&lab),
+        Command::Show(show) => show::run(&show),
+        Command::Report(report) => report::run(&report),
+        Command::Serve(serve) => serve::run(&serve),
+        Command::Replay(replay) => replay::run(&replay),
+        Command::Node { spec } => node::run(&spec),
+        Command::List(topic) => lists::run(&topic),
+        Command::Doctor(doctor) => doctor::run(&doctor),
+        Command::Generate(artifact) => generate::run(&artifact),
     }
-    Ok(0)
 }
 
 /// Prints to stdout; a reader that has seen enough is no failure.

@@ -1,12 +1,16 @@
-//! `swelkie report`: the page of a run that is over, or of a part of it.
+//! `swelkie report`: writes the HTML report or the Perfetto trace of a stored run.
 
-use std::path::PathBuf;
+mod output;
+mod perfetto;
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::page::{self, PageOptions};
-use swelkie_store::archive::Window;
+use swelkie_store::archive::{Archive, Window};
 
 use super::runs::{self, RunChoice};
 use super::{Failure, print, screen, values};
@@ -14,49 +18,96 @@ use super::{Failure, print, screen, values};
 /// Shown under `swelkie report --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  swelkie report --open                      report.html of the newest run, in a browser
-  swelkie report --from 5s --to 8s --out moment.html
+  swelkie report --open                      open the latest run's report.html in a browser
+  swelkie report --from 5s --to 8s --out part.html
   swelkie report store/broadcast/latest --limit 100000
+  swelkie report --perfetto                  write a trace for https://ui.perfetto.dev
 
-Every run that is kept gets a report.html when it is over; this makes it again, of a run that
-was told --no-report, was killed, or is too long for one page.";
+Every stored run gets a report.html when it ends. Use this command if the run had --no-report,
+was killed, or is too long for one report.
 
-/// Everything after `swelkie report`.
+A run's history and journal are JSON lines, which jq and DuckDB read directly:
+  duckdb -c \"select body.type, count(*) from 'store/latest/messages.jsonl' where event = 'send' group by 1\"";
+
+/// Arguments of `swelkie report`.
 #[derive(Args, Clone, Debug)]
 pub struct ReportArguments {
     #[command(flatten)]
     which: RunChoice,
-    /// Where the page goes [default: report.html in the run's directory]
-    #[arg(long, value_name = "FILE")]
+    /// Write a Perfetto trace instead of HTML: a process per node, an arrow per message
+    #[arg(long, conflicts_with_all = ["limit", "open"])]
+    perfetto: bool,
+    /// Write to this file; with --perfetto, - is stdout [default: report.html or perfetto.json
+    /// in the run's directory]
+    #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Leaves out messages sent before this time of the run
+    /// Omit messages sent before this time
     #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = values::seconds)]
     from: Duration,
-    /// Leaves out messages sent at this time of the run or later
+    /// Omit messages sent at this time or later
     #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = values::seconds)]
     to: Option<Duration>,
-    /// How many messages the page holds at most, the first ones
+    /// Include only the first N messages in the HTML report
     #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = values::count)]
     limit: usize,
-    /// Opens the page in a browser
+    /// Open the HTML report in a browser
     #[arg(long)]
     open: bool,
 }
 
-/// Writes the page; returns the exit status.
-#[expect(clippy::disallowed_methods, reason = "tells how long it took")]
+impl ReportArguments {
+    /// Returns the range of `--from` and `--to` in nanoseconds.
+    fn window(&self) -> Result<Range<u64>, Failure> {
+        let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        let window = nanos(self.from)..self.to.map_or(u64::MAX, nanos);
+        if window.is_empty() {
+            return Err(Failure::Usage(format!(
+                "--from {} is not before --to {}: there is nothing between them",
+                short_duration(self.from),
+                short_duration(self.to.unwrap_or_default())
+            )));
+        }
+        Ok(window)
+    }
+}
+
+/// Writes the report or the trace. Returns the exit status.
 pub fn run(arguments: &ReportArguments) -> Result<u8, Failure> {
+    let window = arguments.window()?;
+    let directory = arguments.which.place()?;
+    let archive = runs::opened(&directory)?;
+    let out_or = |name| {
+        arguments
+            .out
+            .clone()
+            .unwrap_or_else(|| directory.join(name))
+    };
+    if arguments.perfetto {
+        perfetto::export(&archive, window, &out_or("perfetto.json"))
+    } else {
+        write_html(arguments, &archive, window, &out_or("report.html"))
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "prints the elapsed time")]
+fn write_html(
+    arguments: &ReportArguments,
+    archive: &Archive,
+    window: Range<u64>,
+    path: &Path,
+) -> Result<u8, Failure> {
     let begin = Instant::now();
-    let options = options(arguments)?;
-    let place = arguments.which.place()?;
-    let archive = runs::opened(&place)?;
-    let path = match &arguments.out {
-        Some(path) => path.clone(),
-        None => place.join("report.html"),
+    let options = PageOptions {
+        window: Window {
+            from: window.start,
+            to: window.end,
+            limit: arguments.limit,
+        },
+        ..PageOptions::default()
     };
     let (page, written) = screen::patiently("drawing the run", || {
-        let page = page::page(&archive, &options);
-        let written = page::write(&page, &path);
+        let page = page::page(archive, &options);
+        let written = page::write(&page, path);
         (page, written)
     });
     written.map_err(|error| Failure::Usage(format!("{error}; --out names another place")))?;
@@ -71,30 +122,9 @@ pub fn run(arguments: &ReportArguments) -> Result<u8, Failure> {
         short_duration(begin.elapsed())
     ))?;
     if arguments.open
-        && let Err(error) = screen::browse(&path)
+        && let Err(error) = screen::browse(path)
     {
         anstream::eprintln!("{error}: open the file above yourself");
     }
     Ok(0)
-}
-
-fn options(arguments: &ReportArguments) -> Result<PageOptions, Failure> {
-    let nanos = |span: Duration| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
-    let from = nanos(arguments.from);
-    let to = arguments.to.map_or(u64::MAX, nanos);
-    if to <= from {
-        return Err(Failure::Usage(format!(
-            "--from {} is not before --to {}: there is nothing between them",
-            short_duration(arguments.from),
-            short_duration(arguments.to.unwrap_or_default())
-        )));
-    }
-    Ok(PageOptions {
-        window: Window {
-            from,
-            to,
-            limit: arguments.limit,
-        },
-        ..PageOptions::default()
-    })
 }

@@ -106,7 +106,7 @@ impl TestArguments {
         self.tested.workload.clone().ok_or_else(|| {
             Failure::Usage(format!(
                 "which promises shall be tested? Name a workload with -w: {}\n\
-                 (`swelkie workloads` shows their messages; Maelstrom's default is lin-kv)",
+                 (`swelkie list workloads` shows their messages; Maelstrom's default is lin-kv)",
                 lists::workload_names()
             ))
         })
@@ -143,7 +143,7 @@ impl TestArguments {
         if let Some((flag, _)) = for_programs.iter().find(|flag| flag.1) {
             return Err(Failure::Usage(format!(
                 "{flag}: only for programs given by --bin; a built-in node takes its parameters in its spec \
-                 (`swelkie nodes`).\n\
+                 (`swelkie list nodes`).\n\
                  To start it like any other program: --bin swelkie -- node {spec}"
             )));
         }

@@ -14,11 +14,11 @@ const NAMED: usize = 5;
 /// Which run a command looks at.
 #[derive(Args, Clone, Debug)]
 pub struct RunChoice {
-    /// The run: a directory, a name as `swelkie ls` prints it, or the beginning of one [default: the newest]
+    /// The run: a directory, a name as `swelkie show --list` prints it, or the beginning of one [default: the newest]
     run: Option<String>,
     /// Where runs are kept
     #[arg(long, value_name = "DIR", default_value = super::arguments::store())]
-    store: PathBuf,
+    pub store: PathBuf,
 }
 
 impl RunChoice {
@@ -37,11 +37,6 @@ impl RunChoice {
     pub fn place(&self) -> Result<PathBuf, Failure> {
         place(self.run.as_deref(), &self.store)
     }
-}
-
-/// Opens a run: see [`RunChoice`].
-pub fn open(run: &str, store: &Path) -> Result<Archive, Failure> {
-    opened(&place(Some(run), store)?)
 }
 
 /// The run that is meant: a directory, a name below the store, or the beginning of
@@ -93,7 +88,7 @@ fn none(run: &str, store: &Path, names: &[String]) -> Failure {
     let near = near.min().filter(|(slips, name)| *slips <= name.len() / 3);
     let hint = near.map(|(_, name)| format!("; did you mean {}?", screen::name(name)));
     Failure::Usage(format!(
-        "there is no run {} in {}{}; expected a directory, a name that `swelkie ls` prints, \
+        "there is no run {} in {}{}; expected a directory, a name that `swelkie show --list` prints, \
          or the beginning of one",
         screen::name(run),
         store.display(),

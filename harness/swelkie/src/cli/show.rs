@@ -1,98 +1,79 @@
-//! `swelkie show`: a run again, with plots; one value's way; what happened around a moment.
+//! `swelkie show`: the summary of a stored run, the path of one value, or the list of runs.
 
-use std::io;
-use std::time::Duration;
+mod list;
 
 use clap::Args;
 use serde::Serialize;
-use swelkie_protocol::units::{Unit, parse_duration};
 use swelkie_report::show::following::{self, Following};
-use swelkie_report::show::moment::{self, LogWindow, Window};
 use swelkie_report::show::{self, Screen, figures};
 use swelkie_store::archive::Archive;
 
 use super::runs::RunChoice;
 use super::{Failure, print, screen};
+use list::ListArguments;
 
 /// Shown under `swelkie show --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  swelkie show                                    the newest run, with plots
-  swelkie show broadcast/2026-11-22T12 --all      one whose name begins so, with all of the evidence
-  swelkie show --follow-value 17                  the path of message 17, and where it stopped
+  swelkie show                                    the latest run
+  swelkie show broadcast/2026-11-22T12 --all      the run with this name prefix, with all evidence
+  swelkie show --follow-value 17                  the path of value 17, and where it stopped
   swelkie show --follow-value 17 --node n3        its path to n3
-  swelkie show --at 6.3s --for 200ms --node n0    what happened around then
-  swelkie show --figures 'broadcast.*'            figures by name";
+  swelkie show --figures 'broadcast.*'            metrics by name
+  swelkie show --list -w broadcast --verdict invalid,unknown --limit 10
+  swelkie show --list --verdict invalid --json | jq -r '.[].directory'";
 
-/// Everything after `swelkie show`.
+/// Arguments of `swelkie show`.
 #[derive(Args, Clone, Debug)]
 pub struct ShowArguments {
     #[command(flatten)]
     which: RunChoice,
-    /// All of the evidence, all faults, every arrival
+    /// Show all evidence, faults and arrivals
     #[arg(long)]
     all: bool,
-    /// Every figure, or those whose names fit: 'broadcast.*', latency
+    /// Show every metric, or those that match a pattern: 'broadcast.*', latency
     #[arg(long, value_name = "PATTERN", num_args = 0..=1, default_missing_value = "*")]
-    #[arg(conflicts_with_all = ["follow_value", "at"])]
+    #[arg(conflicts_with_all = ["follow_value", "node"])]
     figures: Option<String>,
-    /// The path of one value (JSON, or a plain word): from node to node, and where it stopped
-    #[arg(
-        long,
-        value_name = "VALUE",
-        conflicts_with = "at",
-        allow_hyphen_values = true
-    )]
+    /// Show the path of one value (JSON or a plain word) from node to node, and where it stopped
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     follow_value: Option<String>,
-    /// What happened around this moment of the run
-    #[arg(long, value_name = "TIME", value_parser = moment_of)]
-    at: Option<Duration>,
-    /// How long a part of the run --at shows, half of it before the moment
-    #[arg(long = "for", value_name = "SPAN", default_value = "200ms", value_parser = span_of)]
-    span: Duration,
-    /// Of --at and --follow-value: what concerns this node only
-    #[arg(long)]
+    /// Restrict --follow-value to the path to this node
+    #[arg(long, requires = "follow_value")]
     node: Option<String>,
-    /// Of --at: how many lines
-    #[arg(long, value_name = "N", default_value = "100")]
-    limit: usize,
-    /// Prints JSON: the report, or what was asked for
+    /// Print JSON
     #[arg(long)]
     json: bool,
-    /// Exits as the run did: 0 valid, 1 invalid, 2 unknown
+    /// Exit with the run's status: 0 valid, 1 invalid, 2 unknown
     #[arg(long)]
     exit_status: bool,
-    /// Draws with ASCII only [default: if the locale is not UTF-8]
+    /// Print only ASCII [default: if the locale is not UTF-8]
     #[arg(long)]
     ascii: bool,
+    #[command(flatten)]
+    listing: ListArguments,
 }
 
-fn moment_of(text: &str) -> Result<Duration, String> {
-    parse_duration(text, Some(Unit::Seconds)).map_err(|error| error.to_string())
-}
-
-fn span_of(text: &str) -> Result<Duration, String> {
-    parse_duration(text, Some(Unit::Millis)).map_err(|error| error.to_string())
-}
-
-/// Shows; returns the exit status.
+/// Prints the requested view. Returns the exit status.
 pub fn run(arguments: &ShowArguments) -> Result<u8, Failure> {
-    let archive = arguments.which.open()?;
-    if arguments.node.is_some() && arguments.at.is_none() && arguments.follow_value.is_none() {
-        let text = "--node needs --follow-value or --at: of which value, or around which moment?";
-        return Err(Failure::Usage(text.to_owned()));
-    }
     let screen = Screen {
         width: screen::width_of_stdout().unwrap_or(100),
         color: screen::color_on_stdout(),
         ascii: arguments.ascii || !screen::takes_unicode(),
     };
+    if arguments.listing.list {
+        return list::run(
+            &arguments.listing,
+            &arguments.which.store,
+            arguments.json,
+            &screen,
+        );
+    }
+    let archive = arguments.which.open()?;
     let page = if let Some(pattern) = &arguments.figures {
         chosen_figures(arguments, &archive, pattern, &screen)?
     } else if let Some(value) = &arguments.follow_value {
         followed(arguments, &archive, value, &screen)?
-    } else if let Some(at) = arguments.at {
-        around(arguments, &archive, at, &screen)?
     } else if arguments.json {
         json(&archive.report)?
     } else {
@@ -140,56 +121,14 @@ fn followed(
     let read = screen::patiently("reading messages", || Following::read(archive, value, node));
     let following = read.map_err(|error| match error {
         following::Error::Unknown(text) => Failure::Usage(text),
-        following::Error::Io(error) => Failure::Ours(in_run(archive, &error)),
+        following::Error::Io(error) => {
+            Failure::Ours(format!("{}: {error}", archive.directory.display()))
+        }
     })?;
     match arguments.json {
         true => json(&following),
         false => Ok(following::page(&following, screen, arguments.all)),
     }
-}
-
-fn around(
-    arguments: &ShowArguments,
-    archive: &Archive,
-    at: Duration,
-    screen: &Screen,
-) -> Result<String, Failure> {
-    let nanos = |span: Duration| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
-    let nodes = &archive.report.plan.nodes;
-    if let Some(node) = &arguments.node {
-        let client = node
-            .strip_prefix('c')
-            .is_some_and(|rest| rest.parse::<u64>().is_ok());
-        let service = swelkie_engine::services::all()
-            .iter()
-            .any(|service| service.name() == node);
-        if !nodes.contains(node) && !client && !service {
-            return Err(Failure::Usage(format!(
-                "there is no node {}; the run's nodes are {}",
-                screen::name(node),
-                nodes.join(", ")
-            )));
-        }
-    }
-    let window = Window {
-        at: nanos(at),
-        around: nanos(arguments.span) / 2,
-        node: arguments.node.as_deref(),
-        limit: match arguments.all {
-            true => usize::MAX,
-            false => arguments.limit,
-        },
-    };
-    let read = screen::patiently("reading messages", || LogWindow::read(archive, &window));
-    let log = read.map_err(|error| Failure::Ours(in_run(archive, &error)))?;
-    match arguments.json {
-        true => json(&log),
-        false => Ok(moment::page(&log, &window, screen)),
-    }
-}
-
-fn in_run(archive: &Archive, error: &io::Error) -> String {
-    format!("{}: {error}", archive.directory.display())
 }
 
 fn json(value: &impl Serialize) -> Result<String, Failure> {

@@ -56,7 +56,7 @@ A suite is a TOML file; its keys are the options of `swelkie test` under their o
   bin = \"./broken.py\"
   expect = { validity = \"invalid\", kind = \"lost\" }
 
-`swelkie schema suite` prints a JSON Schema for editors.
+`swelkie generate schema suite` prints a JSON Schema for editors.
 
 These suites come with Swelkie and take the node from the command line:
 

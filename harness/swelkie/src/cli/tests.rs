@@ -372,11 +372,11 @@ fn what_is_missing_or_contradicts_itself_is_said_with_what_to_do() {
     assert_eq!(
         complaint("--builtin flood"),
         "which promises shall be tested? Name a workload with -w: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register\n\
-         (`swelkie workloads` shows their messages; Maelstrom's default is lin-kv)"
+         (`swelkie list workloads` shows their messages; Maelstrom's default is lin-kv)"
     );
     assert_eq!(
         complaint("-w broadcast"),
-        "nothing to test: name your node program with --bin ./my-node, or a built-in node with --builtin (flood, flood-retry, shared-file, full-set, …: swelkie strategies)"
+        "nothing to test: name your node program with --bin ./my-node, or a built-in node with --builtin (flood, flood-retry, shared-file, full-set, …: swelkie list strategies)"
     );
     assert_eq!(
         refused("--bin ./x"),
@@ -385,7 +385,7 @@ fn what_is_missing_or_contradicts_itself_is_said_with_what_to_do() {
     );
     assert_eq!(
         refused("--wrap strace"),
-        "--wrap: only for programs given by --bin; a built-in node takes its parameters in its spec (`swelkie nodes`).\n\
+        "--wrap: only for programs given by --bin; a built-in node takes its parameters in its spec (`swelkie list nodes`).\n\
          To start it like any other program: --bin swelkie -- node flood"
     );
     assert_eq!(

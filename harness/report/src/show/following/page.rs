@@ -10,7 +10,7 @@ use swelkie_store::propagation::{Dropped, Path, Presence};
 
 use super::{AddRequest, Following, LastRead, stops, tree};
 use crate::show::Screen;
-use crate::show::glyphs::Glyphs;
+use crate::show::glyphs;
 use crate::summary::{BAD, FAINT, GOOD, SummaryWriter, TITLE, safe};
 
 /// The path of an element as a page, `all` with every arrival.
@@ -28,7 +28,7 @@ pub fn page(following: &Following, screen: &Screen, all: bool) -> String {
         tell_asked(&mut page, asked);
     }
     if let Some(path) = &following.path {
-        let limbs = Glyphs::choose(screen.ascii).tree;
+        let limbs = glyphs::tree(screen.ascii);
         tree::draw(&mut page, following, path, limbs, all);
         totals(&mut page, following, path);
         stops::draw(&mut page, following, path);

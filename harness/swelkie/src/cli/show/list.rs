@@ -1,48 +1,45 @@
-//! `swelkie ls`: the runs of a store.
+//! `swelkie show --list`: the runs of a store.
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::SystemTime;
 
 use clap::Args;
 use swelkie_report::listing::{RunRow, table};
+use swelkie_report::show::{self, Screen};
 use swelkie_store::archive::{self, RunState, StoredRun};
 
-use super::{Failure, lists, print, screen};
+use crate::cli::{Failure, lists, print, screen};
 
-/// Shown under `swelkie ls --help`.
-pub const EXAMPLES: &str = "\
-Examples:
-  swelkie ls
-  swelkie ls --workload broadcast --verdict invalid,unknown --limit 10
-  swelkie ls --verdict invalid --json | jq -r '.[].directory'";
-
-/// Everything after `swelkie ls`.
+/// `--list` and its filters.
 #[derive(Args, Clone, Debug)]
-pub struct LsArguments {
-    /// Where runs are kept
-    #[arg(long, value_name = "DIR", default_value = super::arguments::store())]
-    store: PathBuf,
-    /// Runs of this workload only
+#[command(next_help_heading = "Listing runs")]
+#[group(requires = "list", conflicts_with_all = ["run", "all", "figures", "follow_value", "node", "exit_status"])]
+pub struct ListArguments {
+    /// List the stored runs, newest first
+    #[arg(short, long)]
+    pub list: bool,
+    /// List only runs of this workload
     #[arg(short, long)]
     workload: Option<String>,
-    /// Runs that stand so only, several with commas
+    /// List only runs with one of these comma-separated verdicts
     #[arg(long, value_delimiter = ',', value_parser = RunState::ALL.map(RunState::name))]
     verdict: Vec<String>,
-    /// So many, the newest
+    /// List only the newest N runs
     #[arg(short = 'n', long, value_name = "N")]
     limit: Option<usize>,
-    /// Prints JSON: a list of objects
-    #[arg(long)]
-    json: bool,
 }
 
-/// Lists.
+/// Prints the runs of `store` that match the filters, as a table or as JSON.
 #[expect(
     clippy::disallowed_methods,
     reason = "says how long ago runs were, and how long those in progress have taken"
 )]
-pub fn run(arguments: &LsArguments) -> Result<u8, Failure> {
-    let store = &arguments.store;
+pub fn run(
+    arguments: &ListArguments,
+    store: &Path,
+    json: bool,
+    terminal: &Screen,
+) -> Result<u8, Failure> {
     if let Some(workload) = &arguments.workload
         && !store.join(workload).is_dir()
     {
@@ -72,10 +69,8 @@ pub fn run(arguments: &LsArguments) -> Result<u8, Failure> {
         .filter(stands)
         .take(arguments.limit.unwrap_or(usize::MAX));
     let listed: Vec<RunRow> = screen::patiently("reading results", || runs.collect());
-    if arguments.json {
-        let json = serde_json::to_string_pretty(&listed)
-            .map_err(|error| Failure::Ours(error.to_string()))?;
-        print(&format!("{json}\n"))?;
+    if json {
+        print(&super::json(&listed)?)?;
     } else if listed.is_empty() {
         let store = store.display();
         print(&match names.len() {
@@ -83,14 +78,10 @@ pub fn run(arguments: &LsArguments) -> Result<u8, Failure> {
             found => format!("None of the {found} runs in {store} is like that.\n"),
         })?;
     } else {
-        let text = table(
-            &listed,
-            screen::width_of_stdout(),
-            screen::color_on_stdout(),
-        );
-        print(&match screen::takes_unicode() {
-            true => text,
-            false => swelkie_report::show::ascii(&text),
+        let text = table(&listed, screen::width_of_stdout(), terminal.color);
+        print(&match terminal.ascii {
+            true => show::ascii(&text),
+            false => text,
         })?;
     }
     Ok(0)

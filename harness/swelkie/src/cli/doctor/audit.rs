@@ -1,19 +1,19 @@
-//! `swelkie audit`: does a program do the same again?
+//! `swelkie doctor audit`: does a program do the same again?
 
 use std::fs;
 use std::path::Path;
 
 use swelkie_protocol::text::{excerpt, grouped};
 
-use super::arguments::TestArguments;
-use super::{Failure, print, screen};
+use crate::cli::arguments::TestArguments;
+use crate::cli::{Failure, print, screen};
 use crate::options::Options;
 
-/// Shown under `swelkie audit --help`.
+/// Shown under `swelkie doctor audit --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  swelkie audit --bin ./my-node
-  swelkie audit -w broadcast --bin ./my_node.py --time-limit 20 --nemesis kill
+  swelkie doctor audit --bin ./my-node
+  swelkie doctor audit -w broadcast --bin ./my_node.py --time-limit 20 --nemesis kill
 
 Exit status: 0 it does the same, 1 it does not.";
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use swelkie_protocol::units::short_size;
 use tempfile::NamedTempFile;
 
-use super::super::{Failure, Signals, screen};
+use crate::cli::{Failure, Signals, screen};
 
 /// What an export is written to. Counts, and ends when a signal comes.
 pub struct ExportWriter {

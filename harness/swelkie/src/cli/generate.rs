@@ -1,0 +1,97 @@
+//! `swelkie generate`: JSON Schemas, shell completions and man pages.
+
+use std::io;
+
+use clap::{CommandFactory as _, Subcommand, ValueEnum};
+use clap_complete::Shell;
+use swelkie_network::faults;
+
+use super::{Cli, Failure, print_bytes, suite};
+
+/// The subcommands of `swelkie generate`.
+#[derive(Subcommand, Debug)]
+pub enum Artifact {
+    /// Print a JSON Schema for editors
+    Schema {
+        /// The kind of file that the schema describes
+        file: SchemaFile,
+    },
+    /// Print shell completions
+    Completions {
+        /// The target shell
+        shell: Shell,
+    },
+    /// Print a man page
+    Man {
+        /// The command to document: test, replay, … [default: swelkie itself]
+        command: Option<String>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum SchemaFile {
+    /// A fault schedule
+    Faults,
+    /// A suite
+    Suite,
+}
+
+/// Prints the artifact to stdout.
+pub fn run(artifact: &Artifact) -> Result<u8, Failure> {
+    let output = match artifact {
+        Artifact::Schema { file } => schema(*file).into_bytes(),
+        Artifact::Completions { shell } => completions(*shell),
+        Artifact::Man { command } => man_page(command.as_deref())?,
+    };
+    print_bytes(&output)?;
+    Ok(0)
+}
+
+fn schema(file: SchemaFile) -> String {
+    match file {
+        SchemaFile::Faults => format!("{:#}\n", faults::schema()),
+        SchemaFile::Suite => format!("{:#}\n", suite::schema()),
+    }
+}
+
+fn completions(shell: Shell) -> Vec<u8> {
+    let mut out = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "swelkie", &mut out);
+    out
+}
+
+/// Renders the man page of the program, or of one command, as roff.
+fn man_page(name: Option<&str>) -> Result<Vec<u8>, Failure> {
+    let mut program = Cli::command();
+    // Gives the commands the global flags and their full names.
+    program.build();
+    let command = match name {
+        None => program,
+        Some(name) => find(&program, name)?,
+    };
+    render(command).map_err(Failure::from)
+}
+
+fn find(program: &clap::Command, name: &str) -> Result<clap::Command, Failure> {
+    let found = program
+        .get_subcommands()
+        .find(|command| command.get_name() == name);
+    let found = found.ok_or_else(|| {
+        let names: Vec<&str> = program
+            .get_subcommands()
+            .map(clap::Command::get_name)
+            .collect();
+        let shown = swelkie_protocol::text::excerpt(name.as_bytes(), 40);
+        Failure::Usage(format!(
+            "there is no command `{shown}`; there are {}",
+            names.join(", ")
+        ))
+    })?;
+    Ok(found.clone())
+}
+
+fn render(command: clap::Command) -> io::Result<Vec<u8>> {
+    let mut out = Vec::new();
+    clap_mangen::Man::new(command).render(&mut out)?;
+    Ok(out)
+}
