@@ -10,10 +10,11 @@ pub mod layout;
 pub mod listing;
 pub mod page;
 pub mod render;
+pub mod serve;
 pub mod shell;
 pub mod show;
 pub mod summary;
 pub mod warnings;
 
 /// The style sheet of pages that list runs.
-pub const LIST_STYLE: &str = include_str!("lists.css");
+const LIST_STYLE: &str = include_str!("lists.css");

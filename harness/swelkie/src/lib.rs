@@ -78,7 +78,6 @@ pub mod options;
 pub mod plan;
 pub mod replay;
 pub mod run;
-mod serve;
 pub mod shrink;
 pub mod suite;
 #[cfg(test)]

@@ -317,7 +317,10 @@ fn only_who_has_the_address_that_was_printed_is_answered() {
         (302, Some("/"))
     );
     let cookie = entered.header("set-cookie").expect("a cookie");
-    assert!(cookie.ends_with("; HttpOnly; SameSite=Strict"), "{cookie}");
+    assert!(
+        cookie.ends_with("; HttpOnly; SameSite=Strict; Path=/"),
+        "{cookie}"
+    );
     let (cookie, _) = cookie.split_once(';').expect("attributes");
     let page = ask("/", &format!("Cookie: other=1; {cookie}\r\n"));
     assert_eq!(page.status, 200);

@@ -6,8 +6,8 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-use crate::serve::{Listen, Listening, Server};
 use clap::Args;
+use swelkie_report::serve::{Listen, Listening, Server};
 use tempfile::TempPath;
 
 use super::{Failure, screen};
@@ -45,14 +45,16 @@ pub fn run(arguments: &ServeArguments) -> Result<u8, Failure> {
             store.display()
         )));
     }
-    let server = Server::bind(store.clone(), &arguments.listen).map_err(Failure::Usage)?;
+    let server = Server::bind(store.clone(), &arguments.listen)
+        .map_err(|error| Failure::Usage(error.to_string()))?;
     let url = server.url();
     announce(arguments, server.listening(), &url)?;
     let note = match arguments.open {
         true => open(&url),
         false => None,
     };
-    match server.run(note)? {}
+    server.run(note)?;
+    Ok(0)
 }
 
 fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io::Result<()> {

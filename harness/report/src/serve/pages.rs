@@ -6,17 +6,17 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 
-use hyper::StatusCode;
+use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use swelkie_protocol::text::{excerpt, grouped, printable};
-use swelkie_report::listing::{COLUMNS, RunRow, word};
 use swelkie_store::archive::RunState;
 
 use super::files::ServedFiles;
+use crate::listing::{COLUMNS, RunRow, word};
 
 /// The style of all pages.
-pub const STYLE: &str = swelkie_report::LIST_STYLE;
+pub const STYLE: &str = crate::LIST_STYLE;
 /// The script of all pages.
 pub const SCRIPT: &str = include_str!("serve.js");
 

@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::str::FromStr;
 
-use super::guard::Listening;
+use super::BindError;
 
 /// Where to listen: `127.0.0.1:8000`, `8000` (on loopback), `[::1]:8000`, `box.example:80`.
 /// Port 0 takes a free one.
@@ -17,10 +17,18 @@ pub struct Listen {
     name: Option<String>,
 }
 
-impl FromStr for Listen {
-    type Err = String;
+/// The error for a string that is not a valid [`Listen`].
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "expected an address and a port, such as 127.0.0.1:8000, 8000 (this machine only) or \
+     0.0.0.0:8000 (all interfaces); port 0 selects a free port"
+)]
+pub struct ParseListenError;
 
-    fn from_str(text: &str) -> Result<Listen, String> {
+impl FromStr for Listen {
+    type Err = ParseListenError;
+
+    fn from_str(text: &str) -> Result<Listen, ParseListenError> {
         let address = match text.parse::<u16>() {
             Ok(port) => format!("127.0.0.1:{port}"),
             Err(_) => text.to_owned(),
@@ -39,11 +47,7 @@ impl FromStr for Listen {
                 let name = Some(name.to_owned());
                 Ok(Listen { address, name })
             }
-            _ => Err(
-                "expected an address and a port, such as 127.0.0.1:8000, 8000 (on this machine only) or \
-                 0.0.0.0:8000 (for everybody who can reach it); port 0 takes a free one"
-                    .to_owned(),
-            ),
+            _ => Err(ParseListenError),
         }
     }
 }
@@ -55,26 +59,46 @@ impl fmt::Display for Listen {
 }
 
 impl Listen {
-    pub(super) fn bind(&self) -> Result<(TcpListener, Listening), String> {
+    pub(super) fn bind(&self) -> Result<(TcpListener, Listening), BindError> {
         let listening = TcpListener::bind(&self.address).and_then(|listener| {
             let (address, name) = (listener.local_addr()?, self.name.clone());
             Ok((listener, Listening { address, name }))
         });
-        listening.map_err(|error| {
-            let advice = match error.kind() {
-                io::ErrorKind::AddrInUse => {
-                    ": another program listens there; take another port, or 0 for a free one"
-                }
-                io::ErrorKind::PermissionDenied => ": take a port from 1024 on",
-                io::ErrorKind::AddrNotAvailable => ": this machine does not have that address",
-                _ => "",
-            };
-            format!("cannot listen on {self}: {error}{advice}")
+        listening.map_err(|error| BindError::Listen {
+            address: self.clone(),
+            error,
         })
     }
 }
 
+/// Returns a suffix for the message of a failed `bind` that explains how to fix it.
+pub(super) fn advice(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::AddrInUse => {
+            ": another program listens there; use another port, or 0 for a free one"
+        }
+        io::ErrorKind::PermissionDenied => ": use port 1024 or above",
+        io::ErrorKind::AddrNotAvailable => ": this machine does not have that address",
+        _ => "",
+    }
+}
+
+/// The address that a server is bound to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listening {
+    /// The socket address, with the actual port.
+    pub address: SocketAddr,
+    /// The host name in `--listen name:port`, unless it was an IP address.
+    pub name: Option<String>,
+}
+
 impl Listening {
+    /// Returns whether only this machine can reach the server.
+    #[must_use]
+    pub fn is_loopback(&self) -> bool {
+        self.address.ip().is_loopback()
+    }
+
     /// The address of the page, for a browser on this machine.
     #[must_use]
     pub fn url(&self) -> String {
@@ -116,7 +140,7 @@ mod tests {
             "::1:80",
             "http://x:80",
         ] {
-            let error = text.parse::<Listen>().expect_err(text);
+            let error = text.parse::<Listen>().expect_err(text).to_string();
             assert!(error.contains("127.0.0.1:8000"), "{text}: {error}");
         }
     }
@@ -126,7 +150,7 @@ mod tests {
         let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let port = taken.local_addr().expect("bound").port();
         let error = port.to_string().parse::<Listen>().expect("a port").bind();
-        let error = error.expect_err("taken");
+        let error = error.expect_err("taken").to_string();
         assert!(error.contains("another program"), "{error}");
     }
 }

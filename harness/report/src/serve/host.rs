@@ -1,0 +1,132 @@
+//! Protection against DNS rebinding.
+//!
+//! A hostile site can make its own name resolve to 127.0.0.1 after its page has loaded. The
+//! browser then treats this server as that site's origin. Such requests still carry the site's
+//! name in `Host`, so the server accepts only names of this machine.
+
+use std::net::IpAddr;
+
+use axum::extract::{Request, State};
+use axum::http::header;
+use axum::middleware::Next;
+use axum::response::Response;
+
+use super::Listening;
+use super::response::HttpError;
+
+/// Middleware that rejects requests addressed to another host.
+pub async fn require(
+    State(listening): State<Listening>,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
+    if !is_addressed_to(&listening, &request) {
+        return Err(HttpError::ForeignHost);
+    }
+    Ok(next.run(request).await)
+}
+
+/// Returns whether the request names this machine and no other host, both in its `Host` header
+/// and in the authority of an absolute-form target.
+fn is_addressed_to(listening: &Listening, request: &Request) -> bool {
+    let mut headers = request.headers().get_all(header::HOST).iter();
+    let (Some(host), None) = (headers.next(), headers.next()) else {
+        return false;
+    };
+    let authority = request.uri().authority();
+    host.to_str().is_ok_and(|host| is_local(listening, host))
+        && authority.is_none_or(|authority| is_local(listening, authority.as_str()))
+}
+
+/// Returns whether `host` is this machine. The port is ignored, because a tunnel may use another.
+/// An IP address cannot be rebound, so a server on all interfaces accepts any IP address.
+fn is_local(listening: &Listening, host: &str) -> bool {
+    let Some(name) = without_port(host) else {
+        return false;
+    };
+    if let Ok(ip) = name.parse::<IpAddr>() {
+        let own = listening.address.ip();
+        return ip.is_loopback() || ip == own || own.is_unspecified();
+    }
+    let same = |other: &str| other.eq_ignore_ascii_case(name);
+    same("localhost") || listening.name.as_deref().is_some_and(same)
+}
+
+/// Returns the host part of `host`, `host:80` or `[::1]:80`.
+fn without_port(host: &str) -> Option<&str> {
+    let is_port = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    if let Some(rest) = host.strip_prefix('[') {
+        let (name, port) = rest.split_once(']')?;
+        let port = port.strip_prefix(':').unwrap_or(port);
+        return is_port(port).then_some(name);
+    }
+    match host.split_once(':') {
+        Some((name, port)) => is_port(port).then_some(name),
+        None => Some(host),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+
+    fn listening(address: &str, name: Option<&str>) -> Listening {
+        Listening {
+            address: address.parse().expect("an address"),
+            name: name.map(str::to_owned),
+        }
+    }
+
+    fn accepts(listening: &Listening, hosts: &[&str]) -> bool {
+        let mut request = Request::builder();
+        for &host in hosts {
+            request = request.header(header::HOST, host);
+        }
+        is_addressed_to(listening, &request.body(Body::empty()).unwrap())
+    }
+
+    #[test]
+    fn loopback_names_are_accepted_on_any_port() {
+        let here = listening("127.0.0.1:4000", None);
+        for host in [
+            "localhost",
+            "LocalHost:9",
+            "127.0.0.1:4000",
+            "127.9.9.9",
+            "[::1]:4000",
+            "[::1]",
+        ] {
+            assert!(accepts(&here, &[host]), "{host}");
+        }
+    }
+
+    #[test]
+    fn other_names_are_rejected() {
+        let here = listening("127.0.0.1:4000", None);
+        for host in [
+            "",
+            "evil.example",
+            "localhost.evil.example",
+            "evil.example:4000",
+            "127.0.0.1.evil.example",
+            "localhost:80@evil.example",
+            "[::1]evil",
+            "192.0.2.7",
+            "::1",
+        ] {
+            assert!(!accepts(&here, &[host]), "{host}");
+        }
+        assert!(!accepts(&here, &[]));
+        assert!(!accepts(&here, &["localhost", "evil.example"]));
+    }
+
+    #[test]
+    fn all_interfaces_accept_any_ip_and_the_configured_name() {
+        let there = listening("0.0.0.0:80", Some("box.example"));
+        assert!(accepts(&there, &["192.0.2.7"]));
+        assert!(accepts(&there, &["box.example:80"]));
+        assert!(!accepts(&there, &["evil.example"]));
+    }
+}

@@ -1,0 +1,245 @@
+//! The routes and their handlers. URL paths mirror the paths in the store.
+//!
+//! Handlers read files with blocking calls, so they do their work in `spawn_blocking`.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
+
+use axum::Router;
+use axum::extract::{Query, State};
+use axum::http::header;
+use axum::response::{Html, IntoResponse as _, Response};
+use axum::routing::get;
+use axum_extra::response::{Css, JavaScript};
+use serde::Deserialize;
+use swelkie_protocol::units::{Unit, parse_duration};
+use swelkie_store::archive::{self, Archive, StoredRun, Window};
+use tokio::task::spawn_blocking;
+
+use super::path::StorePath;
+use super::response::{HttpError, RAW_FILE_POLICY, REPORT_POLICY, stream_file};
+use super::{files, pages};
+use crate::listing::RunRow;
+use crate::page::{self, PageOptions};
+use crate::render::REPORT;
+use crate::show::{self, Screen};
+
+const RUNS_PER_PAGE: usize = 100;
+
+/// Returns the routes for the store in `directory`, without access control.
+pub fn router(directory: PathBuf) -> Router {
+    let store = Store {
+        directory,
+        loading: Mutex::default(),
+    };
+    Router::new()
+        .route("/", get(list_runs))
+        .route("/serve.css", get(Css(pages::STYLE)))
+        .route("/serve.js", get(JavaScript(pages::SCRIPT)))
+        .route("/{workload}/{run}", get(show_run))
+        .route("/{workload}/{run}/", get(show_run))
+        .route("/{workload}/{run}/report.html", get(show_report))
+        .route("/{workload}/{run}/{*file}", get(download_file))
+        .fallback(async || HttpError::NotFound)
+        .with_state(Arc::new(store))
+}
+
+/// The state that all handlers share.
+struct Store {
+    directory: PathBuf,
+    /// Held while a run's journal is loaded, which can take a lot of memory.
+    loading: Mutex<()>,
+}
+
+impl Store {
+    /// Opens a run, after checking that neither the run nor the files that [`Archive`] opens by
+    /// name are symlinks.
+    fn open_run(&self, run: &[OsString]) -> Result<StoredRun, HttpError> {
+        let segments: Option<Vec<&str>> = run.iter().map(|segment| segment.to_str()).collect();
+        let name = segments.ok_or(HttpError::NotFound)?.join("/");
+        self.open_file(run, "results.json")
+            .map_err(|_| HttpError::NotFound)?;
+        for optional in ["history.jsonl", "messages.jsonl"] {
+            if let Err(error) = self.open_file(run, optional)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                return Err(HttpError::NotFound);
+            }
+        }
+        Ok(StoredRun::open(&self.directory, &name))
+    }
+
+    fn open_file(&self, run: &[OsString], name: &str) -> io::Result<File> {
+        files::open(&self.directory, &[run, &[name.into()]].concat())
+    }
+
+    fn lock_for_loading(&self) -> MutexGuard<'_, ()> {
+        self.loading.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the output of `swelkie show` for an unfinished run.
+    fn progress(&self, archive: &Archive) -> String {
+        let _guard = self.lock_for_loading();
+        let screen = Screen {
+            width: 120,
+            color: false,
+            ascii: false,
+        };
+        show::run(archive, &screen, false)
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListQuery {
+    /// The verdict to filter by, or empty for all runs.
+    verdict: String,
+    /// The number of newer runs to skip. Anything but a number counts as 0.
+    skip: String,
+}
+
+#[expect(clippy::disallowed_methods, reason = "shows the age of each run")]
+async fn list_runs(
+    State(store): State<Arc<Store>>,
+    Query(query): Query<ListQuery>,
+) -> Result<Html<String>, HttpError> {
+    spawn_blocking(move || {
+        let verdict = Some(query.verdict.as_str()).filter(|verdict| !verdict.is_empty());
+        let (names, now) = (archive::names(&store.directory)?, SystemTime::now());
+        let mut matching = names
+            .iter()
+            .enumerate()
+            .skip(query.skip.parse().unwrap_or(0))
+            .map(|(index, name)| {
+                (
+                    index,
+                    RunRow::of(&StoredRun::open(&store.directory, name), now),
+                )
+            })
+            .filter(|(_, run)| verdict.is_none_or(|name| name == run.verdict.name()));
+        let runs: Vec<RunRow> = matching
+            .by_ref()
+            .take(RUNS_PER_PAGE)
+            .map(|(_, run)| run)
+            .collect();
+        let page = pages::runs(&pages::Runs {
+            store: &store.directory.to_string_lossy(),
+            runs: &runs,
+            verdict,
+            next: matching.next().map(|(index, _)| index),
+        });
+        Ok(Html(page.into_string()))
+    })
+    .await?
+}
+
+#[expect(clippy::disallowed_methods, reason = "shows the age of the run")]
+async fn show_run(
+    State(store): State<Arc<Store>>,
+    StorePath(path): StorePath,
+) -> Result<Html<String>, HttpError> {
+    spawn_blocking(move || {
+        let run = store.open_run(&path)?;
+        let files = files::list(&store.directory, &path)?;
+        let progress = match &run.archive {
+            Ok(archive) if !archive.report.is_over() => Some(store.progress(archive)),
+            _ => None,
+        };
+        let row = RunRow::of(&run, SystemTime::now());
+        Ok(Html(
+            pages::run(&row, progress.as_deref(), &files).into_string(),
+        ))
+    })
+    .await?
+}
+
+/// The part of a run to report on. A form submits a blank field as an empty string.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WindowQuery {
+    from: String,
+    to: String,
+}
+
+impl WindowQuery {
+    /// Returns the requested window, or `None` for the whole run.
+    fn window(&self) -> Result<Option<Window>, HttpError> {
+        let (from, to) = match (nanos("from", &self.from)?, nanos("to", &self.to)?) {
+            (None, None) => return Ok(None),
+            (from, to) => (from.unwrap_or(0), to.unwrap_or(u64::MAX)),
+        };
+        if from >= to {
+            return Err(HttpError::BadQuery("`from` must be before `to`".to_owned()));
+        }
+        Ok(Some(Window {
+            from,
+            to,
+            ..PageOptions::default().window
+        }))
+    }
+}
+
+/// Parses the time in a query parameter. A bare number means seconds.
+fn nanos(name: &str, text: &str) -> Result<Option<u64>, HttpError> {
+    if text.trim().is_empty() {
+        return Ok(None);
+    }
+    let time = parse_duration(text.trim(), Some(Unit::Seconds))
+        .map_err(|error| HttpError::BadQuery(format!("{name}: {error}")))?;
+    Ok(Some(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)))
+}
+
+/// Sends the stored report. Renders a report if none is stored or a window is requested.
+async fn show_report(
+    State(store): State<Arc<Store>>,
+    StorePath(path): StorePath,
+    Query(query): Query<WindowQuery>,
+) -> Result<Response, HttpError> {
+    spawn_blocking(move || {
+        let (_, run) = path.split_last().ok_or(HttpError::NotFound)?;
+        let archive = store
+            .open_run(run)?
+            .archive
+            .map_err(HttpError::UnreadableRun)?;
+        let mut options = PageOptions::default();
+        if let Some(window) = query.window()? {
+            options.window = window;
+        } else if let Ok(file) = store.open_file(run, REPORT) {
+            return Ok(stream_file(
+                file,
+                "text/html; charset=utf-8",
+                REPORT_POLICY,
+            )?);
+        }
+        let _guard = store.lock_for_loading();
+        let html = page::page(&archive, &options).html;
+        Ok((
+            [(header::CONTENT_SECURITY_POLICY, REPORT_POLICY)],
+            Html(html),
+        )
+            .into_response())
+    })
+    .await?
+}
+
+/// Sends a raw file: an SVG as a sandboxed image, and anything else as plain text.
+///
+/// `tower_http::services::ServeDir` does not fit, because it follows symlinks.
+async fn download_file(
+    State(store): State<Arc<Store>>,
+    StorePath(path): StorePath,
+) -> Result<Response, HttpError> {
+    spawn_blocking(move || {
+        let file = files::open(&store.directory, &path).map_err(|_| HttpError::NotFound)?;
+        let content_type = match path.last() {
+            Some(name) if name.as_encoded_bytes().ends_with(b".svg") => "image/svg+xml",
+            _ => "text/plain; charset=utf-8",
+        };
+        Ok(stream_file(file, content_type, RAW_FILE_POLICY)?)
+    })
+    .await?
+}
