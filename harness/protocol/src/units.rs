@@ -10,6 +10,8 @@ mod quantity;
 use std::fmt;
 use std::time::Duration;
 
+use bytesize::ByteSize;
+
 pub use quantity::{
     ByteRate, HumanDuration, NUMBER_PATTERN, Percentage, TIME_UNIT_PATTERN, deserialize_quantity,
 };
@@ -287,12 +289,11 @@ pub fn parse_rate(text: &str) -> Result<f64, UnitError> {
 /// If it is no size, its unit is unknown, or it is less than a byte.
 pub fn parse_size(text: &str) -> Result<u64, UnitError> {
     let text = text.trim();
-    let bytes = parse_rate(&format!("{text}/s"))
-        .ok()
-        .or(text.parse().ok().map(|bare: u64| bare as f64));
-    let bytes = bytes.filter(|bytes| (1.0..u64::MAX as f64).contains(bytes));
-    let wrong = || UnitError::new(not_a("size", text), SIZE, None);
-    bytes.map(|bytes| bytes as u64).ok_or_else(wrong)
+    match text.parse() {
+        // `ByteSize` saturates on overflow.
+        Ok(ByteSize(bytes)) if bytes > 0 && bytes < u64::MAX => Ok(bytes),
+        _ => Err(UnitError::new(not_a("size", text), SIZE, None)),
+    }
 }
 
 /// What may have been meant by a symbol that is none: `MBps`, `Mb/s`, `MB`.
@@ -393,18 +394,10 @@ pub fn percent(share: f64) -> String {
     format!("{percent:.digits$}%")
 }
 
-/// A size for people: `512 bytes`, `1.5 MiB`.
+/// Formats a size for display: `512 B`, `1.5 MiB`.
 #[must_use]
 pub fn short_size(bytes: u64) -> String {
-    const UNITS: [&str; 4] = ["bytes", "KiB", "MiB", "GiB"];
-    let mut unit = 0;
-    let mut amount = bytes as f64;
-    while amount >= 1024.0 && unit + 1 < UNITS.len() {
-        amount /= 1024.0;
-        unit += 1;
-    }
-    let digits = usize::from(unit > 0);
-    format!("{amount:.digits$} {}", UNITS[unit])
+    ByteSize(bytes).display().iec().to_string()
 }
 
 /// A size, exactly: `64MiB`. [`parse_size`] gives the same number back.

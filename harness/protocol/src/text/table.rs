@@ -1,48 +1,46 @@
-//! Rows of texts in columns that line up on a terminal. The first row is the heading.
+//! Borderless text tables for a terminal. The first row is the header.
 
-use unicode_width::UnicodeWidthStr as _;
+use comfy_table::{CellAlignment, LineStyle, Table, TableStyle};
 
-/// Spaces between two columns.
+/// The number of spaces between two columns.
 pub const GAP: usize = 2;
 
-/// How wide each column is.
+/// Returns the display width of each column.
 #[must_use]
 pub fn widths(rows: &[Vec<String>]) -> Vec<usize> {
-    let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or(0)];
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.width().max(*width);
-        }
-    }
-    widths
+    let widths = build(rows, &|_| true).column_max_content_widths();
+    widths.into_iter().map(usize::from).collect()
 }
 
-/// A line for each row. Columns stand to the left or, as numbers do, to the right.
+/// Renders one line per row. A column is left-aligned if `left` returns true for its index, and
+/// right-aligned otherwise.
 #[must_use]
 pub fn lines(rows: &[Vec<String>], left: &dyn Fn(usize) -> bool) -> Vec<String> {
-    let widths = widths(rows);
-    let line = |row: &Vec<String>| {
-        let mut line = String::new();
-        for (column, (cell, width)) in row.iter().zip(&widths).enumerate() {
-            let spare = width - cell.width();
-            let before = if left(column) { 0 } else { spare };
-            line.extend(
-                [&" ".repeat(before), cell, &" ".repeat(spare - before + GAP)].map(String::as_str),
-            );
-        }
-        line.trim_end().to_owned()
-    };
-    rows.iter().map(line).collect()
+    let text = build(rows, left).trim_fmt();
+    text.lines().map(str::to_owned).collect()
 }
 
-/// The same as one text, with a rule under the heading.
+/// Renders the table like [`lines`], but as one string and with a rule under the header.
 #[must_use]
 pub fn ruled(rows: &[Vec<String>], left: &dyn Fn(usize) -> bool) -> String {
-    let mut lines = lines(rows, left);
-    if let Some(widest) = lines.iter().map(|line| line.width()).max() {
-        lines.insert(1, "─".repeat(widest));
+    let style = TableStyle::new().header_separator(LineStyle::none().fill('─'));
+    build(rows, left).load_style(style).trim_fmt()
+}
+
+fn build(rows: &[Vec<String>], left: &dyn Fn(usize) -> bool) -> Table {
+    let mut table = Table::new();
+    table.load_style(TableStyle::new());
+    if let Some((header, body)) = rows.split_first() {
+        table.set_header(header).add_rows(body);
     }
-    lines.join("\n")
+    for (index, column) in table.column_iter_mut().enumerate() {
+        let gap = if index == 0 { 0 } else { GAP as u16 };
+        column.set_padding((gap, 0));
+        if !left(index) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
+    }
+    table
 }
 
 #[test]

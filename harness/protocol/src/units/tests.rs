@@ -193,11 +193,16 @@ proptest! {
 
 #[test]
 fn sizes_are_whole_bytes_and_are_read_back_as_they_are_written() {
-    for (text, bytes) in [("5000", 5000), ("1.5MB", 1_500_000), ("64MiB", 64 << 20)] {
+    for (text, bytes) in [
+        ("5000", 5000),
+        ("1.5MB", 1_500_000),
+        ("1M", 1_000_000),
+        ("64MiB", 64 << 20),
+    ] {
         assert_eq!(parse_size(text), Ok(bytes));
         assert_eq!(parse_size(&exact_size(bytes)), Ok(bytes));
     }
-    for text in ["0", "0.5B", "1.5", "1M", "-1", "", "99999999999999GB"] {
+    for text in ["0", "0.5B", "1.5", "1X", "-1", "", "99999999999999GB"] {
         assert!(parse_size(text).is_err(), "{text}");
     }
 }

@@ -1,8 +1,9 @@
 //! How the page looks: colours, columns, plurals, safe text.
 
 use anstyle::{AnsiColor, Style};
+use swelkie_protocol::text::printable;
 use swelkie_protocol::text::table::{self, GAP};
-use swelkie_protocol::text::{printable, uncoloured};
+use textwrap::{WordSeparator, WordSplitter, WrapAlgorithm};
 
 /// Valid.
 pub const GOOD: Style = AnsiColor::Green.on_default().bold();
@@ -79,22 +80,19 @@ impl SummaryWriter {
         }
     }
 
-    /// A line that goes on below where the page ends, so many columns further in.
+    /// Appends `text`, wrapped at spaces. Continuation lines are indented by `indent` columns.
     pub fn prose(&mut self, text: &str, indent: usize) {
-        let (mut line, mut columns) = (String::new(), 0);
-        for (index, word) in text.split(' ').enumerate() {
-            let width = columns_of(word);
-            if index > 0 && columns + 1 + width > self.width {
-                self.line(&line);
-                (line, columns) = (" ".repeat(indent), indent);
-            } else if index > 0 {
-                line.push(' ');
-                columns += 1;
-            }
-            line.push_str(word);
-            columns += width;
+        let indent = " ".repeat(indent);
+        // Paths, flags and names must stay in one piece so that they can be copied.
+        let options = textwrap::Options::new(self.width)
+            .subsequent_indent(&indent)
+            .wrap_algorithm(WrapAlgorithm::FirstFit)
+            .word_separator(WordSeparator::AsciiSpace)
+            .word_splitter(WordSplitter::NoHyphenation)
+            .break_words(false);
+        for line in textwrap::wrap(text, options) {
+            self.line(&line);
         }
-        self.line(&line);
     }
 
     /// `label   text`
@@ -150,11 +148,6 @@ impl SummaryWriter {
             self.line(&line);
         }
     }
-}
-
-/// How wide a word is: colours take no room.
-fn columns_of(word: &str) -> usize {
-    uncoloured(word).chars().count()
 }
 
 /// Text on one line in which nothing acts on a terminal.

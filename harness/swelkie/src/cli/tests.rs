@@ -426,8 +426,8 @@ fn values_out_of_range_are_refused_with_what_was_expected() {
             "invalid value '1' for '--latency-alpha <ALPHA>': expected a tail index above 1, such as 2.5 (at 1 and below there is no mean)",
         ),
         (
-            "--queue-limit 1TiB",
-            "invalid value '1TiB' for '--queue-limit <SIZE>': \"1TiB\" is not a size; expected a size above 0, such as \"500B\", \"1KB\" or \"64KiB\"",
+            "--queue-limit 1XiB",
+            "invalid value '1XiB' for '--queue-limit <SIZE>': \"1XiB\" is not a size; expected a size above 0, such as \"500B\", \"1KB\" or \"64KiB\"",
         ),
         (
             "--seed x",
