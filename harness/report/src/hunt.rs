@@ -63,7 +63,11 @@ impl HuntFinding {
         };
         let lines = cause.story(&self.report.anomalies).lines().map(safe);
         lines
-            .chain(cause.often().map(|often| format!("Often: {often}")))
+            .chain(
+                cause
+                    .advice()
+                    .map(|advice| format!("likely cause: {advice}")),
+            )
             .collect()
     }
 

@@ -105,7 +105,7 @@ fn each_defect_has_its_cause_whatever_the_seed_and_every_case_belongs_to_one() {
             let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
             assert_eq!(keys, [key], "{node}, seed {seed}: {}", story(&report));
             let cause = &report.causes[0];
-            assert!(cause.often().is_some(), "{key} is not in the guide");
+            assert!(cause.advice().is_some(), "{key} has no advice");
             assert_eq!(cause.faults.is_empty(), nemesis.is_empty(), "{cause:?}");
             let is_it = |name: &String| name.contains(nemesis);
             assert!(cause.faults.iter().all(is_it), "{cause:?}");

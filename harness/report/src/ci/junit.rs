@@ -208,8 +208,8 @@ fn story(report: &Report) -> String {
     for cause in &report.causes {
         let story = cause.story(&report.anomalies);
         let _ = write!(text, "\n{}: {story}\n", cause.tally());
-        if let Some(often) = cause.often() {
-            let _ = writeln!(text, "Often: {often}");
+        if let Some(advice) = cause.advice() {
+            let _ = writeln!(text, "likely cause: {advice}");
         }
     }
     text.truncate(head(&text, LONGEST / 2).len());

@@ -206,7 +206,7 @@ fn one_cause(cause: &Cause, report: &Report) -> Markup {
             } @else {
                 p { strong.kind { (line(&cause.tally())) } " " (first_line(&cause.text)) }
                 @for more in cause.text.lines().skip(1) { p.more { (line(more)) } }
-                @if let Some(often) = cause.often() { p.often { "Often: " (often) } }
+                @if let Some(advice) = cause.advice() { p.advice { "Likely cause: " (advice) } }
                 @if let Some(first) = first { (way_to(first)) }
                 details {
                     summary { "Single cases" }

@@ -42,8 +42,8 @@ pub fn causes(page: &mut SummaryWriter, report: &Report, all: bool) {
         }
         let kinds = page.paint(&safe(&cause.tally()), BAD);
         item(page, &kinds, &cause.text);
-        if let Some(often) = cause.often() {
-            page.prose(&format!("      Often: {often}"), 6);
+        if let Some(advice) = cause.advice() {
+            page.prose(&format!("      likely cause: {advice}"), 6);
         }
         if all {
             cases(page, told, usize::MAX, cause);

@@ -7,13 +7,13 @@
 //!
 //! A [`Cause`] says what the records prove. Its key has no node, time or seed in it: runs that
 //! fail for the same reason share it. What cannot be proved is grouped by its kind alone, and its
-//! cases speak for themselves. What often lies behind a cause stands in the guide ([`Cause::often`]).
+//! cases speak for themselves. [`Cause::advice`] names the likely bug.
 //!
 //! Pure. Every anomaly belongs to exactly one cause.
 
+mod advice;
 mod conduct;
 mod missing;
-mod often;
 mod repeats;
 pub mod requests;
 mod sums;

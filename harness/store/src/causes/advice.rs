@@ -1,0 +1,61 @@
+//! The bug that typically produces each cause, and how to fix it.
+
+use super::Cause;
+
+impl Cause {
+    /// Returns the likely bug behind this cause and its usual fix. Unlike [`Cause::text`], the
+    /// advice is not proved by the run's records.
+    #[must_use]
+    pub fn advice(&self) -> Option<&'static str> {
+        let reason = self.key.rsplit('/').next()?;
+        Some(match reason {
+            "not-sent-again" => {
+                "gossip is not retried. Resend until acknowledged, or add anti-entropy."
+            }
+            "forgotten" => {
+                "the value is acknowledged or forwarded before it is stored. Write it to a file in \
+                 the working directory first (with `fsync`, to survive power loss), and read that \
+                 file at startup."
+            }
+            "not-kept" => {
+                "values from peers are not merged into the node's state: they replace it, are \
+                 filtered out, or are mistaken for duplicates. Or two threads update the state \
+                 without a lock."
+            }
+            "never-sent" => "a node does not forward the values it receives, or skips a neighbour.",
+            "too-late" => {
+                "propagation takes longer than the recovery period (`--recovery`), because of a long \
+                 gossip interval or many hops."
+            }
+            "other-type" => {
+                "the keys of a JSON object are always strings. Convert them back when reading."
+            }
+            "begun-anew" => {
+                "the state that makes IDs unique is only in memory, or was not synced before a power \
+                 loss. Persist it, or add something unique to each incarnation, such as a random \
+                 number."
+            }
+            "clock-set-back" => {
+                "IDs are derived from a clock, which can jump backwards. Never use a timestamp \
+                 earlier than the previous one, or use a counter."
+            }
+            "waits-for-ever" => {
+                "a node blocks while it waits for a reply, so two nodes deadlock or a lost message \
+                 stalls one. Keep handling messages while waiting, and retry after a timeout."
+            }
+            "overwritten" => {
+                "read-modify-write is not atomic, so a concurrent write is lost. Use `cas` and \
+                 retry, or use one key per node."
+            }
+            "agreed" => {
+                "if the sum is too low, one node's state replaces another's; merge by taking the \
+                 maximum count per node. If it is too high, retransmitted updates are applied twice."
+            }
+            "old-value" => {
+                "`seq-kv` may return stale values. Write a new value first; later reads by the same \
+                 node then see all earlier writes."
+            }
+            _ => return None,
+        })
+    }
+}
