@@ -19,6 +19,7 @@ use serde_json::value::RawValue;
 use swelkie_checkers::{Element, Elements, History, Nanos};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::NodeId;
+use swelkie_protocol::text::excerpt;
 use swelkie_store::archive::{Archive, Completion, Operations};
 use swelkie_store::propagation::{Follow, Path};
 
@@ -81,19 +82,33 @@ pub struct LastRead {
     pub shows_it: Option<bool>,
 }
 
-/// Why there is nothing to show.
-#[derive(Debug)]
+/// An error from [`Following::read`]. Values and names are already escaped.
+#[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The user named what does not exist.
-    Unknown(String),
-    /// Reading failed.
-    Io(io::Error),
-}
-
-impl From<io::Error> for Error {
-    fn from(error: io::Error) -> Error {
-        Error::Io(error)
-    }
+    /// The run's clients added no values.
+    #[error("the run has no values to follow; expected a broadcast or g-set run")]
+    NoValues,
+    /// No client added the requested value.
+    #[error("value {value} is not among the {count} values of this run; the nearest: {}", .nearest.join(", "))]
+    UnknownValue {
+        /// The requested value.
+        value: String,
+        /// The number of values in the run.
+        count: usize,
+        /// The most similar values, nearest first.
+        nearest: Vec<String>,
+    },
+    /// The requested node is not part of the run.
+    #[error("there is no node {node}; the run's nodes are {}", .nodes.join(", "))]
+    UnknownNode {
+        /// The requested node.
+        node: String,
+        /// The run's nodes.
+        nodes: Vec<String>,
+    },
+    /// The run's files cannot be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
 }
 
 impl Following {
@@ -106,7 +121,7 @@ impl Following {
         let operations = archive.operations()?;
         let history = archive.history(&operations);
         let nodes = &archive.report.plan.nodes;
-        let element = value::find(text, &history).map_err(Error::Unknown)?;
+        let element = value::find(text, &history)?;
         let number = node.map(|node| number_of(node, nodes)).transpose()?;
         let json = history.elements.text(element).to_owned();
         let mut following = Following {
@@ -146,12 +161,10 @@ impl Following {
 }
 
 fn number_of(node: &str, nodes: &[String]) -> Result<usize, Error> {
-    nodes.iter().position(|name| name == node).ok_or_else(|| {
-        let node = swelkie_protocol::text::excerpt(node.as_bytes(), 40);
-        Error::Unknown(format!(
-            "there is no node {node}; the run's nodes are {}",
-            nodes.join(", ")
-        ))
+    let index = nodes.iter().position(|name| name == node);
+    index.ok_or_else(|| Error::UnknownNode {
+        node: excerpt(node, 64),
+        nodes: nodes.iter().map(|name| excerpt(name, 64)).collect(),
     })
 }
 

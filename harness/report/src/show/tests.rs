@@ -200,7 +200,9 @@ n2  never got it
 ",
     );
     let unknown = Following::read(&archive, "7", Some("n9"));
-    assert!(matches!(unknown, Err(Error::Unknown(text)) if text.contains("are n0, n1, n2")));
+    assert!(
+        matches!(unknown, Err(Error::UnknownNode { nodes, .. }) if nodes == ["n0", "n1", "n2"])
+    );
 }
 
 #[test]

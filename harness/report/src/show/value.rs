@@ -5,6 +5,8 @@ use serde_json::Value;
 use swelkie_checkers::{Element, History};
 use swelkie_protocol::text::excerpt;
 
+use super::following::Error;
+
 /// So many elements are offered where none is meant.
 const OFFERED: usize = 3;
 
@@ -12,14 +14,11 @@ const OFFERED: usize = 3;
 /// that are objects, by what their `id` is.
 ///
 /// # Errors
-/// That there is none, and which come near.
-pub(super) fn find(text: &str, history: &History) -> Result<Element, String> {
+/// Returns [`Error::NoValues`] or [`Error::UnknownValue`] if no element matches.
+pub(super) fn find(text: &str, history: &History) -> Result<Element, Error> {
     let count = history.elements.len();
     if count == 0 {
-        return Err(
-            "no value was asked to be spread in this run (broadcast and g-set have some)"
-                .to_owned(),
-        );
+        return Err(Error::NoValues);
     }
     let wanted = serde_json::from_str::<Value>(text).ok();
     let word = Value::String(text.to_owned());
@@ -48,12 +47,11 @@ pub(super) fn find(text: &str, history: &History) -> Result<Element, String> {
         .into_iter()
         .map(|json| excerpt(json.as_bytes(), 60))
         .collect();
-    Err(format!(
-        "nobody asked for {} to be spread; of the {count} values of this run {} {} the nearest",
-        excerpt(text.as_bytes(), 60),
-        near.join(", "),
-        if near.len() == 1 { "is" } else { "are" }
-    ))
+    Err(Error::UnknownValue {
+        value: excerpt(text, 60),
+        count,
+        nearest: near,
+    })
 }
 
 /// The part of an element that says for whom it is.
@@ -118,23 +116,21 @@ mod tests {
             ("4", 2),
             ("18", 3),
         ] {
-            assert_eq!(find(text, &some), Ok(element), "{text}");
+            assert_eq!(find(text, &some).ok(), Some(element), "{text}");
         }
     }
 
     #[test]
-    fn a_value_that_does_not_exist_is_told_with_its_neighbours() {
+    fn unknown_value_suggests_the_nearest_values() {
+        let suggestions = |text, elements: &[&str]| match find(text, &history(elements)) {
+            Err(Error::UnknownValue { count, nearest, .. }) if count == elements.len() => nearest,
+            other => panic!("{other:?}"),
+        };
         let numbers: Vec<String> = (0..50).map(|number| number.to_string()).collect();
         let numbers: Vec<&str> = numbers.iter().map(String::as_str).collect();
-        let error = find("60", &history(&numbers)).expect_err("there is none");
-        assert!(
-            error.contains("of the 50 values of this run 49, 48, 47 are"),
-            "{error}"
-        );
-        let words = history(&["\"apple\"", "\"pear\"", "\"plum\"", "\"\u{202e}\""]);
-        let error = find("pera", &words).expect_err("there is none");
-        assert!(error.contains("this run \"pear\", "), "{error}");
-        let error = find("1", &history(&[])).expect_err("there are none");
-        assert!(error.contains("broadcast and g-set"), "{error}");
+        assert_eq!(suggestions("60", &numbers), ["49", "48", "47"]);
+        let words = ["\"apple\"", "\"pear\"", "\"plum\"", "\"\u{202e}\""];
+        assert_eq!(suggestions("pera", &words)[0], "\"pear\"");
+        assert!(matches!(find("1", &history(&[])), Err(Error::NoValues)));
     }
 }

@@ -34,7 +34,6 @@ mod tests;
 mod values;
 
 use std::ffi::OsString;
-use std::fmt;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
@@ -152,11 +151,13 @@ enum Command {
 }
 
 /// Why a command did not get to its end.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum Failure {
     /// The user can put it right: exit status 254.
+    #[error("{0}")]
     Usage(String),
     /// We failed: exit status 255.
+    #[error("{0}")]
     Ours(String),
 }
 
@@ -166,13 +167,6 @@ impl Failure {
             Failure::Usage(_) => USAGE,
             Failure::Ours(_) => FAILURE,
         }
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let (Failure::Usage(text) | Failure::Ours(text)) = self;
-        f.write_str(text)
     }
 }
 

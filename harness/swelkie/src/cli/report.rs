@@ -124,7 +124,7 @@ fn write_html(
     if arguments.open
         && let Err(error) = screen::browse(path)
     {
-        anstream::eprintln!("{error}: open the file above yourself");
+        anstream::eprintln!("{error:#}: open the file above yourself");
     }
     Ok(0)
 }

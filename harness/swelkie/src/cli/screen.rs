@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
+use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
 use swelkie_report::summary::SummaryWriter;
 
@@ -78,12 +79,13 @@ pub fn name(text: &str) -> String {
 }
 
 /// Opens a file in a browser. That goes on by itself.
-pub fn browse(file: &Path) -> Result<(), String> {
+pub fn browse(file: &Path) -> anyhow::Result<()> {
     let mut browser = Command::new("xdg-open");
     browser.arg(file).stdin(Stdio::null());
     browser.stdout(Stdio::null()).stderr(Stdio::null());
-    let child = browser.spawn();
-    let mut child = child.map_err(|error| format!("cannot open a browser (xdg-open: {error})"))?;
+    let mut child = browser
+        .spawn()
+        .context("cannot open a browser with xdg-open")?;
     thread::spawn(move || child.wait());
     Ok(())
 }

@@ -86,20 +86,24 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
 /// Opens a browser. Without one the address is still there to be typed. Every user can see
 /// what a command is given: it gets a file that only this one can read, and that leads there.
 fn open(url: &str) -> Option<TempPath> {
-    let mut file = tempfile::Builder::new();
-    let file = file.prefix("swelkie-serve-").suffix(".html").tempfile();
-    let written = file.and_then(|mut file| {
-        write!(file, "<meta http-equiv=refresh content=\"0; url={url}\">")?;
-        Ok(file.into_temp_path())
-    });
-    let opened = written.map_err(|error| error.to_string());
-    let opened = opened.and_then(|note| screen::browse(&note).map(|()| note));
+    let opened = redirect_in_browser(url);
     match &opened {
         // One that is packaged as a snap has a /tmp of its own.
         Ok(_) => anstream::eprintln!(
             "If the browser does not find its file, open the address above yourself."
         ),
-        Err(error) => anstream::eprintln!("{error}: open the address above yourself"),
+        Err(error) => anstream::eprintln!("{error:#}: open the address above yourself"),
     }
     opened.ok()
+}
+
+/// Opens a private temporary file that redirects to `url`. Returns the file.
+fn redirect_in_browser(url: &str) -> anyhow::Result<TempPath> {
+    let mut file = tempfile::Builder::new()
+        .prefix("swelkie-serve-")
+        .suffix(".html")
+        .tempfile()?;
+    write!(file, "<meta http-equiv=refresh content=\"0; url={url}\">")?;
+    screen::browse(file.path())?;
+    Ok(file.into_temp_path())
 }

@@ -120,10 +120,10 @@ fn followed(
     let node = arguments.node.as_deref();
     let read = screen::patiently("reading messages", || Following::read(archive, value, node));
     let following = read.map_err(|error| match error {
-        following::Error::Unknown(text) => Failure::Usage(text),
         following::Error::Io(error) => {
             Failure::Ours(format!("{}: {error}", archive.directory.display()))
         }
+        error => Failure::Usage(error.to_string()),
     })?;
     match arguments.json {
         true => json(&following),
