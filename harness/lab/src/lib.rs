@@ -2,7 +2,7 @@
 //!
 //! The same strategies that run as processes run here typed, without JSON, in virtual
 //! time; one trial is one cluster with a seed of its own, so no result depends on the cores that
-//! play it. It reads no file and draws nothing: `swelkie::experiment` does.
+//! play it. The [`experiment`] module reads experiment files, stores results and writes reports.
 //!
 //! ```
 //! use std::time::Duration;
@@ -26,6 +26,7 @@ mod cluster;
 mod conditions;
 mod counters;
 pub mod estimate;
+pub mod experiment;
 pub mod interval;
 pub mod measure;
 mod members;

@@ -54,7 +54,7 @@
 //! ```
 //!
 //! [`options`] is what a user asks for, [`plan`] what that comes to, [`run`] carries it out;
-//! [`suite`] plays many runs, [`experiment`] many clusters of the lab. The crates beside
+//! [`suite`] plays many runs. The crates beside
 //! this one hold the rest, each knowing only those before it:
 //!
 //! | crate | holds |
@@ -64,12 +64,11 @@
 //! | [`record`](swelkie_store) | a run's files, its verdict and report |
 //! | [`drivers`](swelkie_drivers) | child processes by the clock, or virtual time |
 //! | [`views`](swelkie_report) | how a run looks |
-//! | [`lab`](swelkie_lab) | thousands of simulated clusters; knows nothing after `network` |
+//! | [`lab`](swelkie_lab) | experiments over thousands of simulated clusters; knows nothing after `network` |
 
 // Here and not in the program, which is compiled only when all else is done.
 #[doc(hidden)]
 pub mod cli;
-pub mod experiment;
 pub mod hunt;
 mod input;
 mod labels;

@@ -9,7 +9,6 @@ mod common;
 mod compare;
 mod corners;
 mod coverage;
-mod experiments;
 mod exports;
 mod glomers;
 mod guide;

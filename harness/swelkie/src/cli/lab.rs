@@ -15,9 +15,9 @@ use clap::{Args, Subcommand};
 use swelkie_lab::measure::Figure;
 
 use super::{Failure, print};
-use crate::experiment::Experiment;
-use crate::experiment::shard::Shard;
-use crate::experiment::shipped;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::shipped;
 
 /// Shown under `swelkie lab --help`.
 pub const EXAMPLES: &str = "\

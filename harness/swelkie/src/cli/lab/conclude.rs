@@ -10,9 +10,9 @@ use swelkie_lab::threshold::Threshold;
 
 use super::ExperimentFlags;
 use crate::cli::{Failure, print};
-use crate::experiment::Experiment;
-use crate::experiment::page::page;
-use crate::experiment::table;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::page::page;
+use swelkie_lab::experiment::table;
 
 /// What came of an experiment.
 pub struct ExperimentResults {

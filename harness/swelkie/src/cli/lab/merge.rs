@@ -8,9 +8,9 @@ use swelkie_lab::result::{self, CellResult};
 use super::conclude::{ExperimentResults, conclude};
 use super::{ExperimentFlags, play};
 use crate::cli::Failure;
-use crate::experiment::Experiment;
-use crate::experiment::shard::Shard;
-use crate::experiment::store::ResultStore;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::store::ResultStore;
 
 /// Cells are missing: what the targets cannot be judged by.
 const INCOMPLETE: u8 = 2;

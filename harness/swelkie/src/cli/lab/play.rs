@@ -14,9 +14,9 @@ use super::conclude::{ExperimentResults, conclude};
 use super::progress::ExperimentProgress;
 use super::{ExperimentFlags, PlayFlags};
 use crate::cli::{Failure, Signals, print};
-use crate::experiment::Experiment;
-use crate::experiment::store::{Record, ResultStore};
-use crate::experiment::table::Table;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::store::{Record, ResultStore};
+use swelkie_lab::experiment::table::Table;
 
 const INTERRUPTED: u8 = 130;
 

@@ -8,7 +8,7 @@ use swelkie_protocol::text::toml::Spanned;
 
 use super::{ExperimentFlags, PlayFlags, play};
 use crate::cli::Failure;
-use crate::experiment::{Block, Experiment, SearchBlock, Values};
+use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 
 /// Shown under `swelkie lab threshold --help`.
 pub const EXAMPLES: &str = "\

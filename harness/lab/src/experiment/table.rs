@@ -3,11 +3,11 @@
 use std::fmt;
 use std::io::{self, Write};
 
-use swelkie_lab::estimate::{Agreement, Estimate, number};
-use swelkie_lab::interval::Confidence;
-use swelkie_lab::measure::Figure;
-use swelkie_lab::result::CellResult;
-use swelkie_lab::threshold::{Ladder, Threshold};
+use crate::estimate::{Agreement, Estimate, number};
+use crate::interval::Confidence;
+use crate::measure::Figure;
+use crate::result::CellResult;
+use crate::threshold::{Ladder, Threshold};
 
 /// The figures of a table, if nobody asks for others: the usual ones, as far as trials say anything
 /// about them. Where everybody is seldom reached, how far rumors come says more.

@@ -1,7 +1,7 @@
 use std::sync::atomic::AtomicBool;
 
+use crate::runner::{self, Control};
 use roxmltree::{Document, ParsingOptions};
-use swelkie_lab::runner::{self, Control};
 
 use super::*;
 use proptest::prelude::*;

@@ -22,8 +22,8 @@ mod values;
 
 use std::path::Path;
 
-use swelkie_lab::cell::Cell;
-use swelkie_lab::threshold::Search;
+use crate::cell::Cell;
+use crate::threshold::Search;
 use swelkie_protocol::Seed;
 
 pub use file::Block;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use swelkie_lab::cell::{Cell, CellTopology, Unfit, names};
-use swelkie_lab::{Neighbourhoods, Origin};
+use crate::cell::{Cell, CellTopology, Unfit, names};
+use crate::{Neighbourhoods, Origin};
 use swelkie_network::{Latency, faults};
 use swelkie_protocol::units::{
     Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
@@ -15,7 +15,6 @@ use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::{self, Topology, TopologyError};
 
 use super::matrix::{Combination, filled};
-use crate::input::InputFile;
 
 /// A trial has no more nodes, and no more broadcasts.
 const MOST: u32 = 10_000_000;
@@ -123,9 +122,7 @@ fn graph(name: &str, nodes: u32, directory: &Path) -> Result<CellTopology, Strin
     }
     let path = directory.join(name);
     let shown = path.display();
-    let file = InputFile::shared(&path);
-    let text = file
-        .text()
+    let text = &std::fs::read_to_string(&path)
         .map_err(|error| format!("the topology {shown} cannot be read: {error}"))?;
     let graph = Topology::from_lists(text, &names(nodes))
         .map_err(|error| format!("the topology {shown} does not fit {nodes} nodes: {error}"))?;
@@ -146,9 +143,7 @@ fn unit(latency: Latency) -> Duration {
 
 fn schedule(path: &Path) -> Result<faults::File, String> {
     let shown = path.display();
-    let file = InputFile::shared(path);
-    let text = file
-        .text()
+    let text = &std::fs::read_to_string(path)
         .map_err(|error| format!("the fault schedule {shown} cannot be read: {error}"))?;
     faults::parse(&shown.to_string(), text)
         .map_err(|all| format!("this schedule has mistakes\n{all}"))

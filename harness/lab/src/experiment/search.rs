@@ -11,8 +11,8 @@
 
 use std::path::Path;
 
-use swelkie_lab::cell::{Cell, Unfit};
-use swelkie_lab::threshold::{Ladder, Search, least_trials, usual_trials};
+use crate::cell::{Cell, Unfit};
+use crate::threshold::{Ladder, Search, least_trials, usual_trials};
 use swelkie_protocol::text::mistake::Mistake;
 use swelkie_protocol::text::toml::{Item, Spanned, TomlReader};
 use swelkie_protocol::units::parse_fraction;

@@ -10,10 +10,10 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
+use crate::result::{CellResult, VERSION};
+use crate::threshold::Threshold;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use swelkie_lab::result::{CellResult, VERSION};
-use swelkie_lab::threshold::Threshold;
 
 /// What is kept.
 pub trait Record: Serialize + DeserializeOwned {

@@ -14,13 +14,13 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use crate::SHARES;
+use crate::estimate::ExpectedValue;
+use crate::interval::Confidence;
+use crate::measure::Figure;
+use crate::result::CellResult;
+use crate::threshold::Threshold;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use swelkie_lab::SHARES;
-use swelkie_lab::estimate::ExpectedValue;
-use swelkie_lab::interval::Confidence;
-use swelkie_lab::measure::Figure;
-use swelkie_lab::result::CellResult;
-use swelkie_lab::threshold::Threshold;
 
 use super::Experiment;
 use super::table::{self, Table, shown};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use swelkie_lab::result::CellResult;
+use crate::result::CellResult;
 
 /// The number that was varied most, and the cells by the rest.
 pub struct Varied<'a> {

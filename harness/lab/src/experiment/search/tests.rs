@@ -1,9 +1,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use swelkie_lab::estimate::Agreement;
-use swelkie_lab::runner::Control;
-use swelkie_lab::threshold::Threshold;
+use crate::estimate::Agreement;
+use crate::runner::Control;
+use crate::threshold::Threshold;
 use swelkie_protocol::Seed;
 
 use super::*;

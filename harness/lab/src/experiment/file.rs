@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 
-use swelkie_lab::cell::{Cell, Expectation, Unfit};
-use swelkie_lab::estimate::ExpectedValue;
-use swelkie_lab::threshold::Search;
+use crate::cell::{Cell, Expectation, Unfit};
+use crate::estimate::ExpectedValue;
+use crate::threshold::Search;
 use swelkie_protocol::Seed;
 use swelkie_protocol::text::mistake::{Mistake, Source};
 use swelkie_protocol::text::toml::{Item, Spanned, TomlReader};

@@ -1,4 +1,4 @@
-//! The experiments that come with Swelkie: the files under `harness/swelkie/experiments/`.
+//! The experiments that come with Swelkie: the files under `harness/lab/experiments/`.
 
 use swelkie_protocol::text::unknown;
 

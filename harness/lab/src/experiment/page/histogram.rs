@@ -1,8 +1,8 @@
 //! How far rumors came, as inline SVG: in how many trials of a cell so many percent of everybody
 //! were reached. Gossip reaches almost everybody or almost nobody, which no mean shows.
 
+use crate::result::CellResult;
 use maud::{Markup, html};
-use swelkie_lab::result::CellResult;
 
 /// The height of the field for bars, in units of the drawing, which is 100 wide.
 const HIGH: f64 = 30.0;

@@ -12,7 +12,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use swelkie_lab::cell::Cell;
+use crate::cell::Cell;
 
 /// A part of an experiment: number `part` of `of`, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,10 +3,10 @@
 
 use std::sync::atomic::AtomicBool;
 
-use swelkie::experiment::Experiment;
-use swelkie::experiment::shipped;
 use swelkie_lab::cell::Cell;
 use swelkie_lab::estimate::Agreement;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::shipped;
 use swelkie_lab::runner::{self, Control};
 
 fn experiment(name: &str) -> Experiment {
