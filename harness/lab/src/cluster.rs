@@ -23,7 +23,7 @@ use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::conditions::{Broadcast, Conditions, Origin};
 use super::members::{MemberInput, Members, Nodes};
-use super::transport::{ClientAccess, Faulty, Random, Rounds, Transport};
+use super::transport::{ClientAccess, NetworkTransport, Rounds, Transport};
 use super::trial::{End, Trial};
 use super::typed;
 
@@ -36,22 +36,23 @@ pub struct Cluster {
 /// What carries messages between the nodes.
 pub(super) enum AnyTransport {
     /// For a constant latency, no uplinks, no faults.
-    Rounds(Rounds),
-    /// For any latency, no faults.
-    Random(Box<Random>),
-    /// For everything.
-    Faulty(Box<Faulty>),
+    Rounds(Box<Rounds>),
+    /// For all other conditions.
+    Network(Box<NetworkTransport>),
 }
 
 impl AnyTransport {
     /// The fastest that can do what the conditions ask.
     fn fastest(conditions: &Conditions) -> AnyTransport {
         let constant = matches!(conditions.latency.sampler(), Sampler::Constant(_));
-        let equally_long = constant && conditions.uplink.is_none();
-        match (&conditions.faults, equally_long) {
-            (Some(_), _) => AnyTransport::Faulty(Box::new(Faulty::new(conditions))),
-            (None, true) => AnyTransport::Rounds(Rounds::new(conditions)),
-            (None, false) => AnyTransport::Random(Box::new(Random::new(conditions))),
+        if constant
+            && conditions.uplink.is_none()
+            && conditions.faults.is_none()
+            && std::env::var_os("ONE").is_none()
+        {
+            AnyTransport::Rounds(Box::new(Rounds::new(conditions)))
+        } else {
+            AnyTransport::Network(Box::new(NetworkTransport::new(conditions)))
         }
     }
 }
@@ -112,9 +113,8 @@ impl Cluster {
     /// Plays one trial.
     pub fn run(&mut self, seed: Seed) -> &Trial {
         match &mut self.transport {
-            AnyTransport::Rounds(transport) => self.simulation.run(transport, seed),
-            AnyTransport::Random(transport) => self.simulation.run(&mut **transport, seed),
-            AnyTransport::Faulty(transport) => self.simulation.run(&mut **transport, seed),
+            AnyTransport::Rounds(transport) => self.simulation.run(&mut **transport, seed),
+            AnyTransport::Network(transport) => self.simulation.run(&mut **transport, seed),
         }
     }
 

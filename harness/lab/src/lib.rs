@@ -19,9 +19,7 @@
 //! assert_eq!(trial.rumors[0].times[3], Some(Duration::from_millis(100)));
 //! ```
 
-mod calendar;
 pub mod cell;
-mod chunks;
 mod cluster;
 mod conditions;
 mod counters;

@@ -52,15 +52,8 @@ pub trait Nodes {
     /// Another incarnation of a node starts, with what the one before stored.
     fn restart(&mut self, shared: &mut Shared, node: Peer, records: &[String]);
 
-    /// Delivers a message to these nodes, up to the first that asks for something. `soon` is
-    /// one that will be delivered before long.
-    fn receive(
-        &mut self,
-        shared: &mut Shared,
-        dests: &[Peer],
-        message: u32,
-        soon: Option<u32>,
-    ) -> Received;
+    /// Delivers a message to these nodes, up to the first that asks for something.
+    fn receive(&mut self, shared: &mut Shared, dests: &[Peer], message: u32) -> Received;
 
     /// So many more copies of a message are on their way, or fewer. The last one takes it along.
     fn copies(&mut self, message: u32, change: i32);
@@ -192,13 +185,8 @@ impl Members {
 
     /// These nodes receive a message, one after the other up to the first that asks for
     /// something: that one, and who is left.
-    pub fn receive<'d>(
-        &mut self,
-        dests: &'d [Peer],
-        message: u32,
-        soon: Option<u32>,
-    ) -> (Option<Peer>, &'d [Peer]) {
-        let received = self.nodes.receive(&mut self.shared, dests, message, soon);
+    pub fn receive<'d>(&mut self, dests: &'d [Peer], message: u32) -> (Option<Peer>, &'d [Peer]) {
+        let received = self.nodes.receive(&mut self.shared, dests, message);
         let (heard, left) = dests.split_at(received.count);
         self.counters.received(self.shared.now, heard);
         let acts = heard.last().copied().filter(|_| received.acts);

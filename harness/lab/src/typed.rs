@@ -170,16 +170,7 @@ impl<S: Strategy> Nodes for Typed<S> {
         self.hand_over(shared, node);
     }
 
-    fn receive(
-        &mut self,
-        shared: &mut Shared,
-        dests: &[Peer],
-        message: u32,
-        soon: Option<u32>,
-    ) -> Received {
-        if let Some(soon) = soon {
-            prefetch(&self.messages[soon as usize]);
-        }
+    fn receive(&mut self, shared: &mut Shared, dests: &[Peer], message: u32) -> Received {
         let underway = &mut self.messages[message as usize];
         let (from, mut count, mut acts) = (underway.from, 0, false);
         let (size, neighbourhoods) = (shared.size, self.neighbours.as_deref());
@@ -252,17 +243,4 @@ fn surroundings<'a, S: Strategy>(
         payloads,
         scratch: &mut shared.scratch,
     }
-}
-
-/// Tells the processor that this will be read soon. Changes nothing but how long that
-/// takes; does nothing where we do not know how.
-fn prefetch<T>(soon: &T) {
-    #[cfg(target_arch = "x86_64")]
-    // SAFETY: the address is that of a reference, and a prefetch reads nothing.
-    unsafe {
-        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(soon).cast());
-    }
-    #[cfg(not(target_arch = "x86_64"))]
-    let _ = soon;
 }

@@ -60,6 +60,14 @@ impl Gates {
         self.holds.is_empty() && self.cuts.is_empty()
     }
 
+    /// Clears the message counts of the active holds and cuts.
+    pub fn reset(&mut self) {
+        for gate in self.holds.iter_mut().chain(&mut self.cuts) {
+            gate.touched = 0;
+            gate.counted.clear();
+        }
+    }
+
     pub fn begin_cut(&mut self, id: FaultId, links: Links) {
         self.cuts.push(gate(id, links));
     }

@@ -27,7 +27,7 @@
 //! each end undoes only itself, and each has its own random stream: adding one shifts
 //! neither the latencies nor the draws of the others.
 //!
-//! Where time matters: a message costs one entry of a slab and one of a queue, no
+//! Where time matters: a message costs one entry of a queue and no
 //! allocation; while no fault is going on, faults cost two tests for emptiness.
 
 pub mod faults;
@@ -41,9 +41,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use compact_str::format_compact;
 use rand::distr::Bernoulli;
-use rustc_hash::FxHashSet;
-use slab::Slab;
 use swelkie_protocol::{Rng, Seed, Time};
 
 use gates::{Gates, Passage, Passing};
@@ -56,6 +55,14 @@ pub use queue::Queue;
 /// Names one fault of a run, so that its end undoes only itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FaultId(pub u32);
+
+impl FaultId {
+    /// Returns the random stream that this fault draws from in a network with `seed`.
+    #[must_use]
+    pub fn rng(self, seed: Seed) -> Rng {
+        seed.fork(&format_compact!("fault {}", self.0))
+    }
+}
 
 /// A message on its way.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,17 +162,19 @@ pub struct Network<P> {
     clients_from: u32,
     link: LatencySource,
     client_link: LatencySource,
-    packets: Slab<Underway<P>>,
-    bytes: u64,
-    queue: Queue<u32>,
+    in_flight: InFlightTotals,
+    queue: Queue<Underway<P>>,
     /// What holds keep, with its due time, in the order in which it was due.
-    held: Vec<(Time, u32)>,
+    held: Vec<(Time, Underway<P>)>,
     send_faults: SendFaults,
     gates: Gates,
     /// What faults that ended had touched.
     touched: BTreeMap<FaultId, u64>,
     seed: Seed,
 }
+
+const LATENCY_STREAM: &str = "latency";
+const CLIENT_LATENCY_STREAM: &str = "client-latency";
 
 /// A kind of link: its latency and the stream that it is drawn from.
 #[derive(Clone, Debug)]
@@ -202,10 +211,9 @@ impl<P: Clone> Network<P> {
         };
         Network {
             clients_from: settings.layout.nodes + settings.layout.services,
-            link: line(settings.latency, "latency"),
-            client_link: line(settings.client_latency, "client-latency"),
-            packets: Slab::new(),
-            bytes: 0,
+            link: line(settings.latency, LATENCY_STREAM),
+            client_link: line(settings.client_latency, CLIENT_LATENCY_STREAM),
+            in_flight: InFlightTotals::default(),
             queue: Queue::default(),
             held: Vec::new(),
             send_faults: SendFaults::default(),
@@ -213,6 +221,21 @@ impl<P: Clone> Network<P> {
             touched: BTreeMap::new(),
             seed,
         }
+    }
+
+    /// Returns to time zero with a new seed, keeping allocated memory.
+    ///
+    /// Discards all messages. Active faults stay active, as if they had just begun.
+    pub fn reset(&mut self, seed: Seed) {
+        self.link.rng = seed.fork(LATENCY_STREAM);
+        self.client_link.rng = seed.fork(CLIENT_LATENCY_STREAM);
+        self.in_flight = InFlightTotals::default();
+        self.queue.clear();
+        self.held.clear();
+        self.send_faults.reset(seed);
+        self.gates.reset();
+        self.touched.clear();
+        self.seed = seed;
     }
 
     /// Sends a message at time `now`.
@@ -253,22 +276,22 @@ impl<P: Clone> Network<P> {
     /// The next message that is due at `now` or earlier, delivered or cut off.
     pub fn poll(&mut self, now: Time) -> Option<Arrival<P>> {
         loop {
-            let (due, slot) = self.queue.pop(now)?;
+            let (due, message) = self.queue.pop(now)?;
             let passage = if self.gates.are_none() {
                 Passage::Open
             } else {
-                self.gates.pass(self.packets[slot as usize].passing())
+                self.gates.pass(message.passing())
             };
             match passage {
                 Passage::Open => {
-                    let packet = self.take(slot);
+                    let packet = self.take(message);
                     return Some(Arrival::Delivered { packet, due });
                 }
                 Passage::Cut(fault) => {
-                    let packet = self.take(slot);
+                    let packet = self.take(message);
                     return Some(Arrival::Cut { packet, fault });
                 }
-                Passage::Held => self.held.push((due, slot)),
+                Passage::Held => self.held.push((due, message)),
             }
         }
     }
@@ -305,8 +328,7 @@ impl<P: Clone> Network<P> {
         let effect = match fault {
             LinkFault::Cut => return self.gates.begin_cut(id, links),
             LinkFault::Hold => {
-                let waiting = self.held.iter();
-                let waiting = waiting.map(|&(_, slot)| self.packets[slot as usize].passing());
+                let waiting = self.held.iter().map(|(_, message)| message.passing());
                 return self.gates.begin_hold(id, links, waiting);
             }
             LinkFault::Loss(probability) => SendEffect::Loss(chance(probability)),
@@ -321,8 +343,7 @@ impl<P: Clone> Network<P> {
                 SendEffect::Bandwidth(rate)
             }
         };
-        let rng = self.seed.fork(&format!("fault {}", id.0));
-        self.send_faults.begin(id, links, effect, rng);
+        self.send_faults.begin(id, links, effect, id.rng(self.seed));
     }
 
     /// Ends a fault; false if it is not going on. The end of a hold releases what no
@@ -334,20 +355,11 @@ impl<P: Clone> Network<P> {
             return false;
         };
         *self.touched.entry(id).or_default() += touched;
-        let Network {
-            held,
-            gates,
-            packets,
-            queue,
-            ..
-        } = self;
-        held.retain(|&(due, slot)| {
-            let stays = gates.hold(packets[slot as usize].passing());
-            if !stays {
-                queue.push_first(due.max(now), slot);
-            }
-            stays
-        });
+        let is_released =
+            |(_, message): &mut (Time, Underway<P>)| !self.gates.hold(message.passing());
+        for (due, message) in self.held.extract_if(.., is_released) {
+            self.queue.push_first(due.max(now), message);
+        }
         true
     }
 
@@ -363,39 +375,35 @@ impl<P: Clone> Network<P> {
     /// What is on its way, held messages included.
     #[must_use]
     pub fn in_flight(&self) -> InFlightTotals {
-        InFlightTotals {
-            messages: self.packets.len() as u64,
-            bytes: self.bytes,
-        }
+        self.in_flight
     }
 
     /// What is on its way and not held, in no particular order.
     pub fn underway(&self) -> impl Iterator<Item = &Packet<P>> {
-        let held: FxHashSet<usize> = self.held.iter().map(|&(_, slot)| slot as usize).collect();
-        let moving = self.packets.iter();
-        let moving = moving.filter(move |(slot, _)| !held.contains(slot));
-        moving.map(|(_, underway)| &underway.packet)
+        self.queue.iter().map(|message| &message.packet)
     }
 
     /// Takes out all that is on its way at the end of a run, with its due time: what is
     /// held, in no particular order, then the rest as it would arrive.
     pub fn drain(&mut self) -> Vec<(Time, Packet<P>)> {
-        let mut slots = std::mem::take(&mut self.held);
-        slots.extend(std::iter::from_fn(|| self.queue.pop(Time::MAX)));
-        let packets = slots.into_iter();
-        packets.map(|(due, slot)| (due, self.take(slot))).collect()
+        self.in_flight = InFlightTotals::default();
+        let queued = std::iter::from_fn(|| self.queue.pop(Time::MAX));
+        let messages = self.held.drain(..).chain(queued);
+        messages
+            .map(|(due, message)| (due, message.packet))
+            .collect()
     }
 
     fn enqueue(&mut self, due: Time, packet: Packet<P>, copied: bool) {
-        self.bytes += u64::from(packet.size);
-        let slot = self.packets.insert(Underway { packet, copied });
-        // 2³² messages would not fit into memory.
-        self.queue.push(due, slot as u32);
+        self.in_flight.messages += 1;
+        self.in_flight.bytes += u64::from(packet.size);
+        self.queue.push(due, Underway { packet, copied });
     }
 
-    fn take(&mut self, slot: u32) -> Packet<P> {
-        let packet = self.packets.remove(slot as usize).packet;
-        self.bytes -= u64::from(packet.size);
-        packet
+    /// Removes a message that has left the queue from the in-flight totals.
+    fn take(&mut self, message: Underway<P>) -> Packet<P> {
+        self.in_flight.messages -= 1;
+        self.in_flight.bytes -= u64::from(message.packet.size);
+        message.packet
     }
 }

@@ -101,6 +101,13 @@ impl<T> Queue<T> {
         entry.map(|entry| (Time(entry.due), entry.item))
     }
 
+    /// Iterates over the items in an unspecified but deterministic order.
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        let slots = self.wheel.slots.iter().flat_map(|slot| &slot.entries);
+        let entries = self.first.iter().chain(&self.fifo).chain(slots);
+        entries.map(|entry| &entry.item).chain(&self.wheel.current)
+    }
+
     /// Forgets everything; time starts again at 0.
     pub fn clear(&mut self) {
         self.first.clear();
@@ -332,6 +339,7 @@ mod tests {
                     }
                     prop_assert_eq!(queue.pop(now), None);
                 }
+                prop_assert_eq!(queue.iter().count(), list.len());
                 prop_assert_eq!(queue.next_due(), list.first().map(|head| head.0));
             }
             let rest: Vec<usize> = list.iter().map(|entry| entry.2).collect();

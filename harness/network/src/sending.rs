@@ -8,7 +8,7 @@
 
 use rand::distr::{Bernoulli, Distribution};
 use rustc_hash::FxHashMap;
-use swelkie_protocol::{Rng, Time};
+use swelkie_protocol::{Rng, Seed, Time};
 
 use super::latency::Sampler;
 use super::{Endpoint, FaultId, Links};
@@ -72,6 +72,15 @@ pub struct SendFaults {
 impl SendFaults {
     pub fn are_none(&self) -> bool {
         self.active.is_empty()
+    }
+
+    /// Restarts the active faults with a new seed.
+    pub fn reset(&mut self, seed: Seed) {
+        for fault in &mut self.active {
+            fault.rng = fault.id.rng(seed);
+            fault.touched = 0;
+        }
+        self.busy.clear();
     }
 
     pub fn begin(&mut self, id: FaultId, links: Links, effect: SendEffect, rng: Rng) {

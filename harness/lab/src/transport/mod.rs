@@ -1,32 +1,31 @@
-//! What carries messages between the nodes of a cluster: three transports with the same contract.
+//! Message transport between the nodes of a cluster.
 //!
-//! - [`Rounds`]: every message takes equally long, whatever its size. What is sent first arrives first, so
-//!   a list will do: four bytes a message.
-//! - [`Random`]: latencies are drawn. A calendar queue: seventeen bytes a message.
-//! - [`Faulty`]: the network of `swelkie test`, with all faults of a schedule.
+//! [`NetworkTransport`] wraps the virtual network of `swelkie test` and supports all conditions.
+//! [`Rounds`] is a fast path for a constant latency, which most experiments use. Both keep their
+//! events in a [`Queue`](swelkie_network::Queue).
 //!
-//! Contract: after every handler the cluster calls [`Transport::send`], which takes the
-//! node's messages; [`Transport::deliver`] when the next of them is due. All three draw
-//! from the same streams in the same order (latency, loss), and what is due at the same
-//! moment arrives in the order in which it was sent: with the same seed the same
-//! messages arrive in the same order, whichever transport there is.
+//! The cluster calls [`Transport::send`] after every handler, and [`Transport::deliver`] when the
+//! next message is due. Messages that are due at the same time arrive in the order in which they
+//! were sent. Both transports draw losses from the same random stream, so a seed gives the same
+//! trial with either one.
 
-mod faulty;
-mod random;
+mod network;
 mod rounds;
 #[cfg(test)]
 mod tests;
 
-use rand::distr::{Bernoulli, Distribution};
+use swelkie_network::FaultId;
 use swelkie_nodes::strategy::Rumor;
-use swelkie_protocol::{Peer, Rng, Seed, Time};
+use swelkie_protocol::{Peer, Seed, Time};
 
 use super::conditions::Conditions;
 use super::members::{MemberTimer, Members};
 
-pub use faulty::Faulty;
-pub use random::Random;
+pub use network::NetworkTransport;
 pub use rounds::Rounds;
+
+/// The permanent fault that implements [`Conditions::loss`].
+const LOSS: FaultId = FaultId(u32::MAX);
 
 /// Carries messages between nodes. See the module's contract.
 pub trait Transport {
@@ -107,40 +106,5 @@ impl Uplink {
         let takes = (f64::from(bytes) * self.nanos_per_byte).round() as u64;
         *busy = Time(now.max(*busy).0.saturating_add(takes));
         *busy
-    }
-}
-
-/// Independent loss. The stream is that of a standing fault of the network.
-#[derive(Clone, Debug)]
-struct Loss {
-    chance: Option<Bernoulli>,
-    rng: Rng,
-}
-
-/// The name of the stream that losses are drawn from: that of [`faulty::LOSS`].
-const LOSS_STREAM: &str = "fault 4294967295";
-
-impl Loss {
-    fn new(probability: f64) -> Loss {
-        let chance = Bernoulli::new(probability).expect("a probability is in 0…1");
-        Loss {
-            chance: (probability > 0.0).then_some(chance),
-            rng: Seed(0).rng(),
-        }
-    }
-
-    fn reset(&mut self, seed: Seed) {
-        if self.chance.is_some() {
-            self.rng = seed.fork(LOSS_STREAM);
-        }
-    }
-
-    fn is_none(&self) -> bool {
-        self.chance.is_none()
-    }
-
-    fn loses(&mut self) -> bool {
-        self.chance
-            .is_some_and(|chance| chance.sample(&mut self.rng))
     }
 }

@@ -1,147 +1,121 @@
-//! Every message takes equally long.
+//! The fast path for a constant latency, without uplink limits or scheduled faults.
 //!
-//! Messages arrive in the order in which they were sent, so they wait in a list: the
-//! message once, and the destinations as numbers in another list. Two such lists take turns,
-//! one being read while the other is written.
+//! All copies of a multicast arrive together, and multicasts arrive in the order in which they
+//! were sent. The queue therefore needs one event per multicast instead of one per destination:
 //!
 //! ```text
-//!   messages  │ message 1 to 3, at t │ message 7 to 2, at t │ …
-//!   dests     │  5    2    9         │  1    4              │ …
+//!   queue  │ message 1, 3 destinations │ message 7, 2 destinations │ …
+//!   dests  │  5    2    9              │  1    4                   │ …
 //! ```
 
-use swelkie_protocol::{Peer, Seed, Time};
+use std::collections::VecDeque;
+use std::time::Duration;
 
-use super::{Loss, Transport};
+use rand::distr::{Bernoulli, Distribution};
+use swelkie_network::Queue;
+use swelkie_protocol::{Peer, Rng, Seed, Time};
+
+use super::{LOSS, Transport};
 use crate::conditions::Conditions;
 use crate::members::Members;
 
-/// See the module.
+/// A transport that delivers each multicast as one event.
 #[derive(Debug)]
 pub struct Rounds {
-    /// Nanoseconds.
-    latency: u64,
-    loss: Loss,
-    /// What is being read.
-    reading: List,
-    /// How much of it was.
-    messages_read: usize,
-    dests_read: usize,
-    /// The end at which messages enter.
-    writing: List,
+    latency: Duration,
+    /// The probability of losing a message, or `None` if it is zero.
+    loss: Option<Bernoulli>,
+    loss_rng: Rng,
+    queue: Queue<Batch>,
+    /// The destinations of all queued batches, in queue order.
+    dests: VecDeque<Peer>,
+    /// A reusable buffer for the destinations of the batch being delivered.
+    arriving: Vec<Peer>,
 }
 
-#[derive(Debug, Default)]
-struct List {
-    messages: Vec<RoundInFlight>,
-    dests: Vec<Peer>,
-}
-
+/// The copies of a multicast that were not lost.
 #[derive(Clone, Copy, Debug)]
-struct RoundInFlight {
-    due: Time,
+struct Batch {
     message: u32,
     count: u32,
 }
 
-impl List {
-    fn clear(&mut self) {
-        self.messages.clear();
-        self.dests.clear();
-    }
-}
-
 impl Rounds {
+    /// Creates a transport with the mean latency and the loss of `conditions`.
+    ///
     /// # Panics
-    /// If the loss is not a probability.
+    /// Panics if the loss is not a probability.
     pub fn new(conditions: &Conditions) -> Self {
-        let nanos = conditions.latency.mean.as_nanos();
+        let loss = Bernoulli::new(conditions.loss).expect("the loss is a probability");
         Rounds {
-            latency: u64::try_from(nanos).unwrap_or(u64::MAX),
-            loss: Loss::new(conditions.loss),
-            reading: List::default(),
-            messages_read: 0,
-            dests_read: 0,
-            writing: List::default(),
+            latency: conditions.latency.mean,
+            loss: (conditions.loss > 0.0).then_some(loss),
+            loss_rng: Seed(0).rng(),
+            queue: Queue::default(),
+            dests: VecDeque::new(),
+            arriving: Vec::new(),
         }
     }
 }
 
 impl Transport for Rounds {
     fn reset(&mut self, seed: Seed) {
-        self.reading.clear();
-        self.writing.clear();
-        (self.messages_read, self.dests_read) = (0, 0);
-        self.loss.reset(seed);
+        self.queue.clear();
+        self.dests.clear();
+        if self.loss.is_some() {
+            self.loss_rng = LOSS.rng(seed);
+        }
     }
 
     fn next_due(&self) -> Time {
-        let reading = self.reading.messages.get(self.messages_read);
-        let next = reading.or_else(|| self.writing.messages.first());
-        next.map_or(Time::MAX, |message| message.due)
+        self.queue.next_due().unwrap_or(Time::MAX)
     }
 
     fn send(&mut self, members: &mut Members, from: Peer) {
-        let due = Time(members.shared.now.0.saturating_add(self.latency));
+        let due = members.shared.now + self.latency;
         let mut dests = members.shared.effects.dests.as_slice();
         for multicast in &members.shared.messages {
-            let (message, mut count) = (multicast.message, multicast.count);
             members.counters.sent(members.shared.now, multicast);
-            let (own, rest) = dests.split_at(count as usize);
+            let (own, rest) = dests.split_at(multicast.count as usize);
             dests = rest;
-            if self.loss.is_none() {
-                self.writing.dests.extend_from_slice(own);
-            } else {
-                let before = self.writing.dests.len();
-                for &dest in own {
-                    if !self.loss.loses() {
-                        self.writing.dests.push(dest);
-                    }
-                }
-                let lost = count - (self.writing.dests.len() - before) as u32;
-                count -= lost;
-                members.counters.trial.traffic.dropped += u64::from(lost);
-                if lost > 0 {
-                    members.nodes.copies(message, -lost.cast_signed());
+            let before = self.dests.len();
+            match self.loss {
+                None => self.dests.extend(own),
+                Some(loss) => {
+                    let kept = own.iter().filter(|_| !loss.sample(&mut self.loss_rng));
+                    self.dests.extend(kept);
                 }
             }
-            self.writing.messages.push(RoundInFlight {
-                due,
-                message,
-                count,
-            });
+            let (message, count) = (multicast.message, (self.dests.len() - before) as u32);
+            let lost = multicast.count - count;
+            if lost > 0 {
+                members.counters.trial.traffic.dropped += u64::from(lost);
+                members.nodes.copies(message, -lost.cast_signed());
+            }
+            if count > 0 {
+                self.queue.push(due, Batch { message, count });
+            }
         }
         members.finish(from, 0);
     }
 
     fn deliver(&mut self, members: &mut Members) {
-        if self.messages_read == self.reading.messages.len() {
-            self.reading.clear();
-            std::mem::swap(&mut self.reading, &mut self.writing);
-            (self.messages_read, self.dests_read) = (0, 0);
-        }
-        // What is sent meanwhile goes to the other list.
-        let dests = std::mem::take(&mut self.reading.dests);
-        while let Some(&RoundInFlight {
-            due,
-            message,
-            count,
-        }) = self.reading.messages.get(self.messages_read)
+        // Handlers send while the batch is delivered, so its destinations move out of `self`.
+        let mut arriving = std::mem::take(&mut self.arriving);
+        while !members.counters.over
+            && let Some((_, batch)) = self.queue.pop(members.shared.now)
         {
-            if due > members.shared.now || members.counters.over {
-                break;
-            }
-            let from = self.dests_read;
-            self.messages_read += 1;
-            self.dests_read += count as usize;
-            let mut left = &dests[from..self.dests_read];
-            while !left.is_empty() && !members.counters.over {
-                let acts;
-                (acts, left) = members.receive(left, message, None);
-                if let Some(node) = acts {
+            arriving.clear();
+            arriving.extend(self.dests.drain(..batch.count as usize));
+            let mut remaining = arriving.as_slice();
+            while !remaining.is_empty() && !members.counters.over {
+                let sender;
+                (sender, remaining) = members.receive(remaining, batch.message);
+                if let Some(node) = sender {
                     self.send(members, node);
                 }
             }
         }
-        self.reading.dests = dests;
+        self.arriving = arriving;
     }
 }

@@ -1,4 +1,4 @@
-//! All transports agree, and faults do to nodes what they say.
+//! Both transports agree, and faults do to nodes what they say.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -135,10 +135,9 @@ fn conditions(nodes: u32, latency: Latency, loss: f64) -> Conditions {
     }
 }
 
-const WAYS: [fn(&Conditions) -> AnyTransport; 3] = [
-    |conditions| AnyTransport::Faulty(Box::new(Faulty::new(conditions))),
-    |conditions| AnyTransport::Random(Box::new(Random::new(conditions))),
-    |conditions| AnyTransport::Rounds(Rounds::new(conditions)),
+const WAYS: [fn(&Conditions) -> AnyTransport; 2] = [
+    |conditions| AnyTransport::Network(Box::new(NetworkTransport::new(conditions))),
+    |conditions| AnyTransport::Rounds(Box::new(Rounds::new(conditions))),
 ];
 
 /// What happened to the nodes, and what was counted, for each of these ways.
@@ -178,13 +177,6 @@ proptest! {
         let seed = Seed(seed);
         let constant = conditions(nodes, Latency::constant(mean), loss);
         prop_assert!(all_equal(&histories(&WAYS, &constant, seed)));
-        for shape in ["exponential", "uniform", "pareto"] {
-            let latency = Latency::parse(&format!("{}ms {shape}", mean.as_millis()), None).unwrap();
-            let random = conditions(nodes, latency, loss);
-            prop_assert!(all_equal(&histories(&WAYS[..2], &random, seed)));
-            let queued = Conditions { uplink: Some(1e5), payload: 500, ..random };
-            prop_assert!(all_equal(&histories(&WAYS[..2], &queued, seed)));
-        }
     }
 }
 
@@ -263,6 +255,29 @@ fn reached(trial: &Trial) -> Vec<u32> {
 
 fn fault(lines: &str) -> String {
     format!("[[fault]]\n{lines}\n")
+}
+
+#[test]
+fn trial_is_independent_of_the_previous_trial() {
+    // The horizon ends each trial with faults active and messages in flight.
+    let schedule = [
+        "kind = \"hold\"\nbetween = [\"n2\", \"n3\"]\nat = \"25ms\"",
+        "kind = \"duplicate\"\nprobability = \"50%\"\nat = \"5ms\"",
+        "kind = \"pause\"\ntargets = \"n1\"\nat = \"90ms\"",
+    ];
+    let conditions = Conditions {
+        latency: Latency::exponential(10 * MS),
+        loss: 0.1,
+        uplink: Some(1e5),
+        horizon: 105 * MS,
+        ..under(&schedule.map(fault).concat())
+    };
+    let new_cluster = || Cluster::new("flood", &conditions).expect("flood exists");
+    let mut reused = new_cluster();
+    for seed in (0..50).map(Seed) {
+        let expected = format!("{:?}", new_cluster().run(seed));
+        assert_eq!(format!("{:?}", reused.run(seed)), expected);
+    }
 }
 
 #[test]

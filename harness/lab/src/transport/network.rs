@@ -15,18 +15,13 @@ use swelkie_network::{
 use swelkie_nodes::strategy::{Rumor, Tag};
 use swelkie_protocol::{Peer, Seed, Time};
 
-use super::{ClientAccess, Transport, Uplink};
+use super::{ClientAccess, LOSS, Transport, Uplink};
 use crate::conditions::Conditions;
 use crate::members::{MemberTimer, Members};
 
-/// The fault that loses messages all the time.
-pub const LOSS: FaultId = FaultId(u32::MAX);
-
-/// See the module.
+/// A transport over the virtual network, with uplink limits and process faults.
 #[derive(Debug)]
-pub struct Faulty {
-    settings: NetworkSettings,
-    loss: f64,
+pub struct NetworkTransport {
     /// What is queued there leaves even if the node is killed, as from a real one.
     uplink: Uplink,
     plan: Plan,
@@ -77,31 +72,42 @@ impl NodeState {
     }
 }
 
-impl Faulty {
+impl NetworkTransport {
     /// # Panics
     /// If the loss is not a probability.
     pub fn new(conditions: &Conditions) -> Self {
         let plan = conditions.faults.as_deref().cloned().unwrap_or_default();
+        let layout = Layout {
+            nodes: conditions.nodes,
+            services: 0,
+        };
         let settings = NetworkSettings {
-            layout: Layout {
-                nodes: conditions.nodes,
-                services: 0,
-            },
+            layout,
             latency: plan.network.latency.unwrap_or(conditions.latency),
             client_latency: Latency::ZERO,
         };
+        let mut network = Network::new(settings, Seed(0));
+        if conditions.loss > 0.0 {
+            let (from, to) = (EndpointSet::nodes(layout), EndpointSet::nodes(layout));
+            let loss = LinkFault::Loss(conditions.loss);
+            network.begin(Time::ZERO, LOSS, Links::Between { from, to }, loss);
+        }
+        let first = plan.schedule.faults.len();
+        for (index, standing) in plan.network.standing.iter().enumerate() {
+            let id = FaultId((first + index) as u32);
+            let (links, fault) = (standing.links.clone(), standing.fault.clone());
+            network.begin(Time::ZERO, id, links, fault);
+        }
         let faults = plan.schedule.faults.iter();
         let for_good = faults.map(|fault| conditions.stops_for_good(fault));
-        Faulty {
-            network: Network::new(settings.clone(), Seed(0)),
-            settings,
-            loss: conditions.loss,
+        NetworkTransport {
+            network,
             uplink: Uplink::new(conditions),
             steps: plan.schedule.steps(),
             next_step: 0,
             for_good: for_good.collect(),
             plan,
-            states: Vec::new(),
+            states: vec![NodeState::default(); conditions.nodes as usize],
             packets: 0,
         }
     }
@@ -117,26 +123,17 @@ fn drop_copy(members: &mut Members, message: u32) {
     members.nodes.copies(message, -1);
 }
 
-impl Transport for Faulty {
+impl Transport for NetworkTransport {
     fn reset(&mut self, seed: Seed) {
-        self.network = Network::new(self.settings.clone(), seed);
+        // The previous trial may have ended during a scheduled fault. Permanent faults stay.
+        for index in 0..self.plan.schedule.faults.len() {
+            self.network.end(Time::ZERO, FaultId(index as u32));
+        }
+        self.network.reset(seed);
         self.uplink.reset();
         self.next_step = 0;
         self.packets = 0;
-        let layout = self.settings.layout;
-        self.states = vec![NodeState::default(); layout.nodes as usize];
-        if self.loss > 0.0 {
-            let (from, to) = (EndpointSet::nodes(layout), EndpointSet::nodes(layout));
-            let links = Links::Between { from, to };
-            let loss = LinkFault::Loss(self.loss);
-            self.network.begin(Time::ZERO, LOSS, links, loss);
-        }
-        let first = self.plan.schedule.faults.len();
-        for (index, standing) in self.plan.network.standing.iter().enumerate() {
-            let id = FaultId((first + index) as u32);
-            let (links, fault) = (standing.links.clone(), standing.fault.clone());
-            self.network.begin(Time::ZERO, id, links, fault);
-        }
+        self.states.fill_with(NodeState::default);
     }
 
     fn next_due(&self) -> Time {
@@ -184,6 +181,10 @@ impl Transport for Faulty {
         match self.network.poll(members.shared.now) {
             None => {}
             Some(Arrival::Cut { packet, .. }) => drop_copy(members, packet.payload),
+            // Before the first fault every node is up. Not reading its state avoids a cache miss.
+            Some(Arrival::Delivered { packet, .. }) if self.next_step == 0 => {
+                self.hand_over(members, Peer(packet.dest.0), packet.payload);
+            }
             Some(Arrival::Delivered { packet, .. }) => {
                 let (node, message) = (Peer(packet.dest.0), packet.payload);
                 let state = self.state(node);
@@ -242,9 +243,9 @@ impl Transport for Faulty {
 }
 
 /// What faults do to nodes.
-impl Faulty {
+impl NetworkTransport {
     fn hand_over(&mut self, members: &mut Members, node: Peer, message: u32) {
-        let (acts, _) = members.receive(&[node], message, None);
+        let (acts, _) = members.receive(&[node], message);
         if acts.is_some() {
             self.send(members, node);
         }
