@@ -9,7 +9,8 @@ use swelkie_network::faults::{
     self, Action, Fault, File, Participants as Roster, ProcessFault, Scope,
 };
 use swelkie_network::{Latency, node_names};
-use swelkie_nodes::registry;
+use swelkie_nodes::registry::{self, SpecError};
+use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{NodeId, Peer, Seed};
 use swelkie_workloads::topology::{Shape, TopologyError};
@@ -112,6 +113,9 @@ const TIMES: u64 = 20;
 
 /// More rumors for a node to know, over all nodes, would take gigabytes.
 const MOST_KNOWN: u64 = 1_000_000_000;
+
+/// The longest time that [`Moments`] can record.
+const MAX_HORIZON: Duration = Duration::from_nanos(Moments::LARGEST);
 
 /// What nodes are called.
 pub fn names(nodes: u32) -> Vec<NodeId> {
@@ -262,7 +266,7 @@ impl Cell {
     ///
     /// # Errors
     /// If the topology or the faults do not fit the cluster.
-    pub fn conditions(&self, seed: Seed, closely: bool) -> Result<Conditions, String> {
+    pub fn conditions(&self, seed: Seed, closely: bool) -> Result<Conditions, CellError> {
         let broadcasts = (0..self.broadcasts).map(|number| Broadcast {
             at: self.start + self.every * number,
             origin: self.origin,
@@ -272,8 +276,7 @@ impl Cell {
             CellTopology::File { neighbours, .. } => Some(neighbours.clone()),
             CellTopology::Shape(shape) => {
                 let mut rng = seed.fork("topology");
-                let topology = shape.build(self.nodes as usize, &mut rng);
-                let topology = topology.map_err(|error: TopologyError| error.to_string())?;
+                let topology = shape.build(self.nodes as usize, &mut rng)?;
                 Some(Arc::new(Neighbourhoods::from(&topology)))
             }
         };
@@ -285,8 +288,7 @@ impl Cell {
                     services: Vec::new(),
                     time_limit: self.horizon,
                 };
-                let plan = faults::resolve(file, &roster, seed.child("faults"));
-                Some(plan.map_err(|mistakes| mistakes.to_string())?)
+                Some(faults::resolve(file, &roster, seed.child("faults"))?)
             }
         };
         let immune = self.draw_immune(neighbours.as_deref(), seed);
@@ -350,36 +352,48 @@ impl Cell {
     ///
     /// # Errors
     /// If there is no such strategy, the topology or the faults do not fit, or it is too large.
-    pub fn check(&self) -> Result<(), Unfit> {
+    pub fn check(&self) -> Result<(), CellError> {
         let known = u64::from(self.nodes) * u64::from(self.broadcasts);
         if known > MOST_KNOWN {
-            return Err((
-                "broadcasts",
-                format!(
-                    "nodes times broadcasts are {known}: expected at most {MOST_KNOWN}, for the sake of memory"
-                ),
-            ));
+            return Err(CellError::TooLarge(known));
         }
-        let longest = Duration::from_nanos(Moments::LARGEST);
-        if self.horizon > longest {
-            return Err((
-                "horizon",
-                format!(
-                    "horizon is {}: expected at most {}h",
-                    exact_duration(self.horizon),
-                    longest.as_secs() / 3600
-                ),
-            ));
+        if self.horizon > MAX_HORIZON {
+            return Err(CellError::HorizonTooLong(self.horizon));
         }
-        let conditions = self
-            .conditions(Seed(0), false)
-            .map_err(|why| ("nodes", why))?;
-        let nodes = typed::nodes(&self.strategy, &conditions);
-        nodes
-            .map(drop)
-            .map_err(|error| ("strategy", error.to_string()))
+        typed::nodes(&self.strategy, &self.conditions(Seed(0), false)?)?;
+        Ok(())
     }
 }
 
-/// Why a cell cannot be played: the name of a condition, and what is wrong with it.
-pub type Unfit = (&'static str, String);
+/// The reason why a cell cannot be run.
+#[derive(Debug, thiserror::Error)]
+pub enum CellError {
+    /// The strategy is unknown or has invalid parameters.
+    #[error(transparent)]
+    Strategy(#[from] SpecError),
+    /// The topology does not fit the cluster.
+    #[error(transparent)]
+    Topology(#[from] TopologyError),
+    /// The fault schedule does not fit the cluster.
+    #[error(transparent)]
+    Faults(#[from] Diagnostic),
+    /// The product of nodes and broadcasts would need too much memory.
+    #[error(
+        "`nodes` times `broadcasts` is {0}: expected at most {MOST_KNOWN}, to limit memory use"
+    )]
+    TooLarge(u64),
+    /// The horizon is too long for times to be summed exactly.
+    #[error("`horizon` is {}: expected at most {}h", exact_duration(*.0), MAX_HORIZON.as_secs() / 3600)]
+    HorizonTooLong(Duration),
+    /// The first trials all ended in a message storm.
+    #[error(
+        "`{strategy}` does not come to rest with {nodes} nodes: every trial ended in a message \
+         storm; end trials sooner, with until = \"everybody\" or a horizon"
+    )]
+    Storm {
+        /// The strategy and its parameters.
+        strategy: String,
+        /// The cluster size.
+        nodes: u32,
+    },
+}

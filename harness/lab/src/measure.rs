@@ -15,7 +15,7 @@ use super::estimate::Estimate;
 use super::interval::{Confidence, Interval, Moments, Proportion};
 use super::{End, SHARES, Trial};
 
-pub use figure::Figure;
+pub use figure::{Figure, UnknownFigure};
 
 /// Shares are recorded in billionths.
 const BILLION: f64 = 1e9;

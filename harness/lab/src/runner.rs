@@ -10,7 +10,7 @@ use std::{panic, thread};
 use swelkie_protocol::Seed;
 
 use super::Cluster;
-use super::cell::Cell;
+use super::cell::{Cell, CellError};
 use super::measure::Measures;
 use super::result::CellResult;
 
@@ -40,29 +40,23 @@ pub fn play(
     seed: Seed,
     all: u64,
     control: Control,
-) -> Result<Option<CellResult>, String> {
+) -> Result<Option<CellResult>, CellError> {
     let first = STORMS.min(all);
     let play = |range| trials(cell, seed, range, CLOSELY, control);
     let Some(mut measures) = play(0..first)? else {
         return Ok(None);
     };
     if measures.storms == first {
-        return Err(restless(cell));
+        return Err(CellError::Storm {
+            strategy: cell.strategy.clone(),
+            nodes: cell.nodes,
+        });
     }
     let Some(rest) = play(first..all)? else {
         return Ok(None);
     };
     measures.merge(&rest);
     Ok(Some(CellResult::new(cell, seed, measures)))
-}
-
-/// Why a cell is not played whose trials are storms.
-fn restless(cell: &Cell) -> String {
-    format!(
-        "`{}` does not come to rest with {} nodes: every trial was cut short as a storm of \
-         messages; end trials sooner, with until = \"everybody\" or a horizon",
-        cell.strategy, cell.nodes
-    )
 }
 
 /// Plays these trials of a cell, the first ones `closely` measured; none if that was stopped.
@@ -75,12 +69,12 @@ pub fn trials(
     trials: Range<u64>,
     closely: u64,
     control: Control,
-) -> Result<Option<Measures>, String> {
+) -> Result<Option<Measures>, CellError> {
     let seed = seed.child(&cell.key());
     let count = trials.end - trials.start;
     let size = (count / 8 / control.jobs as u64).clamp(1, 8192);
     let next = AtomicU64::new(trials.start);
-    let work = || -> Result<Option<Measures>, String> {
+    let work = || -> Result<Option<Measures>, CellError> {
         let mut sum = Measures::default();
         while !control.stop.load(Ordering::Relaxed) {
             let first = next.fetch_add(size, Ordering::Relaxed);
@@ -118,7 +112,7 @@ fn one_after_the_other(
     seed: Seed,
     trials: Range<u64>,
     closely: u64,
-) -> Result<Measures, String> {
+) -> Result<Measures, CellError> {
     let mut measures = Measures::default();
     // The last cluster, which can be used again if the next trial is under the same conditions.
     let mut last: Option<(bool, Cluster)> = None;
@@ -127,11 +121,7 @@ fn one_after_the_other(
         let same = last.take_if(|(before, _)| *before == closely && !cell.is_random());
         let mut cluster = match same {
             Some((_, cluster)) => cluster,
-            None => {
-                let conditions = cell.conditions(seed, closely)?;
-                let cluster = Cluster::new(&cell.strategy, &conditions);
-                cluster.map_err(|error| error.to_string())?
-            }
+            None => Cluster::new(&cell.strategy, &cell.conditions(seed, closely)?)?,
         };
         measures.add(cluster.run(seed), closely);
         last = Some((closely, cluster));

@@ -22,13 +22,13 @@ use std::collections::BTreeMap;
 use swelkie_nodes::registry;
 use swelkie_protocol::Seed;
 
-use super::cell::Cell;
+use super::cell::{Cell, CellError};
 use super::estimate::ExpectedValue;
 use super::interval::{Confidence, Interval, Proportion};
 use super::runner::{self, Control};
 use super::theory;
 
-pub use ladder::Ladder;
+pub use ladder::{Ladder, LadderError};
 pub use result::Threshold;
 
 /// One threshold to be found.
@@ -72,7 +72,7 @@ pub fn least_trials(target: f64) -> u64 {
 }
 
 /// Why a search ended early: what is wrong, or nothing if it was stopped.
-type Ended = Option<String>;
+type Ended = Option<CellError>;
 
 impl Search {
     /// The cell of a candidate.
@@ -104,7 +104,7 @@ impl Search {
     ///
     /// # Errors
     /// If a trial's topology or faults do not fit the cluster.
-    pub fn run(&self, seed: Seed, control: Control) -> Result<Option<Threshold>, String> {
+    pub fn run(&self, seed: Seed, control: Control) -> Result<Option<Threshold>, CellError> {
         match self.find(seed, control) {
             Ok(threshold) => Ok(Some(threshold)),
             Err(None) => Ok(None),
@@ -182,7 +182,7 @@ fn the_first_that_holds_is_found_wherever_it_is() {
         for to in from..40 {
             for is in from..=to {
                 let found = first(from, to, |at| Ok(at >= is));
-                assert_eq!(found, Ok(is), "{from}..{to}");
+                assert_eq!(found.ok(), Some(is), "{from}..{to}");
             }
         }
     }

@@ -236,21 +236,18 @@ fn what_cannot_be_played_or_kept_is_answered_in_one_message() {
     refused(path, &["run", "meen"], "there is no experiment `meen`");
     refused(path, &["small.toml", "--shard", "0/4"], "counted from 1/8");
     refused(path, &["small.toml", "-j", "0"], "at least 1 thread");
-    // Editors go to a place that stands at the beginning, once.
     fs::write(path.join("wrong.toml"), "trials = 5\ntrails = 5\n").expect("a file");
-    let output = lab(path, &["wrong.toml"]);
-    let place = "wrong.toml:2:1: error: unknown key `trails` in the file\n";
-    assert!(said(&output).starts_with(place), "{}", said(&output));
+    refused(path, &["wrong.toml"], "--> wrong.toml:2:1\n");
     for (condition, expected) in [
         (
             "nodes = 4_000_000_000",
-            "large.toml:1:37: error: nodes is `4000000000`",
+            "invalid value `4000000000` for `nodes`\n --> large.toml:1:37",
         ),
         (
             "nodes = 10_000, broadcasts = 1_000_000",
             "expected at most 1000000000",
         ),
-        ("horizon = \"100h\"", "^^^^^^ expected at most 78h"),
+        ("horizon = \"100h\"", "expected at most 78h"),
     ] {
         let text = format!("all = {{ strategy = \"flood\", {condition} }}");
         fs::write(path.join("large.toml"), text).expect("a file");

@@ -77,26 +77,26 @@ fn mistakes_are_answered_before_anything_is_played() {
         ),
         (
             sample("fanout", &["--target", "1"]),
-            "target is `1`: expected a probability",
+            "invalid value `1` for `target`\n |\n = note: expected a probability",
         ),
         (
             sample("fanout", &["--n", "5,x"]),
-            "nodes is `x`: expected a whole number",
+            "invalid value `x` for `nodes`\n |\n = note: expected an integer",
         ),
+        (sample("fanout", &["--n", "1"]), "needs at least 2 nodes"),
         (
-            sample("fanout", &["--n", "1"]),
-            "a threshold wants at least 2",
+            sample("fanout", &["--trials", "0"]),
+            "0 trials cannot establish",
         ),
-        (sample("fanout", &["--trials", "0"]), "trials is 0"),
         (
             sample("fanout", &["--resolution", "0.1"]),
-            "a resolution is for shares",
+            "`resolution` applies only to fractions",
         ),
-        (sample("share", &["--resolution", "2"]), "resolution is `2`"),
+        (sample("share", &["--resolution", "2"]), "`resolution` is 2"),
         (sample("fanout", &["--topology", "blob"]), "topology"),
         (
             sample("fanout", &["--faults", "none.toml"]),
-            "none.toml cannot be read",
+            "cannot read none.toml",
         ),
         (
             threshold(

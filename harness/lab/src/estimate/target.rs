@@ -103,23 +103,14 @@ impl fmt::Display for ExpectedValue {
 }
 
 /// A target that is no decimal number.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{text:?} is not a target; expected a decimal number with as many digits as are known, \
+     such as \".037\", \"12.30\" or \"5.8e-4\""
+)]
 pub struct TargetError {
     text: String,
 }
-
-impl fmt::Display for TargetError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(
-            f,
-            "{:?} is not a target; expected a decimal number with as many digits as are known, \
-             such as \".037\", \"12.30\" or \"5.8e-4\"",
-            self.text
-        )
-    }
-}
-
-impl std::error::Error for TargetError {}
 
 impl FromStr for ExpectedValue {
     type Err = TargetError;

@@ -1,311 +1,248 @@
-//! Reading an experiment file.
+//! The format of experiment files.
 //!
-//! Every condition may be one value or a list; what is written under `[[cells]]`
-//! replaces what stands above for the cells of that block.
+//! Each condition is one value or a list of values. A `[[cells]]` or `[[threshold]]` block
+//! inherits the conditions of `[all]` and may override them.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::num::NonZeroU64;
 
-use crate::cell::{Cell, Expectation, Unfit};
-use crate::estimate::ExpectedValue;
-use crate::threshold::Search;
-use swelkie_protocol::Seed;
-use swelkie_protocol::text::mistake::{Mistake, Source};
-use swelkie_protocol::text::toml::{Item, Spanned, TomlReader};
+use serde::Deserialize;
+use serde::de::{self, Deserializer, SeqAccess, Visitor};
+use swelkie_protocol::diagnostic::{Span, Spanned};
+use swelkie_protocol::units::{deserialize_quantity, parse_fraction};
 
-use super::Experiment;
-use super::matrix::{Combination, Values, combinations};
-use super::search::SearchBlock;
-use super::values::cell;
+use crate::measure::Figure;
 
-const KEYS: [&str; 8] = [
-    "title",
-    "about",
-    "source",
-    "seed",
-    "trials",
-    "all",
-    "cells",
-    "threshold",
-];
-
-/// Trials of each cell if nothing is said.
-const TRIALS: u64 = 10_000;
-
-/// What a cluster may be like, in the order in which combinations change, the last fastest.
-const CONDITIONS: [&str; 19] = [
-    "nodes",
-    "topology",
-    "latency",
-    "clocks",
-    "loss",
-    "immune",
-    "immune-hubs",
-    "uplink",
-    "payload",
-    "faults",
-    "origin",
-    "broadcasts",
-    "every",
-    "start",
-    "until",
-    "idle",
-    "horizon",
-    "round",
-    "strategy",
-];
-
-/// Conditions, each one value or several.
-#[derive(Clone, Debug, Default)]
-pub struct Block {
-    /// Where it begins.
-    pub(super) span: Range<usize>,
-    /// Only for those with time.
-    pub full: bool,
-    vary: BTreeMap<String, Values>,
-    expect: BTreeMap<String, Values>,
-    /// By name.
-    pub conditions: BTreeMap<String, Values>,
+/// The top level of an experiment file.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "a table")]
+pub(super) struct ExperimentFile {
+    pub title: Option<String>,
+    pub about: String,
+    pub source: String,
+    pub seed: u64,
+    pub trials: Option<NonZeroU64>,
+    pub all: Option<Spanned<Block>>,
+    pub cells: Vec<Spanned<Block>>,
+    pub threshold: Vec<Spanned<SearchBlock>>,
 }
 
-/// What is wrong, at the value that it is about.
-pub type Refusal = Spanned<String>;
+/// A matrix of conditions: `[all]`, a `[[cells]]` block, or the `of` table of a threshold.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[serde(expecting = "a table of conditions")]
+pub struct Block {
+    /// The cluster size.
+    pub nodes: Option<Values>,
+    /// A topology shape, or the path of a topology file.
+    pub topology: Option<Values>,
+    /// The message latency.
+    pub latency: Option<Values>,
+    /// `in-step` if all nodes begin their rounds together, otherwise `apart`.
+    pub clocks: Option<Values>,
+    /// The probability that a message is lost.
+    pub loss: Option<Values>,
+    /// The fraction of nodes that are down from the start, chosen at random.
+    pub immune: Option<Values>,
+    /// The fraction of nodes that are down from the start, chosen by highest degree.
+    pub immune_hubs: Option<Values>,
+    /// The outgoing bandwidth of each node.
+    pub uplink: Option<Values>,
+    /// The size that each rumor adds to a message.
+    pub payload: Option<Values>,
+    /// The path of a fault schedule, or `none`.
+    pub faults: Option<Values>,
+    /// The node at which rumors start, or `random`.
+    pub origin: Option<Values>,
+    /// The number of rumors.
+    pub broadcasts: Option<Values>,
+    /// The interval between broadcasts.
+    pub every: Option<Values>,
+    /// The time of the first broadcast.
+    pub start: Option<Values>,
+    /// `everybody` to end a trial once all nodes have all rumors, otherwise `quiet`.
+    pub until: Option<Values>,
+    /// The time without rumor traffic after which a trial ends.
+    pub idle: Option<Values>,
+    /// The time limit of a trial.
+    pub horizon: Option<Values>,
+    /// The length of a round in metrics.
+    pub round: Option<Values>,
+    /// The strategy, in which `{name}` stands for a variable of `vary`.
+    pub strategy: Option<Values>,
+    /// The variables of the strategy.
+    pub vary: BTreeMap<String, Values>,
+    /// The targets by metric: one value for all cells, or one per cell. `-` means no target.
+    pub expect: BTreeMap<Figure, Values>,
+    /// Whether the block runs only with `--full`.
+    pub full: bool,
+}
 
 impl Block {
-    pub(super) fn read(toml: &mut TomlReader, table: &Item, what: &str) -> Block {
-        let mut block = Block {
-            span: table.span(),
-            ..Block::default()
-        };
-        let keys = [&CONDITIONS[..], &["vary", "expect", "full"]].concat();
-        for (key, value) in toml.table(table, what, &keys).into_iter().flatten() {
-            match key.get_ref().as_ref() {
-                "full" => block.full = toml.flag(value, "full") == Some(true),
-                "vary" => block.vary = by_name(toml, value, "`vary`"),
-                "expect" => block.expect = by_name(toml, value, "`expect`"),
-                key if CONDITIONS.contains(&key) => {
-                    block
-                        .conditions
-                        .insert(key.to_owned(), toml.scalars(value, key));
-                }
-                _ => {}
-            }
-        }
-        block
+    /// Lists the conditions by key. In the matrix, the last condition changes fastest.
+    pub(super) fn conditions(&self) -> [(&'static str, &Option<Values>); 19] {
+        [
+            ("nodes", &self.nodes),
+            ("topology", &self.topology),
+            ("latency", &self.latency),
+            ("clocks", &self.clocks),
+            ("loss", &self.loss),
+            ("immune", &self.immune),
+            ("immune-hubs", &self.immune_hubs),
+            ("uplink", &self.uplink),
+            ("payload", &self.payload),
+            ("faults", &self.faults),
+            ("origin", &self.origin),
+            ("broadcasts", &self.broadcasts),
+            ("every", &self.every),
+            ("start", &self.start),
+            ("until", &self.until),
+            ("idle", &self.idle),
+            ("horizon", &self.horizon),
+            ("round", &self.round),
+            ("strategy", &self.strategy),
+        ]
     }
 
-    /// The conditions by name. What varies is named by its own name in `strategy`.
-    pub(super) fn axes(&self, all: &Block) -> Vec<(String, Values)> {
-        let value = |name: &str| self.conditions.get(name).or(all.conditions.get(name));
-        let conditions = CONDITIONS
-            .iter()
-            .filter_map(|&name| Some((name.to_owned(), value(name)?.clone())));
-        let mut vary = all.vary.clone();
-        vary.extend(self.vary.clone());
-        conditions.chain(vary).collect()
-    }
-
-    /// Gives a complaint its place: the value of its condition, or this block if it has none.
-    pub(super) fn refuse(&self, values: &Combination, (name, why): Unfit) -> Refusal {
-        Refusal::new(
-            values.get(name).map_or(self.span.clone(), Spanned::span),
-            why,
-        )
+    /// Returns the axes of the matrix: the conditions, then the variables. Those that this block
+    /// does not set come from `defaults`.
+    pub(super) fn axes<'a>(&'a self, defaults: &'a Block) -> Vec<(&'a str, &'a Values)> {
+        let conditions = self.conditions().into_iter().zip(defaults.conditions());
+        let conditions = conditions.filter_map(|((key, own), (_, default))| {
+            Some((key, own.as_ref().or(default.as_ref())?))
+        });
+        let variables: BTreeMap<&str, &Values> = (defaults.vary.iter().chain(&self.vary))
+            .map(|(name, values)| (name.as_str(), values))
+            .collect();
+        conditions.chain(variables).collect()
     }
 }
 
-fn by_name(toml: &mut TomlReader, table: &Item, what: &str) -> BTreeMap<String, Values> {
-    let mut all = BTreeMap::new();
-    for (key, value) in toml.entries(table, what).into_iter().flatten() {
-        all.insert(key.to_string(), toml.scalars(value, key.get_ref()));
-    }
-    all
+/// A `[[threshold]]` block: a search for the smallest parameter value that reaches every node.
+///
+/// ```toml
+/// [[threshold]]
+/// seek = "fanout"
+/// of = { strategy = "sample:fanout={fanout}", nodes = [5, 25] }
+/// target = [0.99, 0.999]
+/// trials = 100_000
+/// expect = ["4", "4", "7", "9"]
+/// ```
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a [[threshold]] table")]
+pub struct SearchBlock {
+    /// The parameter to search, which appears as `{name}` in the strategy.
+    pub seek: String,
+    /// The conditions.
+    #[serde(default)]
+    pub of: Block,
+    /// The required probability of reaching every node.
+    pub target: Values,
+    /// The step between candidates, if the parameter is a fraction.
+    #[serde(default, deserialize_with = "fraction")]
+    pub resolution: Option<f64>,
+    /// The maximum number of trials per candidate.
+    pub trials: Option<u64>,
+    /// The expected thresholds: one for all searches, or one per search with `target` changing
+    /// fastest.
+    pub expect: Option<Values>,
 }
 
-/// Reads an experiment.
-pub fn parse(path: &Path, text: &str) -> Result<Experiment, String> {
-    let mut toml = TomlReader::default();
-    let experiment = read(&mut toml, path, text);
-    let source = Source::new(&path.to_string_lossy(), text);
-    source.judge(toml.mistakes).map_err(|all| all.to_string())?;
-    Ok(experiment.expect("nothing is wrong with it"))
-}
-
-fn read(toml: &mut TomlReader, path: &Path, text: &str) -> Option<Experiment> {
-    let root = toml.document(text)?;
-    let top = toml.table(&root, "the file", &KEYS)?;
-    let mut prose = |key| Some(toml.text(top.get(key)?, key)?.into_inner());
-    let (title, about, source) = (prose("title"), prose("about"), prose("source"));
-    let mut whole = |key, least| toml.whole(top.get(key)?, key, least);
-    let (seed, trials) = (whole("seed", 0), whole("trials", 1));
-    let all = top
-        .get("all")
-        .map_or_else(Block::default, |all| Block::read(toml, all, "[all]"));
-    let mut tables = |key| {
-        top.get(key)
-            .map_or(&[][..], |all| toml.tables(all, &format!("[[{key}]]")))
-    };
-    let (blocks, searches) = (tables("cells"), tables("threshold"));
-    let mut blocks: Vec<_> = blocks
-        .iter()
-        .map(|table| Block::read(toml, table, "[[cells]]"))
-        .collect();
-    let searches: Vec<_> = searches
-        .iter()
-        .filter_map(|table| SearchBlock::read(toml, table))
-        .collect();
-    // What is missing may be behind a key that is wrong.
-    if !toml.mistakes.is_empty() {
-        return None;
-    }
-    // What stands under [all] is an experiment by itself if there is nothing else.
-    if blocks.is_empty() && searches.is_empty() {
-        blocks.push(all.clone());
-    }
-    let directory = path.parent().unwrap_or(Path::new(""));
-    let (mut cells, mut asked, mut refused) = (Vec::new(), Vec::new(), Vec::new());
-    for block in &blocks {
-        match block_cells(block, &all, directory) {
-            Ok(more) => cells.extend(more),
-            Err(why) => refused.push((why, block)),
-        }
-    }
-    for block in &searches {
-        match block.searches(&all, directory) {
-            Ok(more) => asked.extend(more),
-            Err(why) => refused.push((why, &block.of)),
-        }
-    }
-    // A value of [all] is wrong once, and perhaps only beside those of some block.
-    refused.dedup_by_key(|(why, _)| (why.span(), why.to_string()));
-    for (why, block) in refused {
-        let line = text[..block.span.start].matches('\n').count() + 1;
-        let shared = why.span().start < block.span.start || block.span.start < all.span.start;
-        let help = shared.then(|| format!("with the values of the block at line {line}"));
-        toml.wrong(Mistake::of(why.span(), why.get_ref()).maybe_help(help));
-    }
-    // A strategy without the varied parameter is the same for all its values.
-    let mut seen = BTreeSet::new();
-    cells.retain(|(cell, _)| seen.insert(format!("{} {:?}", cell.key(), cell.expect)));
-    label(&mut cells);
-    let name = path.file_stem().unwrap_or_default().to_string_lossy();
-    Some(Experiment {
-        title: title.unwrap_or_else(|| name.to_string()),
-        name: name.into_owned(),
-        about: about.unwrap_or_default(),
-        source: source.unwrap_or_default(),
-        trials: trials.unwrap_or(TRIALS),
-        seed: Seed(seed.unwrap_or(0)),
-        cells: cells.into_iter().map(|(cell, _)| cell).collect(),
-        searches: labelled(asked),
+/// Deserializes a fraction written as `0.01` or `"1%"`.
+fn fraction<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Error> {
+    deserialize_quantity(deserializer, "a fraction such as 0.001", |text| {
+        parse_fraction(text, true)
     })
+    .map(Some)
 }
 
-/// Questions, labelled by what differs.
-pub fn labelled(asked: Vec<(Search, Combination)>) -> Vec<Search> {
-    let (mut searches, mut cells) = (Vec::new(), Vec::new());
-    for (search, values) in asked {
-        cells.push((search.cell.clone(), values));
-        searches.push(search);
+/// A non-empty list of values, each with its location.
+///
+/// Values are kept as text because they also appear in labels and are substituted into strategies.
+/// Booleans become `yes` and `no`, and nested arrays are flattened.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "Spanned<Value>")]
+pub struct Values(Vec<Spanned<String>>);
+
+impl Values {
+    /// Creates values that do not come from a file. Returns `None` if `texts` is empty.
+    pub fn new(texts: impl IntoIterator<Item = impl Into<String>>) -> Option<Values> {
+        let values: Vec<_> = (texts.into_iter())
+            .map(|text| Spanned::new(0..0, text.into()))
+            .collect();
+        (!values.is_empty()).then_some(Values(values))
     }
-    label(&mut cells);
-    for (search, (cell, _)) in searches.iter_mut().zip(cells) {
-        search.cell = cell;
+
+    /// Creates a single value that does not come from a file.
+    pub fn one(text: impl Into<String>) -> Values {
+        Values(vec![Spanned::new(0..0, text.into())])
     }
-    searches
+
+    pub(super) fn as_slice(&self) -> &[Spanned<String>] {
+        &self.0
+    }
+
+    /// Returns the span from the first value to the last.
+    pub(super) fn span(&self) -> Span {
+        self.0[0].span().start..self.0[self.0.len() - 1].span().end
+    }
 }
 
-/// What is expected of number `at` of so many: there is one value for all, or one for each.
-pub fn expected(
-    name: &str,
-    values: &Values,
-    at: usize,
-    count: usize,
-) -> Result<Option<ExpectedValue>, Refusal> {
-    let value = match values.len() {
-        1 => &values[0],
-        len if len == count => &values[at],
-        len => {
-            let why = format!(
-                "{name} has {len} values for {count} combinations: expected one, or one for each"
-            );
-            return Err(Refusal::new(
-                values[0].span().start..values[len - 1].span().end,
-                why,
+impl From<Spanned<Value>> for Values {
+    fn from(value: Spanned<Value>) -> Values {
+        let span = value.span();
+        Values(match value.into_inner() {
+            Value::Scalar(text) => vec![Spanned::new(span, text)],
+            Value::Array(items) => items.into_iter().flat_map(|item| item.0).collect(),
+        })
+    }
+}
+
+/// A TOML scalar or a non-empty array. An untagged enum would lose the spans of array items.
+enum Value {
+    Scalar(String),
+    Array(Vec<Values>),
+}
+
+impl<'de> Deserialize<'de> for Value {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(ValueVisitor)
+    }
+}
+
+struct ValueVisitor;
+
+impl<'de> Visitor<'de> for ValueVisitor {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("a string, a number, a boolean or an array of them")
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Value, E> {
+        self.visit_str(if value { "yes" } else { "no" })
+    }
+
+    fn visit_i64<E: de::Error>(self, value: i64) -> Result<Value, E> {
+        Ok(Value::Scalar(value.to_string()))
+    }
+
+    fn visit_f64<E: de::Error>(self, value: f64) -> Result<Value, E> {
+        Ok(Value::Scalar(value.to_string()))
+    }
+
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<Value, E> {
+        Ok(Value::Scalar(value.to_owned()))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, seq: A) -> Result<Value, A::Error> {
+        let items = Vec::deserialize(de::value::SeqAccessDeserializer::new(seq))?;
+        if items.is_empty() {
+            return Err(de::Error::custom(
+                "empty array, expected at least one value",
             ));
         }
-    };
-    let target = (value.get_ref() != "-").then(|| value.get_ref().parse());
-    target
-        .transpose()
-        .map_err(|error| Refusal::new(value.span(), format!("{name}: {error}")))
-}
-
-/// The cells of a block, each with all its values by name.
-fn block_cells(
-    block: &Block,
-    all: &Block,
-    directory: &Path,
-) -> Result<Vec<(Cell, Combination)>, Refusal> {
-    let expect = if block.expect.is_empty() {
-        &all.expect
-    } else {
-        &block.expect
-    };
-    let mut cells = Vec::new();
-    let combinations = combinations(&block.axes(all));
-    for (at, values) in combinations.iter().enumerate() {
-        let refuse = |why| block.refuse(values, why);
-        let mut cell = cell(values, directory).map_err(refuse)?;
-        for (name, targets) in expect {
-            let name = format!("expect.{name}");
-            let Some(target) = expected(&name, targets, at, combinations.len())? else {
-                continue;
-            };
-            cell.expect.push(Expectation {
-                figure: name["expect.".len()..]
-                    .parse()
-                    .map_err(|why| Refusal::new(targets[0].span(), why))?,
-                target,
-            });
-        }
-        cell.full = block.full || all.full;
-        cell.check().map_err(refuse)?;
-        cells.push((cell, values.clone()));
-    }
-    Ok(cells)
-}
-
-/// Gives each cell the values by which it differs from others.
-fn label(cells: &mut [(Cell, Combination)]) {
-    let mut differs: Vec<String> = Vec::new();
-    for name in cells.iter().flat_map(|(_, values)| values.keys()) {
-        if !differs.contains(name) {
-            differs.push(name.clone());
-        }
-    }
-    differs.retain(|name| {
-        cells
-            .iter()
-            .any(|cell| cell.1.get(name) != cells[0].1.get(name))
-    });
-    for (cell, values) in cells {
-        let shown = |name: &String| {
-            let value = match name.as_str() {
-                "strategy" => Some(cell.strategy.clone()),
-                _ => values.get(name).map(ToString::to_string),
-            };
-            Some((name.clone(), value?))
-        };
-        // What is in the strategy already need not be said again.
-        let strategy = differs.contains(&"strategy".to_owned());
-        let condition = |name: &str| CONDITIONS.contains(&name) || name == "target";
-        let in_strategy = |name: &String| strategy && !condition(name);
-        let labels = differs.iter().filter(|name| !in_strategy(name));
-        cell.labels = labels.filter_map(shown).collect();
-        if cell.labels.is_empty() {
-            cell.labels = vec![("strategy".to_owned(), cell.strategy.clone())];
-        }
+        Ok(Value::Array(items))
     }
 }

@@ -1,25 +1,25 @@
-//! A matrix of conditions: lists of values, and every combination of them.
+//! Expansion of a block into every combination of its values.
 
 use std::collections::BTreeMap;
 
-use swelkie_protocol::text::toml::Spanned;
+use swelkie_protocol::diagnostic::Spanned;
 
-/// One value or several, as text, each with its place in a file.
-pub type Values = Vec<Spanned<String>>;
+use super::file::{Block, Values};
+use crate::cell::Cell;
 
-/// One value for each name.
+/// One value for each condition and variable.
 pub type Combination = BTreeMap<String, Spanned<String>>;
 
-/// Every combination of these values, the last name changing fastest.
-pub fn combinations(axes: &[(String, Values)]) -> Vec<Combination> {
+/// Returns the Cartesian product of `axes`. The last axis changes fastest.
+pub fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
     let mut all = vec![Combination::new()];
-    for (name, values) in axes {
+    for &(name, values) in axes {
         all = all
             .iter()
             .flat_map(|before| {
-                values.iter().map(move |value| {
+                values.as_slice().iter().map(move |value| {
                     let mut combination = before.clone();
-                    combination.insert(name.clone(), value.clone());
+                    combination.insert(name.to_owned(), value.clone());
                     combination
                 })
             })
@@ -28,24 +28,30 @@ pub fn combinations(axes: &[(String, Values)]) -> Vec<Combination> {
     all
 }
 
-/// `text` with the value of each `{name}` in its place.
-///
-/// # Errors
-/// If a name has no value.
-pub fn filled(text: &str, values: &Combination) -> Result<String, String> {
-    let mut out = String::new();
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('{') {
-        let Some((name, after)) = after.split_once('}') else {
-            return Err(format!("`{text}`: a brace is not closed"));
-        };
-        let Some(value) = values.get(name) else {
-            return Err(format!("`{text}`: there is no `{name}` under `vary`"));
-        };
-        out.push_str(before);
-        out.push_str(value.get_ref());
-        rest = after;
+/// Labels each cell with the values that are not the same in all cells.
+pub fn label<'a>(cells: impl Iterator<Item = (&'a mut Cell, &'a Combination)>) {
+    let cells: Vec<_> = cells.collect();
+    let mut varying: Vec<&str> = Vec::new();
+    for name in cells.iter().flat_map(|&(_, values)| values.keys()) {
+        let first = cells[0].1.get(name);
+        let differs = cells.iter().any(|(_, values)| values.get(name) != first);
+        if differs && !varying.contains(&name.as_str()) {
+            varying.push(name);
+        }
     }
-    out.push_str(rest);
-    Ok(out)
+    // A strategy label already shows the values of its variables.
+    if varying.contains(&"strategy") {
+        let conditions = Block::default().conditions().map(|(key, _)| key);
+        varying.retain(|name| conditions.contains(name) || *name == "target");
+    }
+    for (cell, values) in cells {
+        let label = |&name: &&str| match name {
+            "strategy" => Some((name.to_owned(), cell.strategy.clone())),
+            _ => Some((name.to_owned(), values.get(name)?.get_ref().clone())),
+        };
+        cell.labels = varying.iter().filter_map(label).collect();
+        if cell.labels.is_empty() {
+            cell.labels = vec![("strategy".to_owned(), cell.strategy.clone())];
+        }
+    }
 }

@@ -5,13 +5,13 @@
 //! agree with it, miss it, or leave it open.
 //!
 //! ```text
-//!   experiment.toml ─► file ─► matrix ─► cells ─► the lab ─► results ─► store, table, page
+//!   experiment.toml ─► file ─► load ─► cells ─► runner ─► results ─► store, table, page
 //! ```
 
 mod file;
+mod load;
 mod matrix;
 pub mod page;
-mod search;
 pub mod shard;
 pub mod shipped;
 pub mod store;
@@ -20,15 +20,20 @@ pub mod table;
 mod tests;
 mod values;
 
+use std::num::NonZeroU64;
 use std::path::Path;
 
 use crate::cell::Cell;
 use crate::threshold::Search;
 use swelkie_protocol::Seed;
+use swelkie_protocol::diagnostic::{Diagnostic, Source, Spanned};
 
-pub use file::Block;
-pub use matrix::Values;
-pub use search::SearchBlock;
+use file::ExperimentFile;
+pub use file::{Block, SearchBlock, Values};
+use load::Loader;
+
+/// The default number of trials per cell.
+const DEFAULT_TRIALS: u64 = 10_000;
 
 /// An experiment. See the module.
 #[derive(Clone, Debug)]
@@ -52,27 +57,48 @@ pub struct Experiment {
 }
 
 impl Experiment {
-    /// Reads the text of the file at `path`, which messages name. The files that it names are
-    /// looked for beside it.
+    /// Parses `text`, the contents of the experiment file at `path`.
+    ///
+    /// Topology files and fault schedules are read relative to `path`.
     ///
     /// # Errors
-    /// If the text is no experiment.
-    pub fn parse(path: impl AsRef<Path>, text: &str) -> Result<Experiment, String> {
-        file::parse(path.as_ref(), text)
+    /// Returns the first error in the experiment or in a file that it refers to.
+    pub fn parse(path: impl AsRef<Path>, text: &str) -> Result<Experiment, Diagnostic> {
+        let path = path.as_ref();
+        let source = Source::new(&path.to_string_lossy(), text);
+        let mut file: ExperimentFile = source.parse_toml()?;
+        let mut all = file.all;
+        // Without other blocks, `[all]` is the experiment.
+        if file.cells.is_empty() && file.threshold.is_empty() {
+            let empty = Spanned::new(0..0, Block::default());
+            file.cells.push(all.take().unwrap_or(empty));
+        }
+        let defaults = all.map(Spanned::into_inner).unwrap_or_default();
+        let loader = Loader::new(path, source, defaults);
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        Ok(Experiment {
+            title: file.title.unwrap_or_else(|| name.to_string()),
+            name: name.into_owned(),
+            about: file.about,
+            source: file.source,
+            trials: file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get),
+            seed: Seed(file.seed),
+            cells: loader.cells(&file.cells)?,
+            searches: loader.searches(&file.threshold)?,
+        })
     }
 
-    /// An experiment that asks for thresholds and nothing else. `directory` is where a fault
-    /// schedule is looked for.
+    /// Creates an experiment that consists of one threshold block.
+    ///
+    /// Topology files and fault schedules are read relative to the current directory.
     ///
     /// # Errors
-    /// If what is asked makes no sense: what, and what was expected.
-    pub fn asking(
+    /// Returns the first error in the block or in a file that it refers to.
+    pub fn from_search(
         name: &str,
         title: String,
-        asked: &SearchBlock,
-        directory: &Path,
-    ) -> Result<Experiment, String> {
-        let searches = asked.searches(&Block::default(), directory);
+        block: SearchBlock,
+    ) -> Result<Experiment, Diagnostic> {
         Ok(Experiment {
             name: name.to_owned(),
             title,
@@ -81,7 +107,7 @@ impl Experiment {
             trials: 0,
             seed: Seed(0),
             cells: Vec::new(),
-            searches: file::labelled(searches.map_err(file::Refusal::into_inner)?),
+            searches: Loader::default().searches(&[Spanned::new(0..0, block)])?,
         })
     }
 

@@ -70,20 +70,20 @@ impl fmt::Display for Shard {
     }
 }
 
-impl FromStr for Shard {
-    type Err = String;
+/// A string that is not a valid [`Shard`].
+#[derive(Debug, thiserror::Error)]
+#[error("invalid shard `{}`: expected i/n such as 3/8, counted from 1/8 to 8/8", .0.escape_debug())]
+pub struct ParseShardError(String);
 
-    fn from_str(text: &str) -> Result<Shard, String> {
+impl FromStr for Shard {
+    type Err = ParseShardError;
+
+    fn from_str(text: &str) -> Result<Shard, ParseShardError> {
         let shard = text.split_once('/').and_then(|(part, of)| {
             let (part, of) = (part.parse().ok()?, of.parse().ok()?);
             (1..=of).contains(&part).then_some(Shard { of, part })
         });
-        shard.ok_or_else(|| {
-            format!(
-                "`{}` is no part: expected i/n such as 3/8, counted from 1/8 to 8/8",
-                text.escape_debug()
-            )
-        })
+        shard.ok_or_else(|| ParseShardError(text.to_owned()))
     }
 }
 

@@ -25,29 +25,31 @@ experiments! {
     "uplink",
 }
 
-/// Their names and titles.
-///
-/// # Panics
-/// If one is no experiment, which a test rules out.
+/// A name that no shipped experiment has.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{}; for a file write `swelkie lab FILE`",
+    unknown("experiment", .0, FILES.iter().map(|file| file.0).chain(["all"]))
+)]
+pub struct UnknownExperiment(String);
+
+/// Lists the names and titles of the shipped experiments.
 pub fn list() -> impl Iterator<Item = (&'static str, String)> {
-    FILES.iter().map(|(name, text)| {
-        let experiment = Experiment::parse(name, text);
-        let experiment = experiment.unwrap_or_else(|error| panic!("{error}"));
-        (*name, experiment.title)
-    })
+    FILES.iter().map(|file| (file.0, parse(file).title))
 }
 
-/// The one of this name.
+/// Returns the shipped experiment called `name`.
 ///
 /// # Errors
-/// If there is none: which there are.
-pub fn find(name: &str) -> Result<Experiment, String> {
-    let Some((name, text)) = FILES.iter().find(|file| file.0 == name) else {
-        let names = FILES.iter().map(|file| file.0).chain(["all"]);
-        let unknown = unknown("experiment", name, names);
-        return Err(format!("{unknown}; for a file write `swelkie lab FILE`"));
-    };
-    Experiment::parse(name, text)
+/// Fails if there is no such experiment.
+pub fn find(name: &str) -> Result<Experiment, UnknownExperiment> {
+    let file = FILES.iter().find(|file| file.0 == name);
+    file.map(parse)
+        .ok_or_else(|| UnknownExperiment(name.to_owned()))
+}
+
+fn parse((name, text): &(&str, &str)) -> Experiment {
+    Experiment::parse(name, text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[cfg(test)]

@@ -1,11 +1,21 @@
+mod thresholds;
+
+use insta::assert_snapshot;
+
 use super::*;
 
-fn parse(text: &str) -> Result<Experiment, String> {
-    Experiment::parse("test", text)
+fn parse(text: &str) -> Result<Experiment, Diagnostic> {
+    Experiment::parse("test.toml", text)
 }
 
-fn message(text: &str) -> String {
-    parse(text).expect_err("no experiment")
+/// Renders the error of each file.
+fn errors(files: &[impl AsRef<str>]) -> String {
+    let errors = files.iter().map(|text| {
+        parse(text.as_ref())
+            .expect_err("the file is invalid")
+            .to_string()
+    });
+    errors.collect::<Vec<_>>().join("\n\n")
 }
 
 fn keys(text: &str) -> Vec<String> {
@@ -73,57 +83,36 @@ fn a_cells_trials_depend_on_its_own_conditions_alone() {
 }
 
 #[test]
-fn a_mistake_is_answered_with_where_it_is_and_what_was_expected() {
-    let unknown = message("all = { strategy = \"flood\", node = 5 }");
-    assert!(unknown.contains("did you mean `nodes`?"), "{unknown}");
-    for (text, expected) in [
-        ("", "test:1:1: error: there is no `strategy`"),
-        ("all = { strategy = \"flod\" }", "did you mean `flood`?"),
-        (
-            "all = { strategy = \"echo\" }",
-            "`echo` is no dissemination strategy",
-        ),
-        (
-            "all = { strategy = \"flood\", nodes = 0 }",
-            "test:1:37: error: nodes is `0`\n  1 | all = { strategy = \"flood\", nodes = 0 }\n    |                                     ^ expected a whole number from 1",
-        ),
-        (
-            "all = { strategy = \"flood\", origin = \"n25\" }",
-            "expected `random`, or a node from n0 to n24",
-        ),
-        (
-            "all = { strategy = \"sample:fanout={f}\" }",
-            "there is no `f` under `vary`",
-        ),
-        ("all = { strategy = \"flood\", loss = 2 }", "loss"),
-        (
-            "all = { strategy = \"flood\", topology = \"random-regular(3)\", nodes = 5 }",
-            "random-regular",
-        ),
-        (
-            "all = { strategy = \"flood\", expect = { residu = \".1\" } }",
-            "did you mean `residue`?",
-        ),
-        (
-            "all = { strategy = \"flood\", expect = { residue = \"abc\" } }",
-            "expect.residue",
-        ),
-        (
-            "all = { strategy = \"flood\", nodes = [3, 4, 5], expect = { residue = [\"1\", \"2\"] } }",
-            "2 values for 3 combinations",
-        ),
-        (
-            "trials = 0\nall = { strategy = \"flood\" }",
-            "expected a whole number from 1",
-        ),
-        (
-            "all = { strategy = \"flood\", faults = \"nowhere.toml\" }",
-            "nowhere.toml cannot be read",
-        ),
-    ] {
-        let message = message(text);
-        assert!(message.contains(expected), "{text}\n{message}");
-    }
+fn syntax_and_type_errors() {
+    assert_snapshot!(errors(&[
+        "trails = 5",
+        "trials = 0",
+        "[all]\nlatency = 5ms",
+        "[all]\nnode = 5",
+        "[all]\nstrategy = []",
+        "[all]\nnodes = [5, { n = 7 }]",
+        "[all]\nexpect = { residu = '.1' }",
+        "[cells]\nnodes = 5",
+    ]));
+}
+
+#[test]
+fn invalid_values() {
+    let flood = |lines: &str| format!("[all]\nstrategy = 'flood'\n{lines}");
+    assert_snapshot!(errors(&[
+        String::new(),
+        "all.strategy = 'sample:fanout={f}'".to_owned(),
+        "all.strategy = 'sample:fanout={f'".to_owned(),
+        flood("nodes = 0"),
+        flood("origin = 'n25'"),
+        flood("loss = [0, 2]"),
+        flood("clocks = 'instep'"),
+        flood("horizon = '100h'"),
+        flood("topology = 'random-regular(3)'\nnodes = 5"),
+        flood("expect = { residue = 'abc' }"),
+        flood("nodes = [3, 4, 5]\nexpect = { residue = ['1', '2'] }"),
+        flood("faults = 'nowhere.toml'"),
+    ]));
 }
 
 #[test]
@@ -134,19 +123,38 @@ fn a_strategy_without_the_varied_parameter_is_one_cell_and_not_one_for_each_valu
 }
 
 #[test]
-fn mistakes_of_all_blocks_are_told_together_each_once_and_at_its_value() {
-    let told = message(
-        "[all]\nstrategy = \"flood\"\nloss = [0, \"much\"]\n[[cells]]\n[[cells]]\n[[cells]]\nclocks = \"near\"",
-    );
-    let places: Vec<_> = told
-        .lines()
-        .filter_map(|line| Some(line.split_once(": error")?.0))
-        .collect();
-    assert_eq!(places, ["test:3:12", "test:7:10"], "{told}");
-    assert_eq!(told.matches("of the block at line 4").count(), 1, "{told}");
+fn error_in_inherited_value_names_the_block() {
+    let text = "[all]\nstrategy = 'flood'\norigin = 'n9'\n[[cells]]\n[[cells]]\nnodes = 5";
+    let error = parse(text).expect_err("n9 is not one of 5 nodes");
+    assert_eq!(&text[error.span().expect("a span")], "'n9'");
     assert_eq!(
-        keys("all = { strategy = 'flood', nodes = [[3, 4], [5]] }").len(),
-        3
+        error.help(),
+        Some("the block at line 5 inherits this value")
     );
-    assert!(message("all = { strategy = [] }").contains("`strategy` is empty"));
+}
+
+#[test]
+fn unknown_strategy_points_at_its_value() {
+    let search = "[[threshold]]\nseek = 'k'\ntarget = 0.9\nof.strategy = ";
+    for (prefix, value, message) in [
+        ("all.strategy = ", "'flod'", "did you mean `flood`?"),
+        (
+            "all.strategy = ",
+            "'echo'",
+            "`echo` is no dissemination strategy",
+        ),
+        (search, "'smple:k={k}'", "did you mean `sample`?"),
+    ] {
+        let text = format!("{prefix}{value}");
+        let error = parse(&text).expect_err("there is no such strategy");
+        assert_eq!(error.span(), Some(prefix.len()..text.len()));
+        // The rest of the message lists every built-in node.
+        assert!(error.message().contains(message), "{error}");
+    }
+}
+
+#[test]
+fn nested_arrays_are_flattened() {
+    let keys = keys("all = { strategy = 'flood', nodes = [[3, 4], [5]] }");
+    assert_eq!(keys.len(), 3);
 }

@@ -1,150 +1,225 @@
-//! What the values of an experiment's conditions mean: from one of each, a cell.
+//! Parsing of one combination of values into a [`Cell`].
 
-use std::fmt::Display;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cell::{Cell, CellTopology, Unfit, names};
-use crate::{Neighbourhoods, Origin};
 use swelkie_network::{Latency, faults};
+use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::units::{
     Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
 };
 use swelkie_protocol::{Peer, Seed};
-use swelkie_workloads::topology::{self, Topology, TopologyError};
+use swelkie_workloads::topology::{self, Shape, Topology};
 
-use super::matrix::{Combination, filled};
+use super::load::Loader;
+use super::matrix::Combination;
+use crate::cell::{Cell, CellError, CellTopology, names};
+use crate::{Neighbourhoods, Origin};
 
-/// A trial has no more nodes, and no more broadcasts.
-const MOST: u32 = 10_000_000;
+/// The maximum number of nodes, and of broadcasts, in a trial.
+const MAX_COUNT: u32 = 10_000_000;
 
-/// The cell of these values.
-pub(crate) fn cell(values: &Combination, directory: &Path) -> Result<Cell, Unfit> {
-    let get = |name: &str| values.get(name).map(|value| value.get_ref().as_str());
-    let unfit = |name, why: &dyn Display| (name, format!("{name}: {why}"));
-    let other = |name, expected: &str| {
-        let text = get(name).unwrap_or_default().escape_debug();
-        (name, format!("{name} is `{text}`: expected {expected}"))
-    };
-    let number = |name, usual: u32| match get(name) {
-        None => Ok(usual),
-        Some(text) => match text.parse::<u32>() {
-            Ok(number) if (1..=MOST).contains(&number) => Ok(number),
-            _ => Err(other(name, &format!("a whole number from 1 to {MOST}"))),
-        },
-    };
-    let span = |name, usual: Duration| match get(name) {
-        None => Ok(usual),
-        Some(text) => parse_duration(text, Some(Unit::Millis)).map_err(|error| unfit(name, &error)),
-    };
-    let none = "there is no `strategy`: expected one such as \"flood\"";
-    let strategy = get("strategy").map_or(Err(none.to_owned()), |text| filled(text, values));
-    let strategy = strategy.map_err(|why| ("strategy", why))?;
-    let latency = get("latency").unwrap_or("1ms");
-    let latency =
-        Latency::parse(latency, Some(Unit::Millis)).map_err(|error| unfit("latency", &error))?;
-    let in_step = match get("clocks").unwrap_or("apart") {
-        "apart" => false,
-        "in-step" => true,
-        _ => return Err(other("clocks", "`apart` or `in-step`")),
-    };
-    let share = |name| {
-        let share = parse_fraction(get(name).unwrap_or("0"), true);
-        share.map_err(|error| unfit(name, &error))
-    };
-    let quantity = |name, parse: fn(&str) -> Result<f64, UnitError>| {
-        let quantity = get(name).map(parse).transpose();
-        quantity.map_err(|error| unfit(name, &error))
-    };
-    let nodes = number("nodes", 25)?;
-    let topology = graph(get("topology").unwrap_or("total"), nodes, directory);
-    let topology = topology.map_err(|why| ("topology", why))?;
-    let origin = match get("origin").unwrap_or("n0") {
-        "random" => Origin::Random,
-        text => match text.strip_prefix('n').unwrap_or(text).parse() {
-            Ok(node) if node < nodes => Origin::Node(Peer(node)),
-            _ => {
-                return Err(other(
-                    "origin",
-                    &format!("`random`, or a node from n0 to n{}", nodes - 1),
-                ));
-            }
-        },
-    };
-    let until_everybody = match get("until").unwrap_or("quiet") {
-        "quiet" => false,
-        "everybody" => true,
-        _ => {
-            return Err(other("until", "`quiet` or `everybody`"));
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// A parser for one combination of a block. Its errors point at the offending value.
+pub struct CellParser<'a> {
+    loader: &'a Loader,
+    /// The location of the block, for errors that concern no single value.
+    block: Span,
+    values: &'a Combination,
+}
+
+impl<'a> CellParser<'a> {
+    pub fn new(loader: &'a Loader, block: Span, values: &'a Combination) -> CellParser<'a> {
+        CellParser {
+            loader,
+            block,
+            values,
         }
-    };
-    let faults = match get("faults") {
-        None | Some("none") => None,
-        Some(name) => {
-            let file = schedule(&directory.join(name)).map_err(|why| ("faults", why))?;
-            Some((name.to_owned(), Arc::new(file)))
+    }
+
+    /// Parses the values into a cell without labels or targets.
+    pub fn cell(&self) -> Result<Cell, Diagnostic> {
+        let nodes = self.count("nodes")?.unwrap_or(25);
+        let latency = self.quantity("latency", |text| Latency::parse(text, Some(Unit::Millis)))?;
+        let latency = latency.unwrap_or(Latency::constant(MILLISECOND));
+        // By default, a round is one hop.
+        let hop = match latency.mean {
+            Duration::ZERO => MILLISECOND,
+            mean => mean,
+        };
+        Ok(Cell {
+            strategy: self.strategy()?,
+            nodes,
+            topology: self.topology(nodes)?,
+            latency,
+            in_step: self.choice("clocks", ["apart", "in-step"])? == "in-step",
+            loss: self.fraction("loss")?,
+            immune: self.fraction("immune")?,
+            immune_hubs: self.fraction("immune-hubs")?,
+            uplink: self.quantity("uplink", parse_rate)?,
+            payload: (self.quantity("payload", parse_size)?)
+                .map_or(0, |size| u32::try_from(size).unwrap_or(u32::MAX)),
+            faults: self.faults()?,
+            origin: self.origin(nodes)?,
+            broadcasts: self.count("broadcasts")?.unwrap_or(1),
+            every: self.duration("every")?.unwrap_or(10 * MILLISECOND),
+            start: self.duration("start")?.unwrap_or_default(),
+            until_everybody: self.choice("until", ["quiet", "everybody"])? == "everybody",
+            idle: self.duration("idle")?,
+            horizon: (self.duration("horizon")?).unwrap_or(Duration::from_secs(600)),
+            round: self.duration("round")?.unwrap_or(hop),
+            full: false,
+            labels: Vec::new(),
+            expect: Vec::new(),
+        })
+    }
+
+    /// Checks that `cell` can run, and attributes an error to the value that causes it.
+    pub fn check(&self, cell: &Cell) -> Result<(), Diagnostic> {
+        cell.check().map_err(|error| {
+            let key = match error {
+                // The diagnostic already points into the fault schedule.
+                CellError::Faults(diagnostic) => return diagnostic,
+                CellError::Strategy(_) | CellError::Storm { .. } => "strategy",
+                CellError::Topology(_) => "topology",
+                CellError::TooLarge(_) => "broadcasts",
+                CellError::HorizonTooLong(_) => "horizon",
+            };
+            self.error(key, error.to_string())
+        })
+    }
+
+    /// Returns the value of `key`, if it is set.
+    pub fn get(&self, key: &str) -> Option<&'a str> {
+        self.values.get(key).map(|value| value.get_ref().as_str())
+    }
+
+    /// Creates an error at the value of `key`, or at the block if `key` is not set.
+    pub fn error(&self, key: &str, message: impl Into<String>) -> Diagnostic {
+        let Some(value) = self.values.get(key) else {
+            return self.loader.error(self.block.clone(), message);
+        };
+        let hint = self.loader.inheritance_hint(&value.span(), &self.block);
+        (self.loader.error(value.span(), message)).with_suggestion(hint)
+    }
+
+    /// Creates an error that says what was expected instead of the value of `key`.
+    pub fn invalid(&self, key: &str, expected: &str) -> Diagnostic {
+        let value = self.get(key).unwrap_or_default();
+        self.error(key, format!("invalid value `{value}` for `{key}`"))
+            .with_label(format!("expected {expected}"))
+    }
+
+    fn count(&self, key: &str) -> Result<Option<u32>, Diagnostic> {
+        match self.get(key).map(str::parse) {
+            None => Ok(None),
+            Some(Ok(count @ 1..=MAX_COUNT)) => Ok(Some(count)),
+            Some(_) => Err(self.invalid(key, &format!("an integer from 1 to {MAX_COUNT}"))),
         }
-    };
-    Ok(Cell {
-        strategy,
-        nodes,
-        topology,
-        round: span("round", unit(latency))?,
-        latency,
-        in_step,
-        loss: share("loss")?,
-        immune: share("immune")?,
-        immune_hubs: share("immune-hubs")?,
-        uplink: quantity("uplink", parse_rate)?,
-        payload: quantity("payload", |text| Ok(parse_size(text)? as f64))?.unwrap_or(0.0) as u32,
-        faults,
-        origin,
-        broadcasts: number("broadcasts", 1)?,
-        every: span("every", Duration::from_millis(10))?,
-        start: span("start", Duration::ZERO)?,
-        until_everybody,
-        idle: get("idle")
-            .map(|_| span("idle", Duration::ZERO))
-            .transpose()?,
-        horizon: span("horizon", Duration::from_secs(600))?,
-        full: false,
-        labels: Vec::new(),
-        expect: Vec::new(),
-    })
-}
-
-/// A shape, or the graph of a file, which `swelkie test --topology` reads as well.
-fn graph(name: &str, nodes: u32, directory: &Path) -> Result<CellTopology, String> {
-    if !topology::is_file(name) {
-        let shape = name.parse().map(CellTopology::Shape);
-        return shape.map_err(|error: TopologyError| format!("topology: {error}"));
     }
-    let path = directory.join(name);
-    let shown = path.display();
-    let text = &std::fs::read_to_string(&path)
-        .map_err(|error| format!("the topology {shown} cannot be read: {error}"))?;
-    let graph = Topology::from_lists(text, &names(nodes))
-        .map_err(|error| format!("the topology {shown} does not fit {nodes} nodes: {error}"))?;
-    Ok(CellTopology::File {
-        name: name.to_owned(),
-        digest: Seed(0).child(text).0,
-        neighbours: Arc::new(Neighbourhoods::from(&graph)),
-    })
-}
 
-/// What a round is if nothing is said: one hop.
-fn unit(latency: Latency) -> Duration {
-    match latency.mean {
-        Duration::ZERO => Duration::from_millis(1),
-        mean => mean,
+    /// Parses one of two keywords. The first is the default.
+    fn choice(
+        &self,
+        key: &str,
+        keywords @ [first, second]: [&'a str; 2],
+    ) -> Result<&'a str, Diagnostic> {
+        let value = self.get(key).unwrap_or(first);
+        if !keywords.contains(&value) {
+            let error = self.invalid(key, &format!("`{first}` or `{second}`"));
+            return Err(error.with_suggestion(did_you_mean(value, keywords)));
+        }
+        Ok(value)
     }
-}
 
-fn schedule(path: &Path) -> Result<faults::File, String> {
-    let shown = path.display();
-    let text = &std::fs::read_to_string(path)
-        .map_err(|error| format!("the fault schedule {shown} cannot be read: {error}"))?;
-    faults::parse(&shown.to_string(), text)
-        .map_err(|all| format!("this schedule has mistakes\n{all}"))
+    fn quantity<T>(
+        &self,
+        key: &str,
+        parse: impl FnOnce(&str) -> Result<T, UnitError>,
+    ) -> Result<Option<T>, Diagnostic> {
+        self.get(key).map(parse).transpose().map_err(|error| {
+            let suggestion = error.suggestion.map(|text| format!("did you mean {text}?"));
+            self.error(key, format!("invalid `{key}`: {}", error.problem))
+                .with_label(format!("expected {}", error.expected))
+                .with_suggestion(suggestion)
+        })
+    }
+
+    fn duration(&self, key: &str) -> Result<Option<Duration>, Diagnostic> {
+        self.quantity(key, |text| parse_duration(text, Some(Unit::Millis)))
+    }
+
+    fn fraction(&self, key: &str) -> Result<f64, Diagnostic> {
+        let fraction = self.quantity(key, |text| parse_fraction(text, true))?;
+        Ok(fraction.unwrap_or(0.0))
+    }
+
+    /// Returns the strategy with each `{name}` replaced by the value of that variable.
+    fn strategy(&self) -> Result<String, Diagnostic> {
+        let error = |message: &str| self.error("strategy", message);
+        let mut rest = self.get("strategy").ok_or_else(|| {
+            error("missing key `strategy`").with_help("add one, such as `strategy = \"flood\"`")
+        })?;
+        let mut strategy = String::new();
+        while let Some((before, after)) = rest.split_once('{') {
+            let (name, after) = after
+                .split_once('}')
+                .ok_or_else(|| error("unclosed `{` in the strategy"))?;
+            let value = self
+                .get(name)
+                .ok_or_else(|| error(&format!("`{name}` is not defined under `vary`")))?;
+            strategy.extend([before, value]);
+            rest = after;
+        }
+        Ok(strategy + rest)
+    }
+
+    fn origin(&self, nodes: u32) -> Result<Origin, Diagnostic> {
+        match self.get("origin").unwrap_or("n0") {
+            "random" => Ok(Origin::Random),
+            text => match text.strip_prefix('n').unwrap_or(text).parse() {
+                Ok(node) if node < nodes => Ok(Origin::Node(Peer(node))),
+                _ => {
+                    let expected = format!("`random`, or a node from n0 to n{}", nodes - 1);
+                    Err(self.invalid("origin", &expected))
+                }
+            },
+        }
+    }
+
+    /// Parses a shape, or reads a file in the format of `swelkie test --topology`.
+    fn topology(&self, nodes: u32) -> Result<CellTopology, Diagnostic> {
+        let name = self.get("topology").unwrap_or("total");
+        if !topology::is_file(name) {
+            let shape = name.parse::<Shape>().map(CellTopology::Shape);
+            return shape.map_err(|error| self.error("topology", error.to_string()));
+        }
+        let text = self.read("topology", name)?;
+        let graph = Topology::from_lists(&text, &names(nodes)).map_err(|error| {
+            let message = format!("the topology {name} does not fit {nodes} nodes: {error}");
+            self.error("topology", message)
+        })?;
+        Ok(CellTopology::File {
+            name: name.to_owned(),
+            digest: Seed(0).child(&text).0,
+            neighbours: Arc::new(Neighbourhoods::from(&graph)),
+        })
+    }
+
+    fn faults(&self) -> Result<Option<(String, Arc<faults::File>)>, Diagnostic> {
+        let Some(name) = self.get("faults").filter(|&name| name != "none") else {
+            return Ok(None);
+        };
+        let text = self.read("faults", name)?;
+        let schedule = faults::parse(&self.loader.path(name).to_string_lossy(), &text)?;
+        Ok(Some((name.to_owned(), Arc::new(schedule))))
+    }
+
+    /// Reads the file `name`, which is the value of `key`.
+    fn read(&self, key: &str, name: &str) -> Result<String, Diagnostic> {
+        let path = self.loader.path(name);
+        let text = self.loader.read(&path);
+        text.map_err(|error| self.error(key, format!("cannot read {}: {error}", path.display())))
+    }
 }

@@ -173,21 +173,25 @@ impl From<Figure> for String {
 }
 
 impl TryFrom<String> for Figure {
-    type Error = String;
+    type Error = UnknownFigure;
 
-    fn try_from(name: String) -> Result<Figure, String> {
+    fn try_from(name: String) -> Result<Figure, UnknownFigure> {
         name.parse()
     }
 }
 
-impl FromStr for Figure {
-    type Err = String;
+/// A name that no [`Figure`] has.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", unknown("figure", .0, NAMES.iter().map(|entry| entry.1)))]
+pub struct UnknownFigure(String);
 
-    fn from_str(name: &str) -> Result<Figure, String> {
-        let names = || NAMES.iter().map(|entry| entry.1);
+impl FromStr for Figure {
+    type Err = UnknownFigure;
+
+    fn from_str(name: &str) -> Result<Figure, UnknownFigure> {
         let found = NAMES.iter().find(|entry| entry.1 == name);
         found
             .map(|entry| entry.0)
-            .ok_or_else(|| unknown("figure", name, names()))
+            .ok_or_else(|| UnknownFigure(name.to_owned()))
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use swelkie_nodes::registry::{self, Kind};
+use swelkie_nodes::registry::{self, Kind, SpecError};
 use swelkie_protocol::text::unknown;
 
 /// Candidates, from the smallest.
@@ -16,6 +16,33 @@ pub enum Ladder {
     Shares(f64),
 }
 
+/// The reason why a parameter cannot be searched.
+#[derive(Debug, thiserror::Error)]
+pub enum LadderError {
+    /// The cluster has a single node.
+    #[error("a threshold search needs at least 2 nodes")]
+    TooFewNodes,
+    /// The strategy is unknown.
+    #[error(transparent)]
+    Strategy(#[from] SpecError),
+    /// The strategy has no numeric parameter of this name.
+    #[error("{}", unknown(&format!("count or share of `{strategy}`"), .parameter, .known.iter().copied()))]
+    UnknownParameter {
+        /// The name of the strategy.
+        strategy: String,
+        /// The requested parameter.
+        parameter: String,
+        /// The numeric parameters of the strategy.
+        known: Vec<&'static str>,
+    },
+    /// A resolution was given for an integer parameter.
+    #[error("`resolution` applies only to fractions, and `{0}` is an integer")]
+    ResolutionForCount(String),
+    /// The resolution is out of range.
+    #[error("`resolution` is {0}: expected a step from {FINEST} to 0.5")]
+    Resolution(f64),
+}
+
 /// The finest step there is.
 const FINEST: f64 = 1e-6;
 
@@ -25,26 +52,30 @@ impl Ladder {
     ///
     /// # Errors
     /// If the strategy has no such parameter, it is no number, or there is nobody to tell.
-    pub fn new(strategy: &str, seek: &str, nodes: u32, step: Option<f64>) -> Result<Self, String> {
+    pub fn new(
+        strategy: &str,
+        seek: &str,
+        nodes: u32,
+        step: Option<f64>,
+    ) -> Result<Self, LadderError> {
         if nodes < 2 {
-            return Err("nodes is 1: a threshold wants at least 2".to_owned());
+            return Err(LadderError::TooFewNodes);
         }
         let name = strategy.split(':').next().unwrap_or(strategy).trim();
-        let entry = registry::resolve(name).map_err(|error| error.to_string())?;
+        let entry = registry::resolve(name)?;
         let counts = |kind| matches!(kind, Kind::Count | Kind::Number);
         let fits = |kind| counts(kind) || kind == Kind::Share;
         let numbers = entry.parameters.iter().filter(|found| fits(found.kind));
         let Some(found) = numbers.clone().find(|found| found.name == seek) else {
-            let names: Vec<&str> = numbers.map(|found| found.name).collect();
-            return Err(unknown(&format!("count or share of `{name}`"), seek, names));
+            return Err(LadderError::UnknownParameter {
+                strategy: name.to_owned(),
+                parameter: seek.to_owned(),
+                known: numbers.map(|found| found.name).collect(),
+            });
         };
         match step {
-            Some(_) if counts(found.kind) => Err(format!(
-                "a resolution is for shares; `{seek}` is a count, all of whose values are tried"
-            )),
-            Some(step) if !(FINEST..=0.5).contains(&step) => Err(format!(
-                "resolution is `{step}`: expected the step between shares, such as 0.001"
-            )),
+            Some(_) if counts(found.kind) => Err(LadderError::ResolutionForCount(seek.to_owned())),
+            Some(step) if !(FINEST..=0.5).contains(&step) => Err(LadderError::Resolution(step)),
             _ if counts(found.kind) => Ok(Ladder::Counts(nodes - 1)),
             step => Ok(Ladder::Shares(step.unwrap_or_else(|| resolution(nodes)))),
         }

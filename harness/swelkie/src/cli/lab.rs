@@ -9,6 +9,7 @@ mod play;
 mod progress;
 mod threshold;
 
+use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -132,7 +133,7 @@ fn named(names: &[String]) -> Result<Vec<Experiment>, Failure> {
     };
     let one = |name: &String| match (shipped::find(name), Path::new(name)) {
         (Err(_), file) if file.exists() => read(file),
-        (found, _) => found.map_err(Failure::Usage),
+        (found, _) => found.map_err(usage),
     };
     names.iter().map(one).collect()
 }
@@ -141,5 +142,10 @@ fn read(path: &Path) -> Result<Experiment, Failure> {
     let shown = path.display();
     let text = std::fs::read_to_string(path)
         .map_err(|error| Failure::Usage(format!("{shown} cannot be read: {error}")))?;
-    Experiment::parse(path, &text).map_err(Failure::Usage)
+    Experiment::parse(path, &text).map_err(usage)
+}
+
+/// Reports `error` as one that the user can fix.
+fn usage(error: impl Error) -> Failure {
+    Failure::Usage(error.to_string())
 }

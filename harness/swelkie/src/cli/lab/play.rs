@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
+use swelkie_lab::cell::CellError;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
 use swelkie_protocol::Seed;
@@ -12,7 +13,7 @@ use swelkie_protocol::units::short_duration;
 
 use super::conclude::{ExperimentResults, conclude};
 use super::progress::ExperimentProgress;
-use super::{ExperimentFlags, PlayFlags};
+use super::{ExperimentFlags, PlayFlags, usage};
 use crate::cli::{Failure, Signals, print};
 use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::store::{Record, ResultStore};
@@ -147,7 +148,7 @@ fn pieces_of<P, R: Record + Clone>(
     directory: &Path,
     anew: bool,
     key: impl Fn(&P) -> String,
-    play: impl Fn(usize, &P) -> Result<Option<R>, String>,
+    play: impl Fn(usize, &P) -> Result<Option<R>, CellError>,
 ) -> Result<Vec<R>, Failure> {
     let mut results = Vec::new();
     if pieces.is_empty() {
@@ -164,7 +165,7 @@ fn pieces_of<P, R: Record + Clone>(
             results.push(known.clone());
             continue;
         }
-        let Some(result) = play(at, piece).map_err(Failure::Usage)? else {
+        let Some(result) = play(at, piece).map_err(usage)? else {
             break;
         };
         store.write(&result)?;

@@ -1,13 +1,13 @@
 //! `swelkie lab threshold`: the smallest parameter at which everybody is reached.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use swelkie_nodes::registry;
-use swelkie_protocol::text::toml::Spanned;
 
-use super::{ExperimentFlags, PlayFlags, play};
+use super::{ExperimentFlags, PlayFlags, play, usage};
 use crate::cli::Failure;
+use crate::input::InputFile;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 
 /// Shown under `swelkie lab threshold --help`.
@@ -81,7 +81,7 @@ pub struct ThresholdArguments {
 
 /// Finds them.
 pub fn run(arguments: &ThresholdArguments) -> Result<u8, Failure> {
-    let experiment = arguments.experiment().map_err(Failure::Usage)?;
+    let experiment = arguments.experiment()?;
     let how = PlayFlags {
         what: ExperimentFlags {
             out: arguments.out.clone(),
@@ -98,48 +98,37 @@ pub fn run(arguments: &ThresholdArguments) -> Result<u8, Failure> {
 }
 
 impl ThresholdArguments {
-    fn experiment(&self) -> Result<Experiment, String> {
+    fn experiment(&self) -> Result<Experiment, Failure> {
         let spec = self.builtin.trim();
-        registry::resolve(spec).map_err(|error| error.to_string())?;
+        registry::resolve(spec).map_err(usage)?;
         let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));
         let sets =
             |assignment: &str| assignment.split('=').next().map(str::trim) == Some(&self.vary);
         if assignments.split(',').any(sets) {
-            return Err(format!(
+            return Err(Failure::Usage(format!(
                 "--builtin {spec} sets `{}`, which --vary seeks: leave one out",
                 self.vary
-            ));
+            )));
         }
         let before = if assignments.is_empty() { "" } else { "," };
         let strategy = format!(
             "{name}:{assignments}{before}{vary}={{{vary}}}",
             vary = self.vary
         );
-        let all = |texts: &[String]| -> Values {
-            texts
-                .iter()
-                .map(|text| Spanned::new(0..0, text.clone()))
-                .collect()
-        };
-        let one = |text: &str| all(&[text.to_owned()]);
-        let mut of = Block::default();
-        of.conditions = [
-            ("strategy", one(&strategy)),
-            ("nodes", all(&self.nodes)),
-            ("topology", one(&self.topology)),
-            ("latency", one(&self.latency)),
-            ("loss", one(&self.loss)),
-        ]
-        .map(|(name, values)| (name.to_owned(), values))
-        .into();
-        if let Some(file) = &self.faults {
-            let file = one(&file.to_string_lossy());
-            of.conditions.insert("faults".to_owned(), file);
-        }
-        let searches = SearchBlock {
+        // `InputFile` resolves `-` to standard input.
+        let faults = self.faults.as_ref().map(InputFile::new);
+        let block = SearchBlock {
             seek: self.vary.clone(),
-            of,
-            target: all(&self.target),
+            of: Block {
+                strategy: Some(Values::one(strategy)),
+                nodes: Values::new(&self.nodes),
+                topology: Some(Values::one(&self.topology)),
+                latency: Some(Values::one(&self.latency)),
+                loss: Some(Values::one(&self.loss)),
+                faults: faults.map(|file| Values::one(file.path().to_string_lossy())),
+                ..Block::default()
+            },
+            target: Values::new(&self.target).expect("--target has a default"),
             resolution: self.resolution,
             trials: self.trials,
             expect: None,
@@ -149,6 +138,6 @@ impl ThresholdArguments {
             self.vary
         );
         let directory = format!("threshold-{name}-{}", self.vary);
-        Experiment::asking(&directory, title, &searches, Path::new(""))
+        Experiment::from_search(&directory, title, block).map_err(usage)
     }
 }

@@ -3,11 +3,10 @@ use std::sync::atomic::AtomicBool;
 
 use crate::estimate::Agreement;
 use crate::runner::Control;
-use crate::threshold::Threshold;
+use crate::threshold::{Ladder, Threshold};
 use swelkie_protocol::Seed;
 
 use super::*;
-use crate::experiment::Experiment;
 
 const SEED: Seed = Seed(7);
 
@@ -104,52 +103,27 @@ fn a_printed_answer_agrees_with_a_range_that_contains_it_and_is_narrow() {
 }
 
 #[test]
-fn a_mistake_in_a_question_is_answered_with_what_was_expected() {
-    let message = |text: &str| {
-        let text = format!("[[threshold]]\n{text}");
-        let error = Experiment::parse("test", &text);
-        error.expect_err("no experiment")
+fn invalid_searches() {
+    let block = |seek: &str, strategy: &str, rest: &str| {
+        format!(
+            "[[threshold]]\nseek = '{seek}'\nof = {{ strategy = '{strategy}', nodes = 5 }}\n{rest}"
+        )
     };
-    let asks = |seek: &str, strategy: &str, rest: &str| {
-        format!("seek = \"{seek}\"\nof = {{ strategy = \"{strategy}\", nodes = 5 }}\n{rest}")
-    };
-    let fanout = |rest: &str| asks("fanout", "sample:fanout={fanout}", rest);
-    let share = |rest: &str| asks("share", "sample:share={share}", rest);
-    for (text, expected) in [
-        (fanout("target = 1.5"), "target is `1.5`"),
-        (fanout("target = 0"), "between 0 and 1"),
-        (fanout(""), "lacks `target`"),
-        (
-            asks("share", "sample", "target = 0.9"),
-            "has no {share} in it",
-        ),
-        (
-            asks("among", "sample:among={among}", "target = 0.9"),
-            "there is no count or share of `sample` `among` (known: fanout, share)",
-        ),
-        (
-            asks("k", "smple:k={k}", "target = 0.9"),
-            "did you mean `sample`?",
-        ),
-        (
-            fanout("target = 0.9\ntrials = 50"),
-            "trials is 50\n  1 | [[threshold]]\n    | ^^^^^^^^^^^^^ expected at least",
-        ),
-        (
-            fanout("target = 0.9\nresolution = 0.1"),
-            "a resolution is for shares",
-        ),
-        (share("target = 0.9\nresolution = 0.0"), "resolution is `0`"),
-        (
-            share("target = [0.9, 0.99]\nexpect = [\".7\", \".8\", \".9\"]"),
-            "expect has 3 values for 2 combinations",
-        ),
-        (share("target = 0.9\nexpect = \"x\""), "expect: "),
-        (share("target = 0.9\nwidth = 3"), "unknown key `width`"),
-    ] {
-        let message = message(&text);
-        assert!(message.contains(expected), "{text}\n{message}");
-    }
+    let fanout = |rest: &str| block("fanout", "sample:fanout={fanout}", rest);
+    let share = |rest: &str| block("share", "sample:share={share}", rest);
+    assert_snapshot!(errors(&[
+        fanout("target = 1.5"),
+        fanout("target = 0"),
+        fanout(""),
+        block("share", "sample", "target = 0.9"),
+        block("among", "sample:among={among}", "target = 0.9"),
+        fanout("target = 0.9\ntrials = 50"),
+        fanout("target = 0.9\nresolution = 0.1"),
+        share("target = 0.9\nresolution = 0.0"),
+        share("target = [0.9, 0.99]\nexpect = ['.7', '.8', '.9']"),
+        share("target = 0.9\nexpect = 'x'"),
+        share("target = 0.9\nwidth = 3"),
+    ]));
 }
 
 #[test]
