@@ -2,8 +2,7 @@
 //!
 //! It shows what was expected beside what was measured, each figure against the number that
 //! was varied most, how rumors spread over time and how far, thresholds beside theory, and all figures. It
-//! opens from disk without a network or scripts, follows the reader's light or dark setting,
-//! and tells numbers when a point is pointed at.
+//! opens from disk without a network or scripts, and follows the reader's light or dark setting.
 
 mod axis;
 mod chart;
@@ -23,7 +22,7 @@ use crate::threshold::Threshold;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::Experiment;
-use super::table::{self, Table, shown};
+use super::table::{self, Table};
 use chart::{Chart, Point, Series};
 use dimensions::{Varied, varied};
 use histogram::{histogram, labels};
@@ -41,7 +40,7 @@ const CHARTED: [Figure; 3] = [
 ];
 
 /// A chart has at most so many lines; the table has the rest.
-const LINES: usize = 12;
+const LINES: usize = chart::PALETTE.len();
 
 /// The page of an experiment.
 #[must_use]
@@ -71,7 +70,7 @@ pub fn page(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thresho
                     @if !experiment.source.is_empty() { p { "Compared with: " (experiment.source) } }
                     (section("Targets", &table::targets(cells)))
                     (section("Thresholds", &table::thresholds(thresholds)))
-                    div.charts { @for chart in &charts { (chart.draw()) } }
+                    div.charts { @for chart in &charts { (chart.render()) } }
                     @if cells.iter().any(|cell| cell.measures.reaching(100).estimate() < Some(1.0)) {
                         h2 { "How far rumors came" }
                         p { "Trials by the share of everybody that was reached." }
@@ -158,14 +157,13 @@ fn against(cells: &[CellResult]) -> Vec<Chart> {
                 Some(Point {
                     low: interval.low,
                     high: interval.high,
-                    ..Point::new(*x, estimate.value, shown(figure, &estimate))
+                    ..Point::new(*x, estimate.value)
                 })
             });
             series.push(Series::measured(line, points.collect()));
             targets.extend(cells.iter().filter_map(|(x, cell)| {
                 let target: ExpectedValue = cell.expect.get(&figure)?.parse().ok()?;
-                let text = format!("{target}, the target of {}", cell.strategy);
-                Some(Point::new(*x, target.value(), text))
+                Some(Point::new(*x, target.value()))
             }));
         }
         series.push(Series::targets(targets));
@@ -178,11 +176,10 @@ fn against(cells: &[CellResult]) -> Vec<Chart> {
 fn over_time(cells: &[CellResult]) -> Option<Chart> {
     let line = |cell: &CellResult| {
         let first = 1.0 / f64::from(cell.scale.nodes);
-        let mut points = vec![Point::new(0.0, first, "the node that was told".to_owned())];
+        let mut points = vec![Point::new(0.0, first)];
         points.extend(SHARES.iter().enumerate().filter_map(|(at, share)| {
             let estimate = cell.estimate(Figure::Rounds(at), Confidence::P95)?;
-            let text = format!("{share}% after {} rounds", estimate.plus_minus());
-            Some(Point::new(estimate.value, f64::from(*share) / 100.0, text))
+            Some(Point::new(estimate.value, f64::from(*share) / 100.0))
         }));
         Series::measured(&labels(cell), points)
     };
@@ -210,11 +207,11 @@ fn threshold_charts(thresholds: &[Threshold]) -> Vec<Chart> {
                 measured.entry(name.clone()).or_default().push(Point {
                     low,
                     high,
-                    ..Point::new(nodes, middle, threshold.to_string())
+                    ..Point::new(nodes, middle)
                 });
             }
             if let Some(value) = threshold.theory {
-                let point = Point::new(nodes, value, format!("theory: {value}"));
+                let point = Point::new(nodes, value);
                 theory.entry(name).or_default().push(point);
             }
         }

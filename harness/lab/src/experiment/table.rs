@@ -106,7 +106,7 @@ pub fn figures(results: &[CellResult], figures: &[Figure]) -> Table {
     }
 }
 
-/// A figure as tables and charts write it.
+/// A figure as tables write it.
 #[must_use]
 pub fn shown(figure: Figure, estimate: &Estimate) -> String {
     match figure {

@@ -1,66 +1,97 @@
-//! A figure against a number, as inline SVG.
+//! Line charts with error bars, as inline SVG.
 
-use maud::{Markup, html};
+use std::io;
 
-use super::axis::Axis;
+use maud::{Markup, PreEscaped, html};
+use plotters::coord::Shift;
+use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
+use plotters::prelude::*;
 
-/// The size of a chart, in units of its drawing, and the field within.
-const SIZE: [f64; 2] = [720.0, 360.0];
-const ACROSS: [f64; 2] = [66.0, 702.0];
-const UP: [f64; 2] = [312.0, 12.0];
+use super::axis::{Axis, tick_label};
 
-/// As many colours and dashes as there are in `style.css`.
-const KINDS: usize = 8;
+/// The colours of measured series, which are legible on both light and dark backgrounds.
+///
+/// Everything else is drawn in black, which `style.css` replaces with the page's text colour.
+pub const PALETTE: [RGBColor; 12] = [
+    RGBColor(0x1f, 0x83, 0xc4),
+    RGBColor(0xd5, 0x5e, 0x00),
+    RGBColor(0x00, 0x9e, 0x73),
+    RGBColor(0xcc, 0x79, 0xa7),
+    RGBColor(0xe6, 0x9f, 0x00),
+    RGBColor(0x56, 0xb4, 0xe9),
+    RGBColor(0x82, 0x6a, 0xd6),
+    RGBColor(0x99, 0x99, 0x33),
+    RGBColor(0xe0, 0x30, 0x5a),
+    RGBColor(0xa0, 0x6a, 0x50),
+    RGBColor(0x66, 0xc2, 0x4a),
+    RGBColor(0x88, 0x88, 0x88),
+];
 
-/// A chart.
+/// The font of all labels. The browser renders it.
+pub const FONT: (&str, u32) = ("sans-serif", 15);
+
+/// With more ticks, a logarithmic axis gets overlapping labels between the powers of ten.
+const MAX_TICKS: usize = 9;
+
+pub type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+pub type DrawResult = Result<(), DrawingAreaErrorKind<io::Error>>;
+
+/// Returns an `<svg>` element of `size` pixels with the contents that `draw` adds.
+pub fn svg(size: (u32, u32), draw: impl FnOnce(&Canvas) -> DrawResult) -> Markup {
+    let mut svg = String::new();
+    {
+        let canvas = SVGBackend::with_string(&mut svg, size).into_drawing_area();
+        draw(&canvas)
+            .and_then(|()| canvas.present())
+            .expect("drawing into a string cannot fail");
+    }
+    // The SVG backend escapes all text.
+    PreEscaped(svg)
+}
+
+/// A line chart.
 #[derive(Clone, Debug)]
 pub struct Chart {
     title: String,
-    pub x: Axis,
-    pub y: Axis,
+    x_label: String,
+    y_label: String,
+    x: Axis,
+    y: Axis,
     series: Vec<Series>,
 }
 
-/// Points that belong together.
+/// A named sequence of points.
 #[derive(Clone, Debug)]
 pub struct Series {
     name: String,
     points: Vec<Point>,
-    style: Style,
+    kind: Kind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Style {
-    /// In a colour, with error bars.
+enum Kind {
+    /// A coloured line with dots and error bars.
     Measured,
-    /// A thin line in the colour of text.
+    /// A dashed line with rings.
     Theory,
-    /// Marks that no line joins.
+    /// Rings without a line.
     Targets,
 }
 
-/// A point, and the ends of its interval.
-#[derive(Clone, Debug)]
+/// A point with a confidence interval for `y`.
+#[derive(Clone, Copy, Debug)]
 pub struct Point {
     pub x: f64,
     pub y: f64,
     pub low: f64,
     pub high: f64,
-    /// What is said when it is pointed at.
-    pub text: String,
 }
 
 impl Point {
-    /// One without an interval.
-    pub fn new(x: f64, y: f64, text: String) -> Point {
+    /// Creates a point without an interval.
+    pub fn new(x: f64, y: f64) -> Point {
         let (low, high) = (y, y);
-        Point {
-            x,
-            y,
-            low,
-            high,
-            text,
-        }
+        Point { x, y, low, high }
     }
 }
 
@@ -70,102 +101,123 @@ impl Series {
         Series {
             name: name.to_owned(),
             points,
-            style: Style::Measured,
+            kind: Kind::Measured,
         }
     }
 
     pub fn theory(points: Vec<Point>) -> Series {
         Series {
-            style: Style::Theory,
+            kind: Kind::Theory,
             ..Series::measured("theory", points)
         }
     }
 
     pub fn targets(points: Vec<Point>) -> Series {
         Series {
-            style: Style::Targets,
+            kind: Kind::Targets,
             ..Series::measured("target", points)
-        }
-    }
-
-    fn class(&self, number: usize) -> String {
-        match self.style {
-            Style::Measured => format!("s{}", number % KINDS),
-            Style::Theory | Style::Targets => "reference".to_owned(),
         }
     }
 }
 
 impl Chart {
-    pub fn new(title: String, [x, y]: [&str; 2], mut series: Vec<Series>) -> Chart {
+    pub fn new(title: String, [x_label, y_label]: [&str; 2], mut series: Vec<Series>) -> Chart {
         series.retain(|series| !series.points.is_empty());
         let points = || series.iter().flat_map(|series| &series.points);
         Chart {
             title,
-            x: Axis::new(x, ACROSS, points().map(|point| point.x)),
-            y: Axis::new(y, UP, points().map(|point| point.y)),
+            x_label: x_label.to_owned(),
+            y_label: y_label.to_owned(),
+            x: Axis::fit(points().map(|point| point.x)),
+            y: Axis::fit(points().map(|point| point.y)),
             series,
         }
     }
 
-    pub fn draw(&self) -> Markup {
-        let ([left, right], [bottom, top]) = (ACROSS, UP);
-        let middle = format!("translate(14 {})rotate(-90)", (top + bottom) / 2.0);
+    /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
+    pub fn render(&self) -> Markup {
+        let (x, y) = (self.x.range.clone(), self.y.range.clone());
+        let svg = svg((720, 360), |canvas| {
+            match (self.x.logarithmic, self.y.logarithmic) {
+                (false, false) => self.draw(canvas, x, y),
+                (false, true) => self.draw(canvas, x, y.log_scale()),
+                (true, false) => self.draw(canvas, x.log_scale(), y),
+                (true, true) => self.draw(canvas, x.log_scale(), y.log_scale()),
+            }
+        });
         html! {
             figure {
                 figcaption { (self.title) }
-                svg viewBox={ "0 0 " (SIZE[0]) " " (SIZE[1]) } role="img" aria-label=(self.title) {
-                    @for (at, text) in self.y.ticks() {
-                        path.grid d={ "M" (left) " " (place(at)) "H" (right) } {}
-                        text.tick.left x=(left - 7.0) y=(place(at + 4.0)) { (text) }
-                    }
-                    @for (at, text) in self.x.ticks() {
-                        path.grid d={ "M" (place(at)) " " (top) "V" (bottom) } {}
-                        text.tick x=(place(at)) y=(bottom + 17.0) { (text) }
-                    }
-                    text x=((left + right) / 2.0) y=(SIZE[1] - 8.0) { (self.x.label) }
-                    text transform=(middle) { (self.y.label) }
-                    @for (number, series) in self.series.iter().enumerate() {
-                        g class=(series.class(number)) { (self.series(series)) }
-                    }
-                }
+                div role="img" aria-label=(self.title) { (svg) }
                 ul {
-                    @for (number, series) in self.series.iter().enumerate() {
-                        li class=(series.class(number)) { (series.name) }
+                    @for (series, RGBColor(r, g, b)) in self.coloured_series() {
+                        @if series.kind == Kind::Measured {
+                            li style={ "--colour:rgb(" (r) " " (g) " " (b) ")" } { (series.name) }
+                        } @else {
+                            li.reference { (series.name) }
+                        }
                     }
                 }
             }
         }
     }
 
-    fn series(&self, series: &Series) -> Markup {
-        let place_of = |point: &Point| Some((self.x.at(point.x)?, self.y.at(point.y)?));
-        let points = series.points.iter();
-        let points: Vec<(&Point, (f64, f64))> = points
-            .filter_map(|point| Some((point, place_of(point)?)))
-            .collect();
-        let line = points
-            .iter()
-            .map(|(_, (x, y))| format!("{} {}", place(*x), place(*y)));
-        let line: Vec<String> = line.collect();
-        html! {
-            @if series.style != Style::Targets && line.len() > 1 {
-                path.line d={ "M" (line.join("L")) } {}
-            }
-            @for (point, (x, y)) in &points {
-                g {
-                    title { (series.name) "\n" (self.x.label) " " (point.x) "\n" (point.text) }
-                    @if let (Some(low), Some(high)) = (self.y.at(point.low), self.y.at(point.high)) {
-                        path.bar d={ "M" (place(*x)) " " (place(low)) "V" (place(high)) } {}
-                    }
-                    circle cx=(place(*x)) cy=(place(*y)) r="4" {}
-                }
-            }
-        }
+    fn coloured_series(&self) -> impl Iterator<Item = (&Series, RGBColor)> {
+        self.series.iter().zip(PALETTE.into_iter().cycle())
     }
-}
 
-/// A place in a drawing: a tenth of a unit is finer than a screen.
-fn place(value: f64) -> String {
-    format!("{value:.1}")
+    fn draw<X, Y>(&self, canvas: &Canvas, x: X, y: Y) -> DrawResult
+    where
+        X: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
+        Y: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
+    {
+        let mut chart = ChartBuilder::on(canvas)
+            .margin(10)
+            .margin_right(20)
+            .x_label_area_size(40)
+            .y_label_area_size(70)
+            .build_cartesian_2d(x, y)?;
+        chart
+            .configure_mesh()
+            .x_desc(&self.x_label)
+            .y_desc(&self.y_label)
+            .x_labels(MAX_TICKS)
+            .y_labels(MAX_TICKS)
+            .x_label_formatter(&tick_label)
+            .y_label_formatter(&tick_label)
+            .label_style(FONT)
+            .bold_line_style(BLACK.mix(0.15))
+            .light_line_style(TRANSPARENT)
+            .draw()?;
+        for (series, colour) in self.coloured_series() {
+            let points = series.points.iter();
+            let positions = points.map(|point| (self.x.clamp(point.x), self.y.clamp(point.y)));
+            let marker = match series.kind {
+                Kind::Measured => {
+                    chart
+                        .draw_series(LineSeries::new(positions.clone(), colour.stroke_width(2)))?;
+                    chart.draw_series(series.points.iter().map(|point| {
+                        let [low, y, high] =
+                            [point.low, point.y, point.high].map(|y| self.y.clamp(y));
+                        ErrorBar::new_vertical(self.x.clamp(point.x), low, y, high, colour, 6)
+                    }))?;
+                    colour.filled()
+                }
+                Kind::Theory => {
+                    chart.draw_series(DashedLineSeries::new(
+                        positions.clone(),
+                        3,
+                        4,
+                        BLACK.into(),
+                    ))?;
+                    BLACK.into()
+                }
+                Kind::Targets => BLACK.into(),
+            };
+            // A ring is larger than a dot, so that both are visible where they coincide.
+            let radius = if marker.filled { 3 } else { 5 };
+            chart.draw_series(positions.map(|position| Circle::new(position, radius, marker)))?;
+        }
+        Ok(())
+    }
 }

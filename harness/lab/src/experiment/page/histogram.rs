@@ -1,47 +1,67 @@
-//! How far rumors came, as inline SVG: in how many trials of a cell so many percent of everybody
-//! were reached. Gossip reaches almost everybody or almost nobody, which no mean shows.
+//! Histograms of the percentage of nodes that a trial reached, as inline SVG.
+//!
+//! Gossip tends to reach either almost all nodes or almost none, which a mean does not show.
 
-use crate::result::CellResult;
 use maud::{Markup, html};
+use plotters::prelude::*;
 
-/// The height of the field for bars, in units of the drawing, which is 100 wide.
-const HIGH: f64 = 30.0;
-/// Percent that share a bar.
-const WIDE: u8 = 5;
+use super::chart::{Canvas, DrawResult, FONT, PALETTE, svg};
+use crate::result::CellResult;
 
-/// The histogram of a cell.
+/// The width of a bin, in percent of the nodes.
+const BIN_WIDTH: u8 = 5;
+const BINS: usize = (100 / BIN_WIDTH) as usize;
+
+/// The minimum height of a bar, in percent of the trials, which keeps rare outcomes visible.
+const MIN_HEIGHT: f64 = 2.0;
+
+/// Renders the histogram of a cell as a `<figure>`.
 pub fn histogram(cell: &CellResult) -> Markup {
     let name = labels(cell);
-    let trials = cell.trials();
-    let bars = (0..100 / WIDE).map(|bar| {
-        let from = bar * WIDE;
-        // The last one has those that reached everybody as well.
-        let to = if from + WIDE == 100 {
-            100
-        } else {
-            from + WIDE - 1
-        };
-        let seen: u64 = cell.measures.reached.range(from..=to).map(|of| of.1).sum();
-        (from, to, seen)
-    });
     html! {
         figure {
             figcaption { (name) }
-            svg.s0 viewBox={ "0 0 100 " (HIGH + 8.0) } role="img" aria-label={ "How far rumors came: " (name) } {
-                path.grid d={ "M0 " (HIGH) "H100" } {}
-                @for (from, to, seen) in bars.filter(|bar| bar.2 > 0) {
-                    // What happened at all is seen.
-                    @let high = (HIGH * seen as f64 / trials as f64).max(0.7);
-                    rect x=(from) y=(format!("{:.1}", HIGH - high)) width=(WIDE - 1) height=(format!("{high:.1}")) {
-                        title { (from) "% to " (to) "% reached: " (seen) " of " (trials) " trials" }
-                    }
-                }
-                @for (at, text) in [(3, "0"), (50, "50"), (93, "100%")] {
-                    text.tick x=(at) y=(HIGH + 7.0) { (text) }
-                }
+            div role="img" aria-label={ "Trials by nodes reached: " (name) } {
+                (svg((260, 130), |canvas| draw(canvas, cell)))
             }
         }
     }
+}
+
+/// Counts the trials in each bin. The last bin includes 100%.
+pub fn bins(cell: &CellResult) -> [u64; BINS] {
+    let mut bins = [0; BINS];
+    for (&percent, &trials) in &cell.measures.reached {
+        bins[usize::from(percent / BIN_WIDTH).min(BINS - 1)] += trials;
+    }
+    bins
+}
+
+fn draw(canvas: &Canvas, cell: &CellResult) -> DrawResult {
+    let mut chart = ChartBuilder::on(canvas)
+        .margin_top(8)
+        .margin_right(20)
+        .x_label_area_size(24)
+        .y_label_area_size(46)
+        .build_cartesian_2d(0.0..100.0, 0.0..100.0)?;
+    let percent = |value: &f64| format!("{value:.0}%");
+    chart
+        .configure_mesh()
+        .disable_mesh()
+        .x_labels(3)
+        .y_labels(3)
+        .x_label_formatter(&percent)
+        .y_label_formatter(&percent)
+        .label_style(FONT)
+        .draw()?;
+    let width = f64::from(BIN_WIDTH);
+    let bins = (0u8..).zip(bins(cell)).filter(|&(_, trials)| trials > 0);
+    chart.draw_series(bins.map(|(bin, trials)| {
+        let left = f64::from(bin) * width;
+        let height = (100.0 * trials as f64 / cell.trials() as f64).max(MIN_HEIGHT);
+        Rectangle::new([(left, 0.0), (left + width, height)], PALETTE[0].filled())
+    }))?;
+    Ok(())
 }
 
 /// What tells a cell from others, on one line.

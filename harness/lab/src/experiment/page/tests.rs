@@ -50,7 +50,10 @@ fn a_page_has_charts_of_what_was_varied_and_the_numbers_of_the_tables() {
     let body = body(&html);
     let texts = |tag: &str| -> Vec<&str> {
         let nodes = body.descendants().filter(|node| node.has_tag_name(tag));
-        nodes.filter_map(|node| node.text()).collect()
+        nodes
+            .filter_map(|node| node.text())
+            .map(str::trim)
+            .collect()
     };
     let charts = texts("figcaption");
     let (charts, histograms) = charts.split_at(charts.len() - results.len());
@@ -66,25 +69,20 @@ fn a_page_has_charts_of_what_was_varied_and_the_numbers_of_the_tables() {
     );
     assert!(texts("text").contains(&"fanout"));
     assert!(histograms[0].contains("loss 0%") && histograms[0].contains("nodes 8"));
-    let bars = texts("title").into_iter().filter_map(|title| {
-        let (_, seen) = title
-            .strip_suffix(" of 16 trials")?
-            .split_once(" reached: ")?;
-        seen.parse::<u64>().ok()
-    });
-    assert_eq!(
-        bars.sum::<u64>(),
-        16 * results.len() as u64,
-        "each trial once"
-    );
-    let (cells, said) = (texts("td"), texts("title").join("\n"));
+    for result in &results {
+        assert_eq!(histogram::bins(result).iter().sum::<u64>(), 16);
+    }
+    let svgs = body.descendants().filter(|node| node.has_tag_name("svg"));
+    assert_eq!(svgs.count(), charts.len() + histograms.len());
+    let cells = texts("td");
     for result in results.iter().filter(|result| result.strategy != "flood") {
         let estimate = result.estimate(Figure::MessagesPerNode, Confidence::P95);
-        let text = shown(Figure::MessagesPerNode, &estimate.expect("an estimate"));
+        let text = table::shown(Figure::MessagesPerNode, &estimate.expect("an estimate"));
         assert!(cells.contains(&text.as_str()), "{text} is not in the table");
-        assert!(said.contains(&text), "{text} is not said");
     }
-    assert!(said.contains("the target of sample:fanout=1"));
+    assert!(texts("li").contains(&"target"));
+    // The browser does not fetch a namespace.
+    let html = html.replace(r#"xmlns="http://www.w3.org/2000/svg""#, "");
     for outside in [
         "http:", "https:", "src=", "url(", "@import", "<script", "<link",
     ] {
@@ -122,13 +120,16 @@ proptest! {
         for turned in [false, true] {
             let point = |&(a, b, high): &(f64, f64, f64)| {
                 let (x, y) = if turned { (b, a) } else { (a, b) };
-                Point { high, ..Point::new(x, y, String::new()) }
+                Point { high, ..Point::new(x, y) }
             };
             let series = vec![Series::measured("", points.iter().map(point).collect())];
-            let chart = Chart::new(String::new(), ["x", "y"], series).draw().into_string();
+            let chart = Chart::new(String::new(), ["x", "y"], series).render().into_string();
             let document = Document::parse(&chart).expect("XML");
-            for path in document.descendants().filter_map(|node| node.attribute("d")) {
-                prop_assert!(!path.contains("NaN") && !path.contains("inf"), "{}", path);
+            let markers = document.descendants().filter(|node| node.has_tag_name("circle"));
+            prop_assert!(markers.clone().count() >= points.len());
+            for marker in markers {
+                let coordinate = |name| marker.attribute(name).unwrap().parse::<i32>().unwrap();
+                prop_assert!((0..720).contains(&coordinate("cx")) && (0..360).contains(&coordinate("cy")));
             }
         }
     }
