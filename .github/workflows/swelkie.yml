@@ -8,6 +8,11 @@
 #         build: cargo build --release
 #         arguments: test -w broadcast --bin target/release/my-node --nemesis partition,kill --seed 1
 #
+# `suite`, `compare` and `hunt` work as well. A matrix can split the runs with `--shard`:
+#
+#         arguments: hunt -w broadcast --bin target/release/my-node --seed 1 --shard ${{ matrix.shard }}/4
+#         artifact: swelkie-${{ matrix.shard }}
+#
 # A run that is not valid fails the job, is annotated, and leaves its files as an artifact.
 name: Swelkie
 

@@ -1,111 +1,154 @@
-//! Looks for runs that fail, with many seeds and ever other trouble, and collects their causes.
+//! Searches for failures across seeds and fault scenarios, and groups them by cause.
+//!
+//! A hunt is a suite with one test per scenario. The runner takes the scenarios in turn until the
+//! time budget is used up:
 //!
 //! ```text
-//!   run    0      1         2              …   12     13        …   until time is up
-//!   rung   calm   one kill  one partition      calm   one kill      each core takes the next one
-//!   seed   s      s         s                  s + 1  s + 1
+//!   run        0           1         2              …   12          13        …
+//!   scenario   fault-free  one kill  one partition      fault-free  one kill
+//!   seed       s           s         s                  s + 1       s + 1
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
-use swelkie_protocol::Seed;
+use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
 use swelkie_store::journal::Orders;
 use swelkie_store::report::Report;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
-use crate::shrink::{ShrinkLimits, in_turn, reasons, trial};
-use crate::suite::lock;
+use crate::shrink::{reasons, trial};
+use crate::suite::{Executor, RunOrder, lock};
 
-/// One cause, and the first run that failed for it.
+/// The position of a run in a hunt. Runs are ordered by seed, then by scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RunId {
+    /// The seed.
+    pub seed: u64,
+    /// The index of the scenario.
+    pub scenario: usize,
+}
+
+/// A cause of failure, and the first run that showed it.
 #[derive(Clone, Debug)]
 pub struct Finding {
-    /// What all runs have in common that fail so.
+    /// The key of the cause, such as `lost/forgotten`.
     pub reason: String,
-    /// The index of the rung.
-    pub rung: usize,
-    /// Its outcome.
+    /// The first run with this cause.
+    pub run: RunId,
+    /// The report of that run.
     pub report: Report,
-    /// Its number, from 0.
-    pub run: usize,
-    /// How long it took until any run failed so.
+    /// The time until any run showed this cause.
     pub time: Duration,
-    /// How many did.
+    /// The number of runs with this cause.
     pub runs: u64,
 }
 
-/// What a hunt has come to.
+/// The findings and statistics of a hunt.
 #[derive(Clone, Debug, Default)]
 pub struct Hunt {
-    /// How many runs ended.
+    /// The number of completed runs.
     pub runs: u64,
-    /// How many of them were neither valid nor a finding, and the headline of the first.
+    /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
-    /// How many showed an [order of events](Orders) that none before had.
+    /// The number of runs that showed a new [order of events](Orders).
     pub novel: u64,
     /// The warnings of all runs.
     pub warnings: Warnings,
-    /// By their first runs.
+    /// The findings, ordered by their first runs.
     pub findings: Vec<Finding>,
-    /// Each order, and the run that showed it as long as that is one alone.
-    orders: BTreeMap<u64, Option<usize>>,
+    /// Each order of events, and the run that showed it if only one run did.
+    orders: BTreeMap<u64, Option<RunId>>,
 }
 
-/// Plays the rungs over and over, each time with the next seed, until the budget is used up or
-/// somebody stops it. Once something is found, a third of the budget is left to make it small.
-/// `told` hears how it stands after each run, and which findings are new.
-///
-/// # Errors
-/// If a run cannot be played.
-#[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-pub fn hunt(
-    rungs: &[Options],
-    first_seed: u64,
-    limits: &ShrinkLimits,
-    told: &(dyn Fn(&Hunt, &[Finding]) + Sync),
-) -> Result<Hunt, RunError> {
-    let start = Instant::now();
-    let (hunt, error) = (Mutex::new(Hunt::default()), Mutex::new(None));
-    let is_over = || {
-        let hunt = lock(&hunt);
-        let thirds = if hunt.findings.is_empty() { 3 } else { 2 };
-        // One run is played however short the time.
-        let spent = hunt.runs > 0 && start.elapsed() >= limits.budget / 3 * thirds;
-        spent || (limits.stop)() || lock(&error).is_some()
-    };
-    in_turn(limits.jobs, &|run| {
-        let (round, rung) = (run / rungs.len(), run % rungs.len());
-        let mut options = rungs[rung].clone();
-        options.seed = Seed(first_seed.wrapping_add(round as u64));
+/// The [`Executor`] of a hunt. It discards the files of each run and collects the findings.
+pub struct Hunter<'a> {
+    start: Instant,
+    budget: Duration,
+    on_run: &'a (dyn Fn(&Hunt, &[Finding]) + Sync),
+    hunt: Mutex<Hunt>,
+    /// Set when a run cannot be started, which ends the hunt.
+    has_error: AtomicBool,
+}
+
+impl<'a> Hunter<'a> {
+    /// Starts the clock of a hunt. After the first finding, the last third of `budget` is reserved
+    /// for shrinking.
+    ///
+    /// `on_run` is called after each run, with the findings that the run added.
+    #[must_use]
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub fn new(budget: Duration, on_run: &'a (dyn Fn(&Hunt, &[Finding]) + Sync)) -> Hunter<'a> {
+        Hunter {
+            start: Instant::now(),
+            budget,
+            on_run,
+            hunt: Mutex::default(),
+            has_error: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns the findings and statistics.
+    #[must_use]
+    pub fn finish(self) -> Hunt {
+        let mut hunt = self
+            .hunt
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
+        hunt.findings.sort_by_key(|finding| finding.run);
+        hunt
+    }
+}
+
+impl Executor for Hunter<'_> {
+    fn execute(
+        &self,
+        scenario: usize,
+        options: Options,
+        runner: &mut dyn Watcher,
+    ) -> Result<Report, RunError> {
+        let run = RunId {
+            seed: options.seed.0,
+            scenario,
+        };
         let mut watcher = OrderWatcher {
             orders: Orders::new(&options.nodes),
-            is_over: &is_over,
+            runner,
         };
-        match trial(options, None, &mut watcher) {
-            Ok(report) if matches!(report.exit_status, 130 | 143) => {}
-            Ok(report) => {
-                let mut hunt = lock(&hunt);
-                let known = hunt.findings.len();
-                hunt.saw(run, &watcher.orders.seen);
-                hunt.judged(run, rung, &report, start.elapsed());
-                told(&hunt, &hunt.findings[known..]);
-            }
-            Err(why) => *lock(&error) = Some(why),
+        let report = trial(options, None, &mut watcher)
+            .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
+        let is_interrupted = matches!(report.exit_status, 130 | 143);
+        if !is_interrupted {
+            let mut hunt = lock(&self.hunt);
+            let known = hunt.findings.len();
+            hunt.saw(run, &watcher.orders.seen);
+            hunt.judged(run, &report, self.start.elapsed());
+            (self.on_run)(&hunt, &hunt.findings[known..]);
         }
-        !is_over()
-    });
-    let mut hunt = hunt.into_inner().unwrap_or_else(PoisonError::into_inner);
-    hunt.findings.sort_by_key(|finding| finding.run);
-    lock(&error).take().map_or(Ok(hunt), Err)
+        Ok(report)
+    }
+
+    fn order(&self) -> RunOrder {
+        RunOrder::RoundRobin
+    }
+
+    fn is_finished(&self) -> bool {
+        let hunt = lock(&self.hunt);
+        let thirds = if hunt.findings.is_empty() { 3 } else { 2 };
+        // At least one run completes, however small the budget is.
+        let is_spent = hunt.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
+        is_spent || self.has_error.load(Ordering::Relaxed)
+    }
 }
 
 struct OrderWatcher<'a> {
     orders: Orders,
-    is_over: &'a dyn Fn() -> bool,
+    runner: &'a mut dyn Watcher,
 }
 
 impl Watcher for OrderWatcher<'_> {
@@ -114,12 +157,16 @@ impl Watcher for OrderWatcher<'_> {
     }
 
     fn stop(&mut self) -> Option<i32> {
-        (self.is_over)().then_some(libc::SIGTERM)
+        self.runner.stop()
+    }
+
+    fn line(&mut self, now: Time, line: &str) {
+        self.runner.line(now, line);
     }
 }
 
 impl Hunt {
-    fn saw(&mut self, run: usize, orders: &BTreeSet<u64>) {
+    fn saw(&mut self, run: RunId, orders: &BTreeSet<u64>) {
         let known = self.orders.len();
         for &order in orders {
             let entry = self.orders.entry(order);
@@ -129,7 +176,7 @@ impl Hunt {
         self.novel += u64::from(self.orders.len() > known);
     }
 
-    fn judged(&mut self, run: usize, rung: usize, report: &Report, time: Duration) {
+    fn judged(&mut self, run: RunId, report: &Report, time: Duration) {
         self.warnings.merge(&Warnings::of(report));
         // The first cause represents the run. `never-succeeded` comes last, because it may be a
         // side effect of the faults in a run that is invalid for another reason.
@@ -145,12 +192,11 @@ impl Hunt {
                 known.runs += 1;
                 // Which run ends first is luck; which one is shown is not.
                 if run < known.run {
-                    (known.run, known.rung, known.report) = (run, rung, report.clone());
+                    (known.run, known.report) = (run, report.clone());
                 }
             }
             None => self.findings.push(Finding {
                 reason: reason.to_owned(),
-                rung,
                 report: report.clone(),
                 run,
                 time,
@@ -166,7 +212,7 @@ impl Hunt {
     pub fn chance_of_more(&self) -> (f64, bool) {
         let once = self.findings.iter().filter(|finding| finding.runs == 1);
         let orders = self.orders.values().flatten().copied();
-        let alone: BTreeSet<usize> = once.map(|finding| finding.run).chain(orders).collect();
+        let alone: BTreeSet<RunId> = once.map(|finding| finding.run).chain(orders).collect();
         let of_all = |runs: usize| (runs as f64 / self.runs.max(1) as f64).min(1.0);
         match alone.len() {
             0 => (of_all(3), false),
@@ -182,11 +228,12 @@ mod tests {
     #[test]
     fn the_chance_of_something_new_is_the_share_of_runs_that_are_alone_with_an_order() {
         let mut hunt = Hunt::default();
-        for (run, orders) in [[1, 2], [1, 2], [3, 4], [1, 2]].into_iter().enumerate() {
-            hunt.saw(run, &orders.into());
+        let run = |scenario| RunId { seed: 0, scenario };
+        for (index, orders) in [[1, 2], [1, 2], [3, 4], [1, 2]].into_iter().enumerate() {
+            hunt.saw(run(index), &orders.into());
         }
         assert_eq!((hunt.novel, hunt.chance_of_more()), (2, (0.25, true)));
-        hunt.saw(4, &[3, 4].into());
+        hunt.saw(run(4), &[3, 4].into());
         assert_eq!((hunt.novel, hunt.chance_of_more()), (2, (0.6, false)));
     }
 }

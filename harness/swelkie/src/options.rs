@@ -203,16 +203,9 @@ pub struct LabelChoice {
 
 /// What the user wrote is wrong; the text says what, where, what was expected and
 /// what to do. Exit status 254.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct UsageError(pub String);
-
-impl fmt::Display for UsageError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for UsageError {}
 
 impl From<String> for UsageError {
     fn from(text: String) -> UsageError {
@@ -248,6 +241,9 @@ impl fmt::Display for TopologyChoice {
 }
 
 impl Options {
+    /// The number of nodes in [`Options::new`].
+    pub const DEFAULT_NODE_COUNT: usize = 5;
+
     /// A run of this program as every node, with the defaults of [`Options::new`].
     #[must_use]
     pub fn binary(workload: &str, program: impl Into<PathBuf>) -> Options {
@@ -269,7 +265,7 @@ impl Options {
             workload: workload.to_owned(),
             target,
             sim: false,
-            nodes: node_names(5),
+            nodes: node_names(Options::DEFAULT_NODE_COUNT),
             nodes_file: None,
             time_limit: Duration::from_secs(60),
             rate: Rate::PerSecond(5.0),

@@ -282,7 +282,7 @@ pub(crate) fn trial(
 }
 
 /// Hands 0, 1, 2, … to so many threads; each goes on as long as `work` says so.
-pub(crate) fn in_turn(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+fn in_turn(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..jobs {

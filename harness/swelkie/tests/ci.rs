@@ -171,7 +171,7 @@ fn a_run_has_a_junit_file_of_its_own_and_a_series_one_for_all() {
             .collect::<Vec<_>>()
     );
     assert!(
-        text(&output.stdout).starts_with("Valid: 5 of 5 runs\n"),
+        text(&output.stdout).starts_with("Passed: broadcast: 5 of 5 runs as expected ("),
         "{}",
         show(&output)
     );

@@ -80,8 +80,11 @@ fn several_runs_go_up_in_seeds_and_stop_at_the_first_that_is_not_valid() {
         &["--no-store", "--seed", "7", "--test-count", "3"],
     );
     let out = text(&output.stdout);
-    assert!(out.starts_with("Valid: 3 of 3 runs\n"), "{out}");
-    assert!(out.contains(", seeds 7…9\n"), "{out}");
+    assert!(
+        out.starts_with("Passed: broadcast: 3 of 3 runs as expected ("),
+        "{out}"
+    );
+    assert!(out.contains("\nbroadcast  7…9 "), "{out}");
 
     let shown = ["--no-store", "--test-count", "2", "--log-net-send"];
     let output = simulated(directory.path(), &shown);
@@ -102,10 +105,13 @@ fn several_runs_go_up_in_seeds_and_stop_at_the_first_that_is_not_valid() {
     let out = text(&output.stdout);
     assert_eq!(status(&output), 1, "{out}");
     assert!(
-        out.starts_with("FAILED: 1 of 1 run is not valid\n"),
+        out.starts_with("FAILED: broadcast: 0 of 3 runs as expected ("),
         "{out}"
     );
-    assert!(out.contains(", seeds 7\n"), "{out}");
+    assert!(
+        out.contains("\nSKIPPED  broadcast: 2 runs: `broadcast`, seed 7 failed"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -464,7 +470,7 @@ fn a_series_that_could_not_go_on_does_not_end_with_the_verdict_of_the_run_before
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert_eq!(status(&output), 254, "{out}{err}");
     assert!(
-        out.starts_with("FAILED: 1 of 2 runs is not valid\n")
+        out.starts_with("FAILED: echo: 1 of 3 runs as expected (")
             && out.contains("./node does not exist")
             && !out.contains("Everything"),
         "{out}"

@@ -65,14 +65,14 @@ fn a_strategy_that_loses_messages_comes_last_with_the_command_that_repeats_it() 
         .lines()
         .map(|line| line.split_whitespace().collect())
         .collect();
-    assert_eq!(rows[0][..4], ["node", "mode", "verdict", "msgs/op"]);
-    assert_eq!(rows[1][..3], ["flood", "sim", "valid"]);
     assert_eq!(
         rows[2][..6],
-        ["broken-never-gossip", "sim", "INVALID", "3", "of", "3"]
+        ["test", "mode", "seeds", "passed", "failed", "msgs/op"]
     );
-    // Elements that get nowhere wait for nothing: no latency is shown.
-    assert_eq!(rows[2][7..9], ["–", "–"], "{out}");
+    assert_eq!(rows[3][..4], ["flood", "sim", "7…9", "3"]);
+    assert_eq!(rows[4][..4], ["broken-never-gossip", "sim", "7…9", "3"]);
+    // Lost values have no latency, so none is shown.
+    assert_eq!(rows[4][5..7], ["–", "–"], "{out}");
     let again = out.lines().find_map(|line| line.strip_prefix("again"));
     let words = shlex::split(again.expect(&out)).expect("a command");
     let again = program()
@@ -98,14 +98,14 @@ fn a_quiet_comparison_prints_its_table_and_the_seed_that_repeats_it() {
     let output = compare(directory.path(), line);
     let out = text(&output.stdout);
     assert_eq!(text(&output.stderr), "");
-    assert!(
-        out.starts_with("node ") && out.contains("\nflood "),
-        "{out}"
-    );
-    let seed = out.split_once("--seed ").expect(&out).1;
-    let seed = seed.split_once(';').expect(seed).0;
+    // The first line has the wall time.
+    let table = |out: &str| out.split_once("\n\n").expect(out).1.to_owned();
+    let row = out.lines().find(|line| line.starts_with("flood "));
+    let seed = row
+        .and_then(|row| row.split_whitespace().nth(2))
+        .expect(&out);
     let again = compare(directory.path(), &format!("{line} --seed {seed}"));
-    assert_eq!(text(&again.stdout), out);
+    assert_eq!(table(&text(&again.stdout)), table(&out));
 }
 
 #[test]
@@ -145,10 +145,11 @@ fn somebody_who_knows_no_strategy_finds_one_in_the_table_of_all() {
     let out = text(&output.stdout);
     let rows: Vec<&str> = out
         .lines()
+        .skip(2)
         .take_while(|line| !line.starts_with('('))
         .collect();
     assert!(
-        rows[0].starts_with("node ") && rows[0].contains("good for"),
+        rows[0].starts_with("test ") && rows[0].contains("good for"),
         "{out}"
     );
     let survives = |row: &&str| {

@@ -53,11 +53,11 @@ fn every_command_warns_once() {
         format!("test {OPTIONS}"),
         format!("test {OPTIONS} --test-count 3"),
         format!("compare {OPTIONS} --stress-count 3"),
+        format!("hunt {OPTIONS} --budget 100ms"),
         "suite suite.toml -w echo --builtin echo --sim".to_owned(),
     ];
     let formats = |line: String| ["", "-q", "--json"].map(|flag| format!("{line} {flag}"));
-    let hunt = format!("hunt {OPTIONS} --budget 100ms");
-    for line in commands.into_iter().flat_map(formats).chain([hunt]) {
+    for line in commands.into_iter().flat_map(formats) {
         let output = swelkie(directory.path(), &Vec::from_iter(line.split_whitespace()));
         let shown = text(&output.stdout) + &text(&output.stderr);
         assert_eq!(output.status.code(), Some(0), "{line}: {shown}");

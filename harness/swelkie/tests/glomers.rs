@@ -110,7 +110,7 @@ fn a_name_that_no_suite_has_is_answered_with_those_there_are() {
     for (suite, expected) in [
         (
             "glomers/7",
-            "no rung's name begins with `7`; there are:\n  1 echo\n  2 unique ids\n",
+            "no test name starts with `7`; the tests are:\n  1 echo\n  2 unique ids\n",
         ),
         ("glomer/3d", "did you mean `glomers`?"),
         (

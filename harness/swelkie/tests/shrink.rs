@@ -76,7 +76,7 @@ fn a_hunt_for_what_is_not_there_finds_nothing() {
     let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let shown = text(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{shown}");
-    assert!(shown.starts_with("No failure in "), "{shown}");
+    assert!(shown.starts_with("Passed: hunt: "), "{shown}");
     assert!(
         !shown.contains(" 0% of the runs had a new order"),
         "{shown}"

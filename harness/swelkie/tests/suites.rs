@@ -91,7 +91,7 @@ fn the_example_suite_of_the_built_in_nodes_passes() {
     let (status, out, err) = swelkie(directory.path(), &["suite", file]);
     assert_eq!(status, 0, "{out}\n{err}");
     assert!(
-        out.starts_with("Passed: built-in nodes: 8 rungs, 41 of 41 runs as expected ("),
+        out.starts_with("Passed: built-in nodes: 8 tests, 41 of 41 runs as expected ("),
         "{out}"
     );
     assert_eq!(err.matches("\npassed ").count(), 41, "{err}");
@@ -321,79 +321,49 @@ fn a_suite_that_is_interrupted_says_what_there_is() {
 }
 
 #[test]
-fn each_mistake_in_a_suite_has_its_place_and_says_what_to_do() {
-    let base = "[defaults]\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nsim = true\n\n";
-    for (rung, message) in [
-        (
-            "[[rung]]\nname = \"a\"\ntime-limt = \"5s\"\n",
-            "ci.toml:8:1: error: unknown key `time-limt` in this rung\n  8 | time-limt = \"5s\"\n    | ^^^^^^^^^ no such key\n    = did you mean `time-limit`?\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\ntime-limit = \"5 lightyears\"\n",
-            "ci.toml:8:14: error: `time-limit` cannot be \"5 lightyears\"\n  8 | time-limit = \"5 lightyears\"\n    |              ^^^^^^^^^^^^^^ \"lightyears\" in \"5 lightyears\" is not a unit of time; expected a duration such as \"250ms\", \"1.5s\" or \"1m30s\" (units: h, m, s, ms, us, ns)\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nneeds = \"b\"\n[[rung]]\nname = \"b\"\n",
-            "ci.toml:8:9: error: there is no rung `b` above this one\n  8 | needs = \"b\"\n    |         ^^^ expected a rung above this one, and this is the first\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nseeds = \"9..3\"\n",
-            "ci.toml:8:9: error: these are no seeds\n  8 | seeds = \"9..3\"\n    |         ^^^^^^ expected [1, 2, 3], \"1..=20\" (with 20), or how many\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nassert = [\"net.servers.msg-per-op < 20\"]\n",
-            "ci.toml:8:10: error: rung `a` cannot be run\n  8 | assert = [\"net.servers.msg-per-op < 20\"]\n    |          ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^ --assert: `net.servers.msg-per-op < 20`: there is no such figure; did you mean `net.servers.msgs-per-op`?\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nbin = \"./nope\"\nsim = false\n",
-            "ci.toml:8:7: error: rung `a` cannot be run\n  8 | bin = \"./nope\"\n    |       ^^^^^^^^ --bin: ./nope does not exist, seen from ",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nquiet = true\n",
-            "ci.toml:8:1: error: `quiet` is no key of a rung\n  8 | quiet = true\n    | ^^^^^\n    = it is a flag of `swelkie suite`\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nrepeat = 0\n",
-            "ci.toml:8:10: error: `repeat` counts runs\n  8 | repeat = 0\n    |          ^ expected a number from 1\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nexpect = { validity = \"invalid\", knd = \"lost\" }\n",
-            "ci.toml:8:34: error: unknown key `knd` in `expect`\n",
-        ),
-        (
-            "[[rung]]\nname = \"a\"\nexpect = \"valdi\"\n",
-            "ci.toml:8:10: error: \"valdi\" is not a verdict\n",
-        ),
-        (
-            "[rung]\nname = \"a\"\n",
-            "[[rung]] needs two pairs of brackets\n",
-        ),
-        (
-            "[[rungs]]\nname = \"a\"\n",
-            "ci.toml:6:3: error: unknown key `rungs` in the file\n",
-        ),
-    ] {
-        let directory = suite(&format!("{base}{rung}"));
+fn invalid_suites_get_one_located_error() {
+    let defaults = "[defaults]\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nsim = true\n\n";
+    let keys = [
+        "time-limt = \"5s\"",
+        "time-limit = \"5 lightyears\"",
+        "node-count = 0",
+        "nemesis = [\"partition\", \"kil\"]",
+        "sim = \"yes\"",
+        "needs = \"b\"\n[[rung]]\nname = \"b\"",
+        "[[rung]]\nname = \"a\"",
+        "seeds = \"9..3\"",
+        "seeds = [1, 1]",
+        "seeds = [1, \"2\"]",
+        "repeat = 0",
+        "budget = 0",
+        "quiet = true",
+        "nodes = \"a,b\"\nnode-count = 2",
+        "assert = [\"net.servers.msg-per-op < 20\"]",
+        "bin = \"./nope\"\nsim = false",
+        "expect = { validity = \"invalid\", knd = \"lost\" }",
+        "expect = { validity = \"valid\", kind = \"lost\" }",
+        "expect = \"valdi\"",
+    ];
+    let tests = keys.map(|key| format!("[[rung]]\nname = \"a\"\n{key}\n"));
+    let tables = [
+        "[rung]\nname = \"a\"\n",
+        "[[rungs]]\nname = \"a\"\n",
+        "[[rung]]\n",
+    ];
+    let mut errors = Vec::new();
+    for test in tests.iter().map(String::as_str).chain(tables) {
+        let directory = suite(&format!("{defaults}{test}"));
         let (status, out, err) = swelkie(directory.path(), &["suite", "ci.toml"]);
-        assert_eq!((status, out.as_str()), (254, ""), "{err}");
-        assert!(err.contains(message), "expected\n{message}\nin\n{err}");
+        assert_eq!((status, out.as_str()), (254, ""), "{test}\n{err}");
         assert!(!directory.path().join("store").exists(), "nothing is run");
+        let path = directory.path().canonicalize().expect("it exists");
+        errors.push(err.replace(path.to_str().expect("UTF-8"), "[DIR]"));
     }
+    insta::assert_snapshot!(errors.join("\n"));
 }
 
 #[test]
-fn several_mistakes_are_told_together_and_other_files_by_their_own_names() {
-    let directory = suite(
-        "[suite]\nbudget = 0\n[defaults]\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nnode-count = 0\n[[rung]]\nname = \"a\"\nexpect = \"valdi\"\n",
-    );
-    let (status, _, err) = swelkie(directory.path(), &["suite", "ci.toml"]);
-    assert_eq!(status, 254);
-    for place in ["ci.toml:2:10", "ci.toml:6:14", "ci.toml:9:10"] {
-        assert!(
-            err.contains(&format!("{place}: error: ")),
-            "{place} in\n{err}"
-        );
-    }
+fn schedule_error_names_the_schedule_and_the_test() {
     let directory = suite(
         "[[rung]]\nname = \"a\"\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nfaults = \"faults.toml\"\n",
     );
@@ -401,10 +371,108 @@ fn several_mistakes_are_told_together_and_other_files_by_their_own_names() {
     std::fs::write(directory.path().join("faults.toml"), schedule).expect("written");
     let (status, _, err) = swelkie(directory.path(), &["suite", "ci.toml"]);
     assert_eq!(status, 254);
-    assert!(
-        err.contains("faults.toml:2:8\n") && err.contains("= in rung `a`"),
-        "{err}"
-    );
+    assert!(err.contains("faults.toml:2:8"), "{err}");
+    assert!(err.ends_with("= note: in test `a`\n"), "{err}");
+}
+
+/// Commands that run many tests, each with a fixed set of runs.
+const COMMANDS: [&str; 4] = [
+    "suite ci.toml --only calm kills",
+    "test -w echo --builtin echo --sim --time-limit 1 --stress-count 5",
+    "compare --builtin flood --builtin hub --node-count 3 --time-limit 1 --rate 5 --stress-count 2",
+    "hunt -w echo --builtin echo --node-count 2 --time-limit 1 --rate 5 --stress-count 2",
+];
+
+/// Runs a command with `--json` and `--junit`. Returns the JSON and the number of JUnit cases.
+fn run_with_reports(directory: &Path, line: &str) -> (Value, usize) {
+    let line = format!("{line} --seed 1 --jobs 2 --json --junit junit.xml");
+    let (status, out, err) = swelkie(directory, &Vec::from_iter(line.split(' ')));
+    assert_ne!(status, 254, "{line}: {err}");
+    let results = json(&out);
+    assert_eq!(results["exit_status"], status, "{line}");
+    let xml = std::fs::read_to_string(directory.join("junit.xml")).expect("written");
+    let document = roxmltree::Document::parse(&xml).expect("XML");
+    let cases = document
+        .descendants()
+        .filter(|node| node.has_tag_name("testcase"));
+    (results, cases.count())
+}
+
+#[test]
+fn shards_add_up_for_every_command() {
+    let directory = suite(TROUBLE);
+    // A hunt does not list its runs, so each of them counts as the name of its scenario.
+    let runs = |results: &Value| {
+        let mut runs = Vec::new();
+        for test in results["rungs"].as_array().expect("a list") {
+            let passed = test["counts"]["passed"].as_u64().expect("a number") as usize;
+            let seeds = (0..passed).map(|index| &test["cases"][index]["seed"]);
+            runs.extend(seeds.map(|seed| format!("{} {seed}", test["name"])));
+        }
+        runs
+    };
+    for line in COMMANDS {
+        let (whole, junit_cases) = run_with_reports(directory.path(), line);
+        assert_eq!(whole["exit_status"], 0, "{whole:#}");
+        let mut expected = runs(&whole);
+        assert_eq!(
+            junit_cases,
+            if line.starts_with("hunt") {
+                1
+            } else {
+                expected.len()
+            }
+        );
+        let mut sharded = Vec::new();
+        for part in 1..=3 {
+            let (shard, _) =
+                run_with_reports(directory.path(), &format!("{line} --shard {part}/3"));
+            assert_eq!(shard["exit_status"], 0, "{shard:#}");
+            sharded.extend(runs(&shard));
+        }
+        expected.sort();
+        sharded.sort();
+        assert_eq!(sharded, expected, "{line}");
+    }
+}
+
+#[test]
+fn empty_shard_does_not_pass() {
+    let directory = suite(TROUBLE);
+    for line in COMMANDS {
+        let line = format!("{line} --shard 99/99");
+        let (results, _) = run_with_reports(directory.path(), &line);
+        assert_eq!(results["exit_status"], 2, "{line}");
+        assert_eq!(results["rungs"], serde_json::json!([]), "{line}");
+        let line = format!("{line} --seed 1 -q");
+        let (_, out, _) = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        assert!(out.starts_with("INCOMPLETE: "), "{line}: {out}");
+    }
+}
+
+#[test]
+fn shard_requires_a_seed_unless_the_suite_has_one() {
+    let directory = suite(TROUBLE);
+    for (line, expected) in COMMANDS.into_iter().zip([0, 254, 254, 254]) {
+        let line = format!("{line} --shard 1/2 --dry-run");
+        let (status, _, err) = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        assert_eq!(status, expected, "{line}: {err}");
+    }
+}
+
+#[test]
+fn hunt_reports_each_cause_in_json_and_junit() {
+    let directory = suite("");
+    let line = "hunt -w broadcast --builtin broken-never-gossip --stress-count 1 --shard 1/99";
+    let (results, junit_cases) = run_with_reports(directory.path(), line);
+    assert_eq!(results["exit_status"], 1);
+    assert_eq!(results["findings"][0]["cause"], "lost/never-sent");
+    assert_eq!(junit_cases, 2, "the search and its cause");
+    let command = results["findings"][0]["command"]
+        .as_str()
+        .expect("a command");
+    let arguments: Vec<&str> = command.split(' ').skip(1).collect();
+    assert_eq!(swelkie(directory.path(), &arguments).0, 1, "{command}");
 }
 
 #[test]
@@ -428,7 +496,7 @@ fn rungs_are_chosen_by_name_and_a_dry_run_runs_nothing() {
         (status, err.as_str()),
         (
             254,
-            "error: --only \"kils\": there is no such rung; did you mean \"kills\"? (there are calm, kills, too much for flood)\n"
+            "error: --only \"kils\": unknown test; did you mean \"kills\"? (the tests are calm, kills, too much for flood)\n"
         )
     );
 }
@@ -449,11 +517,14 @@ fn a_sweep_goes_on_after_a_failure_and_groups_what_failed() {
         "the seeds were chosen to have both: {out}"
     );
     assert!(
-        out.starts_with(&format!("FAILED: {failed} of 12 runs are not valid\n")),
+        out.starts_with(&format!(
+            "FAILED: broadcast: {} of 12 runs as expected (",
+            12 - failed
+        )),
         "{out}"
     );
     assert!(
-        out.contains(&format!("\n  lost ×{failed} (seeds ")),
+        out.contains(&format!("{failed} of 12 runs: lost ×{failed} (seeds ")),
         "{out}"
     );
     assert_eq!(err.matches("\nfailed  ").count() as u64, failed, "{err}");
@@ -487,7 +558,7 @@ fn a_sweep_over_time_ends_when_it_is_up() {
     let arguments: Vec<&str> = line.split_whitespace().collect();
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 0, "{out}{err}");
-    assert!(out.starts_with("Valid: "), "{out}");
+    assert!(out.starts_with("Passed: "), "{out}");
     assert_eq!(
         std::fs::read_dir(directory.path()).expect("there").count(),
         0
@@ -569,32 +640,4 @@ fn real_runs_that_are_valid_lose_their_logs_and_data_too() {
         .collect();
     names.sort();
     assert_eq!(names, ["faults.toml", "results.json"]);
-}
-
-#[test]
-fn the_schema_knows_every_key_of_the_example() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let (status, out, _) = swelkie(directory.path(), &["generate", "schema", "suite"]);
-    assert_eq!(status, 0);
-    let schema = json(&out);
-    let text = include_str!("suites/builtin.toml");
-    let file = swelkie_protocol::text::toml::DeTable::parse(text)
-        .expect("TOML")
-        .into_inner();
-    let properties = &schema["properties"];
-    let rung = &properties["rung"]["items"]["properties"];
-    for place in ["suite", "defaults"] {
-        for key in file[place].get_ref().as_table().expect("a table").keys() {
-            assert!(
-                properties[place]["properties"][key.to_string()].is_object(),
-                "{place} {key}"
-            );
-        }
-    }
-    for table in file["rung"].get_ref().as_array().expect("rungs").iter() {
-        for key in table.get_ref().as_table().expect("a table").keys() {
-            assert!(rung[key.to_string()]["description"].is_string(), "{key}");
-        }
-    }
-    assert!(rung["json"].is_null() && rung["test-count"].is_null());
 }

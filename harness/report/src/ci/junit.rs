@@ -184,7 +184,7 @@ fn testcase(case: &Case, name: &str, shared: &Properties, attached: &Attached) -
     let (kind, message) = (line(case.kind()), line(case.headline()));
     let why = || match &case.outcome {
         CaseOutcome::Judged(report) => paragraph(&story(report)),
-        CaseOutcome::NotRun(why) | CaseOutcome::Skipped(why) => paragraph(why),
+        _ => paragraph(case.headline()),
     };
     let (out, err) = (system_out(case, shared, attached), system_err(attached));
     html! {
@@ -241,17 +241,20 @@ fn story(report: &Report) -> String {
 /// The summary (of a valid run its headline and warnings), what is particular to this case,
 /// and the files that belong to it.
 fn system_out(case: &Case, shared: &Properties, attached: &Attached) -> String {
-    let Some(report) = case.report() else {
-        return String::new();
+    let brief = |warnings: &[String]| {
+        let mut text = format!("{}\n", paragraph(case.headline()));
+        for warning in warnings {
+            let _ = writeln!(text, "warning: {}", line(warning));
+        }
+        text
+    };
+    let report = match &case.outcome {
+        CaseOutcome::Judged(report) => report,
+        CaseOutcome::Aggregate { warnings, .. } => return brief(warnings),
+        CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => return String::new(),
     };
     let mut text = match case.status() {
-        Status::Passed => {
-            let mut text = format!("{}\n", paragraph(&report.headline));
-            for warning in Warnings::of(report).lines() {
-                let _ = writeln!(text, "warning: {}", line(&warning));
-            }
-            text
-        }
+        Status::Passed => brief(&Warnings::of(report).lines()),
         _ => paragraph(&summary(report, false)),
     };
     text.push('\n');

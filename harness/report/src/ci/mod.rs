@@ -86,6 +86,15 @@ pub enum CaseOutcome {
     NotRun(String),
     /// It was left out, and why: the time was up.
     Skipped(String),
+    /// Many runs that are reported as one case, such as the search of a hunt.
+    Aggregate {
+        /// The overall result.
+        status: Status,
+        /// The result in one sentence.
+        headline: String,
+        /// The aggregated warnings of the runs.
+        warnings: Vec<String>,
+    },
 }
 
 /// What a case counts as.
@@ -151,6 +160,7 @@ impl Case {
             },
             CaseOutcome::NotRun(_) => Status::Error,
             CaseOutcome::Skipped(_) => Status::Skipped,
+            CaseOutcome::Aggregate { status, .. } => *status,
         }
     }
 
@@ -168,6 +178,7 @@ impl Case {
                 254 => "not run",
                 _ => "unknown",
             },
+            (CaseOutcome::Aggregate { .. }, _) => "unknown",
             (_, Status::Error) => "not run",
         }
     }
@@ -222,6 +233,7 @@ impl CaseOutcome {
         match self {
             CaseOutcome::Judged(report) => &report.headline,
             CaseOutcome::NotRun(why) | CaseOutcome::Skipped(why) => why,
+            CaseOutcome::Aggregate { headline, .. } => headline,
         }
     }
 }
@@ -237,15 +249,19 @@ impl Results {
     /// Aggregates the warnings of each test. Returns pairs of test name and warning.
     fn warnings(&self) -> Vec<(&str, String)> {
         let mut tests: BTreeMap<&str, Warnings> = BTreeMap::new();
+        let mut lines = Vec::new();
         for case in &self.cases {
-            if let Some(report) = case.report() {
-                tests
-                    .entry(&case.suite)
-                    .or_default()
-                    .merge(&Warnings::of(report));
+            let test = case.suite.as_str();
+            match &case.outcome {
+                CaseOutcome::Judged(report) => {
+                    tests.entry(test).or_default().merge(&Warnings::of(report));
+                }
+                CaseOutcome::Aggregate { warnings, .. } => {
+                    lines.extend(warnings.iter().map(|line| (test, line.clone())));
+                }
+                CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => {}
             }
         }
-        let mut lines = Vec::new();
         for (test, warnings) in tests {
             lines.extend(warnings.lines().into_iter().map(|line| (test, line)));
         }

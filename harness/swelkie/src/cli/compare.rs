@@ -1,19 +1,19 @@
-//! `swelkie compare`: several nodes on one task, side by side. It is a suite with a rung for
-//! each of them.
+//! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use crate::suite::{self, Ranking, Seeds};
-use clap::{ArgAction, Args};
+use clap::Args;
 use swelkie_nodes::registry;
 
 use super::arguments::TestArguments;
 use super::progress::SuiteProgress;
-use super::suite::{OptionKeys, PlayOptions, Setting, Suite, dry_run, merged, without_default};
-use super::test::drawn_seed;
-use super::{Failure, lists, print, screen};
+use super::runner::{Runner, Suite};
+use super::suite::{SuiteFile, hide_overridden_defaults};
+use super::test_options::{OUTPUT, Setting, TARGET, TestOptions, value};
+use super::{Failure, lists};
+use crate::suite::{self, Ranking, Seeds};
 
 /// Shown under `swelkie compare --help`.
 pub const EXAMPLES: &str = concat!(
@@ -32,121 +32,72 @@ Exit status: 0 every run is valid, 1 a promise broken, 2 undecidable or not all 
 255 Swelkie failed, 130 and 143 interrupted."
 );
 
-/// What only concerns programs is left out for a built-in node beside one.
-const FOR_PROGRAMS: [&str; 5] = ["env", "cwd", "home", "wrap", "args"];
+/// The built-in suite whose defaults define the workload.
+const SCOREBOARD: &str = "scoreboard";
 
-/// Everything after `swelkie compare`.
+/// The arguments of `swelkie compare`.
 #[derive(Args, Clone, Debug)]
 #[command(
-    mut_args(|argument| without_default(argument, scoreboard())),
-    mut_arg("builtin", |argument| argument.action(ArgAction::Append)),
-    mut_arg("json", |argument| argument.help("Prints the table as JSON")),
-    mut_arg("quiet", |argument| argument.help("No progress, only the table")),
+    mut_args(hide_overridden_defaults(SCOREBOARD)),
+    mut_arg("quiet", |argument| argument.help("Show no progress")),
 )]
 pub struct CompareArguments {
-    /// Compares every dissemination strategy, and says what each is good for
-    #[arg(long, help_heading = "What is tested")]
+    /// Compare every dissemination strategy, and show what each is good for
+    #[arg(long, help_heading = TARGET)]
     all: bool,
-    /// Built-in nodes as real processes, not in virtual time
-    #[arg(long, help_heading = "What is tested", conflicts_with = "sim")]
+    /// Run built-in nodes as real processes instead of in virtual time
+    #[arg(long, help_heading = TARGET, conflicts_with = "sim")]
     live: bool,
-    /// What the table is sorted by: msgs, median, max, bytes or lost
-    #[arg(long, help_heading = "Output", value_name = "FIGURE", default_value = "msgs", value_parser = suite::keys(), hide_possible_values = true)]
-    sort: String,
-    /// Writes the table to a file, too
-    #[arg(long, help_heading = "Output", value_name = "FILE")]
-    csv: Option<PathBuf>,
     #[command(flatten)]
     test: TestArguments,
+    /// Sort the table by msgs, median, max, bytes or lost
+    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs", value_parser = suite::keys(), hide_possible_values = true)]
+    sort: String,
+    /// Also write the table to this file as CSV
+    #[arg(long, help_heading = OUTPUT, value_name = "FILE")]
+    csv: Option<PathBuf>,
 }
 
-/// The task: the defaults of a suite.
-fn scoreboard() -> &'static str {
-    let (suite, _) = suite::shipped("scoreboard").expect("a suite of this name");
-    suite
-}
-
-/// Plays all of them and shows how they did. Returns the exit status.
+/// Runs every node and prints the ranking. Returns the exit status.
 pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8, Failure> {
-    let suite = arguments.suite(command)?;
-    if arguments.test.output.dry_run {
-        print(&dry_run(&suite)?)?;
-        return Ok(0);
+    let flags = &arguments.test.runner;
+    let suite = arguments.suite(&command[0])?;
+    if flags.dry_run {
+        return suite.dry_run();
     }
-    // Made before anything runs, so that a mistyped name costs no time.
-    let csv = arguments.csv.as_ref().map(|path| {
-        let wrong =
-            |error| Failure::Usage(format!("{} cannot be written: {error}", path.display()));
-        File::create(path).map_err(wrong)
-    });
-    let csv = csv.transpose()?;
-    let output = &arguments.test.output;
-    let options = PlayOptions {
-        telling: &arguments.test.telling,
-        sweeping: &arguments.test.sweeping,
-        skipped: true,
-        fail_fast: false,
-        reports: true,
-        json: output.json,
-        quiet: false,
+    // Create the file first, so that a mistyped path does not waste the runs.
+    let create = |path: &PathBuf| {
+        File::create(path).map_err(|error| {
+            Failure::Usage(format!("{} cannot be written: {error}", path.display()))
+        })
     };
-    let progress = SuiteProgress::suite(&suite.name, &suite.rungs, output.quiet);
-    let (mut written, mut kept) = (Ok(()), false);
-    let status = suite.play(&options, progress, |played, color| {
-        let comparison = Ranking::new(&suite.rungs, &played.cases, &arguments.sort, arguments.all);
-        kept = comparison.kept();
-        written = csv.map_or(Ok(()), |file| comparison.csv(file));
-        match output.json {
-            true => format!("{:#}\n", comparison.json()),
-            false => comparison.table(screen::page(color)),
-        }
-    })?;
+    let csv = arguments.csv.as_ref().map(create).transpose()?;
+
+    let mut runner = Runner::new(&suite, flags)?;
+    runner.keep_reports = true;
+    let cases = runner.run(SuiteProgress::suite(&suite.name, &suite.tests, flags.quiet));
+    let ranking = Ranking::new(runner.results(&cases), &arguments.sort, arguments.all);
+    let written = csv.map_or(Ok(()), |file| ranking.csv(file));
+    runner.print(|| ranking.json(), |page| ranking.write(page))?;
+    let status = runner.finish(&ranking.results)?;
     written?;
-    Ok(if status == 1 && kept { 0 } else { status })
+    Ok(status)
 }
 
 impl CompareArguments {
-    /// A rung for each node, with the options of the scoreboard's suite, or those that were
-    /// given instead.
-    fn suite(&self, command: &[OsString]) -> Result<Suite, Failure> {
-        let keys = OptionKeys::new(Path::new(""));
-        let task = keys.defaults(scoreboard());
-        let mut given = keys.given(command);
-        let named = |setting: &mut Setting| matches!(setting.key.as_str(), "builtin" | "bin");
-        let named: Vec<Setting> = given.extract_if(.., named).collect();
-        let programs = named.iter().any(|setting| setting.key == "bin");
-        let named = named.into_iter().flat_map(|setting| {
-            let values = setting.flags.into_iter().filter_map(|flag| flag.1);
-            values.map(move |value| (setting.key.clone(), value))
-        });
-        let all = registry::entries().filter(|entry| self.all && entry.family.is_some());
-        let nodes = all
-            .map(|entry| ("builtin".to_owned(), entry.name.into()))
-            .chain(named);
-        let seed = self.test.faults.seed.unwrap_or_else(drawn_seed);
-        let seeds = self.test.seeds(seed).unwrap_or(Seeds::List(vec![seed]));
-        let mut suite = Suite {
-            name: "compare".to_owned(),
-            rungs: Vec::new(),
-            budget: None,
-        };
+    /// Returns a suite with one test per node.
+    fn suite(&self, program: &OsStr) -> Result<Suite, Failure> {
+        let flags = &self.test.runner;
+        let seed = flags.base_seed(value(&self.test.options.seed))?;
+        let seeds = self
+            .test
+            .sweep_seeds(seed)
+            .unwrap_or(Seeds::List(vec![seed]));
+        let mut tests = Vec::new();
         let mut first = None;
-        for (key, node) in nodes {
-            let mut own = given.clone();
-            let builtin = key == "builtin";
-            if builtin && programs {
-                own.retain(|setting| !FOR_PROGRAMS.contains(&setting.key.as_str()));
-            }
-            let name = node.to_string_lossy().into_owned();
-            let real = registry::resolve(&name).is_ok_and(|entry| entry.process_only);
-            if builtin && !self.live && !self.test.tested.sim && !real {
-                own.push(keys.setting("sim", Vec::new()));
-            }
-            own.push(keys.setting(&key, vec![node]));
-            let made = keys.rung(&name, &merged(&task, &own), &command[0], |_| seeds.clone());
-            let (rung, plan) = made.map_err(Failure::Usage)?;
-            // A built-in node may bring an organisation of its own, which says whom messages
-            // are for.
+        for (name, options) in self.nodes() {
+            let (test, plan) = options.to_test(&name, seeds.clone(), program)?;
+            // A built-in node may define its own hierarchy, which changes the messages' audiences.
             let labels = plan.summary.labels;
             let (other, theirs) = first.get_or_insert_with(|| (name.clone(), labels.clone()));
             if *theirs != labels {
@@ -157,15 +108,64 @@ impl CompareArguments {
                     labels.as_deref().unwrap_or_default(),
                 )));
             }
-            suite.rungs.push(rung);
+            tests.push(test);
         }
-        match suite.rungs.is_empty() {
-            true => Err(Failure::Usage(format!(
+        if tests.is_empty() {
+            return Err(Failure::Usage(format!(
                 "nothing to compare: name built-in nodes with --builtin, programs with --bin, as many as you like, or --all\n\
                  (built-in nodes for broadcast: {})",
                 lists::nodes_for("broadcast")
-            ))),
-            false => Ok(suite),
+            )));
         }
+        Ok(Suite::new("compare", tests, flags))
+    }
+
+    /// Returns the name and the options of each node.
+    fn nodes(&self) -> Vec<(String, TestOptions)> {
+        let mut shared = self
+            .test
+            .options
+            .or(&SuiteFile::shipped(SCOREBOARD).defaults);
+        let programs = shared.bin.take().unwrap_or_default();
+        let strategies = registry::entries()
+            .filter(|entry| self.all && entry.family.is_some())
+            .map(|entry| Setting::parse(entry.name).expect("the registry lists valid names"));
+        let builtins = strategies.chain(shared.builtin.take().unwrap_or_default());
+
+        let mut nodes = Vec::new();
+        for builtin in builtins {
+            let name = builtin.text().to_string_lossy().into_owned();
+            let mut options = TestOptions {
+                builtin: Some(vec![builtin]),
+                ..shared.clone()
+            };
+            // In a mixed comparison, the options for programs apply only to the programs.
+            if !programs.is_empty() {
+                options = TestOptions {
+                    env: None,
+                    cwd: None,
+                    home: None,
+                    wrap: None,
+                    args: None,
+                    ..options
+                };
+            }
+            let needs_processes = registry::resolve(&name).is_ok_and(|entry| entry.process_only);
+            if !self.live && !needs_processes {
+                options.sim = Some(true);
+            }
+            nodes.push((name, options));
+        }
+        for program in programs {
+            let name = program.text().to_string_lossy().into_owned();
+            nodes.push((
+                name,
+                TestOptions {
+                    bin: Some(vec![program]),
+                    ..shared.clone()
+                },
+            ));
+        }
+        nodes
     }
 }

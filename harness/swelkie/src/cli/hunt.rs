@@ -1,29 +1,31 @@
-//! `swelkie hunt`: looks for ways to make a program fail, and makes each of them small.
+//! `swelkie hunt`: searches for failures, and shrinks one run for each cause.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::Args;
+use serde_json::{Value, json};
 use swelkie_protocol::Seed;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::{percent, short_duration};
+use swelkie_report::ci;
 use swelkie_report::hunt::{HuntFinding, Overview};
-use swelkie_report::summary::{SummaryWriter, safe};
+use swelkie_report::summary::safe;
 
+use super::arguments::RunnerArguments;
 use super::progress::ProgressLine;
-use super::shrink::{Smallest, play};
-use super::signals::Signals;
-use super::suite::{OptionKeys, Setting, merged, without_default};
-use super::test::drawn_seed;
-use super::{Failure, arguments, cores, print, screen, values};
-use crate::hunt::{Hunt, hunt};
-use crate::options::Options;
+use super::runner::{Runner, Suite};
+use super::shrink::Smallest;
+use super::suite::{SuiteFile, hide_overridden_defaults};
+use super::test_options::{TestOptions, value};
+use super::{Failure, values};
+use crate::hunt::{Finding, Hunt, Hunter};
 use crate::run::RunError;
 use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker};
-use crate::suite::{self, Seeds, file};
+use crate::suite::{self, Case, End, Results, Rung, Seeds, Watcher};
 
 /// Shown under `swelkie hunt --help`.
 pub const EXAMPLES: &str = "\
@@ -31,120 +33,249 @@ Examples:
   swelkie hunt -w broadcast --bin ./my-node
   swelkie hunt -w lin-kv --bin ./my_node.py --budget 5m --nemesis partition
 
-It plays runs in virtual time with ever other seeds and faults, simple ones first. What the
-command line says holds for all of them.
+Runs a series of fault scenarios in virtual time, simple ones first, and repeats the series with
+new seeds until the budget is used up. The options of `swelkie test` apply to every scenario.
+--stress-count limits the number of seeds.
 
 Exit status: 0 if nothing was found, 1 if something was, 2 if no run could be judged,
 130 and 143 interrupted.";
 
-/// Everything after `swelkie hunt`.
+/// The built-in suite that defines the scenarios.
+const SCENARIOS: &str = "hunt";
+
+/// The arguments of `swelkie hunt`.
 #[derive(Args, Clone, Debug)]
-#[command(mut_args(|argument| without_default(argument, ladder())))]
+#[command(
+    mut_args(hide_overridden_defaults(SCENARIOS)),
+    mut_arg("quiet", |argument| argument.help("Show no progress")),
+    mut_arg("keep", |argument| argument.hide(true)),
+    mut_arg("no_store", |argument| argument.hide(true)),
+    mut_arg("shrink", |argument| argument.hide(true)),
+)]
 pub struct HuntArguments {
-    /// How long it may take; a bare number means seconds
+    /// The time limit for searching and shrinking; a bare number means seconds
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = values::positive_seconds)]
     budget: Duration,
-    /// How many simulations run at once [default: one per core]
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = values::count)]
-    jobs: Option<usize>,
-    /// Where the smallest runs are kept, and their schedules in a directory `hunt`
-    #[arg(long, value_name = "DIR", default_value = arguments::store())]
-    store: PathBuf,
-    /// No progress
-    #[arg(short, long)]
-    quiet: bool,
     #[command(flatten)]
-    tested: arguments::TargetFlags,
+    options: TestOptions,
     #[command(flatten)]
-    cluster: arguments::ClusterArguments,
-    #[command(flatten)]
-    operations: arguments::Operations,
-    #[command(flatten)]
-    network: arguments::NetworkArguments,
-    #[command(flatten)]
-    faults: arguments::Faults,
-    #[command(flatten)]
-    judging: arguments::VerdictFlags,
-    #[command(flatten)]
-    limits: arguments::LimitArguments,
+    runner: RunnerArguments,
 }
 
-/// Hunts; returns the exit status.
-#[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+/// Runs a hunt. Returns the exit status.
 pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8, Failure> {
-    let start = Instant::now();
-    let keys = OptionKeys::new(Path::new(""));
-    let (settings, rungs): (Vec<_>, Vec<_>) = rungs(&keys, command)?.into_iter().unzip();
-    let seed = arguments.faults.seed.unwrap_or_else(drawn_seed);
-    let signals = Signals::install()?;
-    let limits = ShrinkLimits {
-        jobs: arguments.jobs.unwrap_or_else(cores),
-        budget: arguments.budget,
-        stop: &|| signals.came().is_some(),
-    };
-    let line = ProgressLine::new(arguments.quiet);
-    let hunt = hunt(&rungs, seed, &limits, &|hunt, new| {
-        for finding in new {
-            let after = short_duration(finding.time);
-            line.say(&format!("{after}: {}", safe(&finding.reason)));
-        }
-        line.stands(|| headline(hunt));
-    });
-    line.clear();
-    let hunt = hunt?;
-    let mut directory = PathBuf::new();
-    if !hunt.findings.is_empty() {
-        directory = new_directory(&arguments.store, seed)?;
+    let (flags, program) = (&arguments.runner, &command[0]);
+    if arguments.options.no_store.is_some() || arguments.options.keep.is_some() {
+        return Err(Failure::Usage(
+            "--no-store and --keep do not apply to `swelkie hunt`, which stores only the smallest run of each cause".to_owned(),
+        ));
     }
+    let seed = flags.base_seed(value(&arguments.options.seed))?;
+    let (options, tests) = scenarios(&arguments.options, seed, program)?;
+    let suite = Suite::new("hunt", tests, flags);
+    if flags.dry_run {
+        return suite.dry_run();
+    }
+    let runner = Runner::new(&suite, flags)?;
+    let (hunt, cases) = search(&runner, arguments);
+
+    let store = &suite.tests[0].options.store;
+    let directory = match hunt.findings.is_empty() {
+        true => PathBuf::new(),
+        false => new_directory(store, seed)?,
+    };
     let mut causes = Vec::new();
     for (index, finding) in hunt.findings.iter().enumerate() {
-        let mut options = rungs[finding.rung].clone();
-        options.seed = Seed(finding.report.plan.seed);
-        let first = Failing {
-            setup: Setup::of(&options.plan().map_err(RunError::Usage)?),
-            report: finding.report.clone(),
+        let remaining = u32::try_from(hunt.findings.len() - index).unwrap_or(1);
+        let limits = ShrinkLimits {
+            jobs: flags.jobs(),
+            budget: arguments.budget.saturating_sub(runner.elapsed()) / remaining,
+            stop: &|| runner.signal().is_some(),
         };
-        let others = u32::try_from(hunt.findings.len() - index).unwrap_or(1);
-        let budget = arguments.budget.saturating_sub(start.elapsed()) / others;
-        let search = Shrinker::new(&finding.reason, ShrinkLimits { budget, ..limits });
-        let small = Smallest::find(first, &search, &ProgressLine::new(arguments.quiet));
+        let scenario = finding.run.scenario;
+        let smallest = shrink(finding, &suite.tests[scenario], limits, flags.quiet)?;
         let schedule = directory.join(format!("{}.toml", finding.reason.replace('/', "-")));
-        let again = small.command(
-            &keys,
-            &command[0],
-            settings[finding.rung].clone(),
-            &schedule,
-        )?;
+        let reduced = smallest.options(&options[scenario], &schedule)?;
         causes.push(HuntFinding {
             key: finding.reason.clone(),
             after: finding.time,
             runs: finding.runs,
-            sizes: [&small.first, &small.smallest].map(Failing::to_string),
-            report: play(&again, small.smallest.setup.options.seed)?,
+            sizes: [&smallest.first, &smallest.smallest].map(Failing::to_string),
+            report: super::test::plan(&reduced, program, smallest.seed())?.run(&mut ())?,
         });
     }
     let overview = Overview {
-        headline: headline(&hunt) + signals.came().map_or("", |_| " (interrupted)"),
+        headline: headline(&hunt) + runner.signal().map_or("", |_| " (interrupted)"),
         warnings: hunt.warnings.lines(),
         seen: seen(&hunt),
         seed,
         causes,
     };
-    let width = screen::width_of_stdout().unwrap_or(usize::MAX);
-    let mut page = SummaryWriter::new(screen::color_on_stdout()).of_width(width);
-    overview.tell(&mut page);
-    if !hunt.findings.is_empty() {
-        let file = directory.join("hunt.html");
-        fs::write(&file, overview.html(&arguments.store))?;
-        page.quote("page", &safe(&file.display().to_string()));
+    let html = (!hunt.findings.is_empty()).then(|| directory.join("hunt.html"));
+    if let Some(file) = &html {
+        fs::write(file, overview.html(store))?;
     }
-    print(&page.text())?;
-    // A hunt that was interrupted, or decided nothing, has not shown that there is nothing.
-    Ok(match (signals.exit_status(), &hunt.undecided) {
-        (Some(status), _) => status,
-        (_, Some((runs, _))) if *runs == hunt.runs => 2,
-        _ => u8::from(!hunt.findings.is_empty()),
-    })
+
+    let mut results = runner.results(&cases);
+    results.exit_status = exit_status(&hunt, results.exit_status);
+    runner.print(
+        || json(&results, &overview, html.as_deref()),
+        |page| {
+            suite::write_table(page, &results, Vec::new(), Vec::new());
+            page.gap();
+            overview.tell(page);
+            if let Some(file) = &html {
+                page.quote("page", &safe(&file.display().to_string()));
+            }
+        },
+    )?;
+    runner.finish_with(ci_cases(&results, overview));
+    cases
+        .iter()
+        .find_map(start_error)
+        .map_or(Ok(results.exit_status), Err)
+}
+
+/// Returns the options and the test of each scenario that applies to the node under test.
+fn scenarios(
+    given: &TestOptions,
+    first_seed: u64,
+    program: &OsStr,
+) -> Result<(Vec<TestOptions>, Vec<Rung>), Failure> {
+    let seeds = given.stress_seeds(first_seed).unwrap_or(Seeds::From {
+        first: first_seed,
+        count: None,
+        during: None,
+    });
+    let mut scenarios = Vec::new();
+    for (name, options) in SuiteFile::shipped(SCENARIOS).tests() {
+        let options = given.or(&options);
+        match options.to_test(name, seeds.clone(), program) {
+            Ok((test, _)) => scenarios.push((options, test)),
+            // The first scenario applies to every node, so its error is a usage error.
+            Err(error) if scenarios.is_empty() => return Err(error),
+            // Other scenarios may need a program rather than a built-in node.
+            Err(_) => {}
+        }
+    }
+    Ok(scenarios.into_iter().unzip())
+}
+
+/// Runs the scenarios until the search's part of the budget is used up.
+fn search(runner: &Runner, arguments: &HuntArguments) -> (Hunt, Vec<Case>) {
+    /// Prints the lines that `--log-stderr` and similar options ask for.
+    struct Log<'a>(&'a ProgressLine);
+
+    impl Watcher for Log<'_> {
+        fn line(&mut self, line: &str) {
+            self.0.print(line);
+        }
+    }
+
+    let progress = ProgressLine::new(arguments.runner.quiet);
+    let on_run = |hunt: &Hunt, new: &[Finding]| {
+        for finding in new {
+            let after = short_duration(finding.time);
+            progress.say(&format!("{after}: {}", safe(&finding.reason)));
+        }
+        progress.stands(|| headline(hunt));
+    };
+    let hunter = Hunter::new(arguments.budget, &on_run);
+    let cases = runner.run_with(&hunter, &mut Log(&progress));
+    progress.clear();
+    (hunter.finish(), cases)
+}
+
+/// Shrinks the first run of a finding.
+fn shrink(
+    finding: &Finding,
+    scenario: &Rung,
+    limits: ShrinkLimits,
+    quiet: bool,
+) -> Result<Smallest, Failure> {
+    let mut options = scenario.options.clone();
+    options.seed = Seed(finding.run.seed);
+    let first = Failing {
+        setup: Setup::of(&options.plan().map_err(RunError::Usage)?),
+        report: finding.report.clone(),
+    };
+    let shrinker = Shrinker::new(&finding.reason, limits);
+    Ok(Smallest::find(first, &shrinker, &ProgressLine::new(quiet)))
+}
+
+/// Converts the exit status of the runs into the exit status of the hunt.
+///
+/// Unlike a suite, a hunt tolerates undecided runs as long as at least one run has a verdict.
+fn exit_status(hunt: &Hunt, of_runs: u8) -> u8 {
+    let undecided = hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs);
+    match of_runs {
+        0..=2 if undecided == hunt.runs => 2,
+        0..=2 => u8::from(!hunt.findings.is_empty()),
+        interrupted_or_error => interrupted_or_error,
+    }
+}
+
+/// Returns the error of a run that could not be started.
+fn start_error(case: &Case) -> Option<Failure> {
+    match &case.end {
+        End::NotRun {
+            why,
+            exit_status: 254,
+        } => Some(Failure::Usage(why.clone())),
+        End::NotRun { why, .. } => Some(Failure::Ours(why.clone())),
+        _ => None,
+    }
+}
+
+/// Returns the JSON of a suite, with the findings instead of the individual runs.
+fn json(results: &Results, overview: &Overview, html: Option<&Path>) -> Value {
+    let findings = overview.causes.iter().map(|finding| {
+        json!({
+            "cause": finding.key,
+            "runs": finding.runs,
+            "first": finding.sizes[0],
+            "smallest": finding.sizes[1],
+            "command": finding.report.run.command,
+            "run": {
+                "found_after_s": finding.after.as_secs_f64(),
+                "directory": finding.report.run.directory,
+            },
+        })
+    });
+    let mut json = suite::summary_json(results);
+    json["seed"] = json!(overview.seed);
+    json["findings"] = findings.collect();
+    json["warnings"] = json!(overview.warnings);
+    json["run"]["page"] = json!(html);
+    json
+}
+
+/// Returns one case for the whole search, and one for the smallest run of each cause.
+///
+/// A case per run would add thousands of cases whose names change with the speed of the machine.
+fn ci_cases(results: &Results, overview: Overview) -> Vec<ci::Case> {
+    let options = &results.suite[0].options;
+    let search = ci::Case {
+        suite: results.name.to_owned(),
+        class: ci::class(&options.workload, &options.target.to_string()),
+        name: results.name.to_owned(),
+        outcome: ci::CaseOutcome::Aggregate {
+            status: match results.exit_status {
+                0 => ci::Status::Passed,
+                1 => ci::Status::Failed,
+                _ => ci::Status::Error,
+            },
+            headline: overview.headline,
+            warnings: overview.warnings,
+        },
+        duration: results.wall,
+        expected: ci::Expected::Valid,
+    };
+    let causes = overview.causes.into_iter().map(|finding| ci::Case {
+        name: finding.key,
+        ..ci::Case::judged(results.name, finding.report)
+    });
+    [search].into_iter().chain(causes).collect()
 }
 
 /// `store/hunt/7-1`: the commands that earlier hunts printed need their schedules.
@@ -153,36 +284,6 @@ fn new_directory(store: &Path, seed: u64) -> io::Result<PathBuf> {
     let free = names.find(|path| !path.exists()).expect("endless");
     fs::create_dir_all(&free)?;
     Ok(free)
-}
-
-/// The suite that is played.
-fn ladder() -> &'static str {
-    let (suite, _) = suite::shipped("hunt").expect("a suite of this name");
-    suite
-}
-
-/// The rungs that this program can be played on, each with its settings.
-fn rungs(keys: &OptionKeys, command: &[OsString]) -> Result<Vec<(Vec<Setting>, Options)>, Failure> {
-    let given = keys.given(command);
-    let (file, _) = file::parse("", ladder());
-    let mut mistakes = Vec::new();
-    let defaults = keys.read(&file.defaults.options, "", &mut mistakes);
-    let mut rungs = Vec::new();
-    for block in &file.rungs {
-        let own = keys.read(&block.options, "", &mut mistakes);
-        let own: Vec<Setting> = merged(&own, &given).into_iter().cloned().collect();
-        let settings = merged(&defaults, &own);
-        let made = keys.rung(block.called(), &settings, &command[0], |_| {
-            Seeds::List(vec![0])
-        });
-        match made {
-            Ok((rung, _)) => rungs.push((settings.into_iter().cloned().collect(), rung.options)),
-            // The first has nothing that not every program could have.
-            Err(wrong) if rungs.is_empty() => return Err(Failure::Usage(wrong)),
-            Err(_) => {}
-        }
-    }
-    Ok(rungs)
 }
 
 /// `3 causes of failure in 412 runs`

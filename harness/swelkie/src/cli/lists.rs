@@ -69,7 +69,7 @@ pub fn workload_names() -> String {
 
 /// The help of `--workload`.
 pub fn workload_help() -> String {
-    format!("What the nodes promise: {}", workload_names())
+    format!("The workload to run: {}", workload_names())
 }
 
 /// Every built-in node and what it does.

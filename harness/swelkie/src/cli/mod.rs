@@ -19,7 +19,7 @@ mod progress;
 mod replay;
 mod report;
 mod reporter;
-mod request;
+mod runner;
 mod runs;
 mod screen;
 mod serve;
@@ -29,6 +29,7 @@ mod signals;
 mod suite;
 mod sweep;
 mod test;
+mod test_options;
 #[cfg(test)]
 mod tests;
 mod values;

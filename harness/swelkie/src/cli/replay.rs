@@ -224,7 +224,7 @@ fn recorded_options(results: &StoredResults) -> Option<Options> {
     let words = shlex::split(&results.run.command)?;
     let cli = Cli::try_parse_from(words).ok()?;
     match cli.command {
-        super::Command::Test(test) => test.options(results.plan.seed, String::new()).ok(),
+        super::Command::Test(test) => test.options.resolve(results.plan.seed).ok(),
         _ => None,
     }
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use swelkie_report::ci::{self, Attached, Case, Fold, Host, Results, SUMMARY_LIMIT, Status};
 use swelkie_report::warnings::Warnings;
 
-use super::arguments::{CiOutput, CiRule};
+use super::arguments::{CiRule, RunnerArguments};
 use super::{Failure, print, screen};
 
 /// Collects cases and tells them.
@@ -28,15 +28,15 @@ impl Reporter {
     ///
     /// # Errors
     /// If that file cannot be written.
-    pub fn new(telling: &CiOutput, name: &str, to_stderr: bool) -> Result<Reporter, Failure> {
+    pub fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter, Failure> {
         let reporter = Reporter {
-            host: host(telling.ci),
-            junit: telling.junit.clone(),
+            host: host(arguments.ci),
+            junit: arguments.junit.clone(),
             results: Results {
                 name: name.to_owned(),
                 cases: Vec::new(),
             },
-            to_stderr,
+            to_stderr: arguments.json,
         };
         match reporter.write_junit() {
             Ok(()) => Ok(reporter),
@@ -81,9 +81,9 @@ impl Reporter {
     }
 
     /// All runs are over; their cases are told in this order.
-    pub fn finish_with(mut self, results: Results) {
+    pub fn finish_with(mut self, cases: Vec<Case>) {
         self.results.cases.clear();
-        results.cases.into_iter().for_each(|case| self.add(case));
+        cases.into_iter().for_each(|case| self.add(case));
         self.finish();
     }
 

@@ -1,24 +1,21 @@
 //! `swelkie shrink`: the smallest run that fails like this one, as a schedule and one command.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fmt;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
 use clap::{Args, Parser as _};
-use swelkie_engine::Rate;
 use swelkie_network::node_names;
-use swelkie_protocol::Seed;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::Report;
 
 use super::progress::ProgressLine;
 use super::runs::{self, RunChoice};
 use super::signals::Signals;
-use super::suite::{OptionKeys, Setting, again, merged};
+use super::test_options::{ParseError, Setting, TestOptions};
 use super::{Cli, Command, Failure, carry_out, cores, print, values};
 use crate::input::InputFile;
 use crate::run::RunError;
@@ -38,24 +35,6 @@ Exit status: 1 if it fails again, 254 if it does not, 130 and 143 interrupted.";
 
 /// The schedule of the smallest run, in the directory of the run that it comes from.
 const SCHEDULE: &str = "smallest.toml";
-
-/// Options that the smallest run has of its own, or has in its schedule.
-const REPLACED: [&str; 14] = [
-    "nodes-file",
-    "nodes",
-    "node-count",
-    "time-limit",
-    "rate",
-    "sim",
-    "faults",
-    "nemesis",
-    "nemesis-interval",
-    "latency",
-    "latency-dist",
-    "latency-sd",
-    "latency-alpha",
-    "client-latency",
-];
 
 /// Everything after `swelkie shrink`.
 #[derive(Args, Clone, Debug)]
@@ -91,12 +70,17 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
     })?;
     let command = words(&archive.report.run.command)
         .ok_or_else(|| Failure::Usage(format!("{place} does not say what was run")))?;
-    let keys = OptionKeys::new(Path::new(""));
-    let given = keys.given(&command);
-    let mut options = keys
-        .parse(&merged(&[], &given))
-        .map_err(|error| Failure::Usage(error.to_string()))?
-        .options(archive.report.plan.seed, String::new())?;
+    let Ok(Cli {
+        command: Command::Test(test),
+        ..
+    }) = Cli::try_parse_from(&command)
+    else {
+        return Err(Failure::Usage(format!(
+            "{place} does not record a valid `swelkie test` command"
+        )));
+    };
+    let given = test.options;
+    let mut options = given.resolve(archive.report.plan.seed)?;
     // What happened, whatever made it happen.
     options.faults = Some(InputFile::new(archive.directory.join("faults.toml")));
     options.nemesis.clear();
@@ -122,7 +106,7 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
     print(&format!("{smallest}\n\n"))?;
     let schedule = directory.unwrap_or(&archive.directory).join(SCHEDULE);
     // What is shown is what its own command gives.
-    let again = smallest.command(&keys, &command[0], given, &schedule)?;
+    let again = smallest.options(&given, &schedule)?.command(&command[0])(smallest.seed());
     if let Some(status) = signals.exit_status() {
         print(&format!("Interrupted. The smallest run so far: {again}\n"))?;
         return Ok(status);
@@ -164,57 +148,65 @@ impl Smallest {
         }
     }
 
-    /// The command that runs it. What it needs beside options is written to `schedule`.
-    pub fn command(
-        &self,
-        keys: &OptionKeys,
-        program: &OsStr,
-        mut given: Vec<Setting>,
-        schedule: &Path,
-    ) -> Result<String, Failure> {
+    /// Returns the seed of the smallest run.
+    pub fn seed(&self) -> u64 {
+        self.smallest.setup.options.seed.0
+    }
+
+    /// Returns the options of the smallest run, given the `original` options.
+    ///
+    /// If the run has faults or latency, they are written to the file `schedule`.
+    pub fn options(&self, original: &TestOptions, schedule: &Path) -> Result<TestOptions, Failure> {
         let setup = &self.smallest.setup;
         if setup.needs_schedule() {
             let reason = &self.reason;
             let header = format!("the smallest run that fails with {reason}, as far as was tried");
             fs::write(schedule, setup.schedule(&header))?;
         }
-        given.retain(|setting| !REPLACED.contains(&setting.key.as_str()));
-        let own = settings(keys, &self.smallest, schedule);
-        Ok(again(program, &merged(&given, &own))(setup.options.seed.0))
+        reduced_options(setup, original, schedule).map_err(|error| Failure::Ours(error.to_string()))
     }
 }
 
-/// Plays what such a command says, and shows nothing.
-pub fn play(again: &str, seed: Seed) -> Result<Report, Failure> {
-    let command = words(again).unwrap_or_default();
-    let cli = Cli::try_parse_from(&command).map_err(|error| Failure::Ours(error.to_string()))?;
-    match cli.command {
-        Command::Test(test) => Ok(super::test::plan(&test, &command, seed.0)?.run(&mut ())?),
-        _ => unreachable!("it runs a test"),
-    }
-}
-
-/// What the smallest run has of its own, as options.
-fn settings(keys: &OptionKeys, smallest: &Failing, schedule: &Path) -> Vec<Setting> {
-    let options = &smallest.setup.options;
-    let count = options.nodes.len();
-    let nodes = match options.nodes == node_names(count) {
-        true => ("node-count", count.to_string()),
-        false => ("nodes", options.nodes.join(",")),
+/// Replaces the options that shrinking reduced or moved into the `schedule` file.
+fn reduced_options(
+    setup: &Setup,
+    original: &TestOptions,
+    schedule: &Path,
+) -> Result<TestOptions, ParseError> {
+    let reduced = &setup.options;
+    let mut options = TestOptions {
+        sim: Some(reduced.sim),
+        time_limit: Some(Setting::parse(exact_duration(reduced.time_limit))?),
+        rate: Some(Setting::parse(reduced.rate.to_string())?),
+        node_count: None,
+        nodes: None,
+        nodes_file: None,
+        faults: None,
+        nemesis: None,
+        nemesis_interval: None,
+        latency: None,
+        latency_dist: None,
+        latency_sd: None,
+        latency_alpha: None,
+        client_latency: None,
+        ..original.clone()
     };
-    let mut own = vec![nodes, ("time-limit", exact_duration(options.time_limit))];
-    if let Rate::PerSecond(rate) = options.rate {
-        own.push(("rate", rate.to_string()));
+    let count = reduced.nodes.len();
+    if reduced.nodes == node_names(count) {
+        options.node_count = Some(Setting::parse(count.to_string())?);
+    } else {
+        options.nodes = Some(
+            reduced
+                .nodes
+                .iter()
+                .map(Setting::parse)
+                .collect::<Result<_, _>>()?,
+        );
     }
-    if smallest.setup.needs_schedule() {
-        own.push(("faults", schedule.display().to_string()));
+    if setup.needs_schedule() {
+        options.faults = Some(Setting::parse(schedule)?);
     }
-    let setting = |(key, value): (&str, String)| keys.setting(key, vec![value.into()]);
-    let mut own: Vec<Setting> = own.into_iter().map(setting).collect();
-    if options.sim {
-        own.push(keys.setting("sim", Vec::new()));
-    }
-    own
+    Ok(options)
 }
 
 /// The words of a command line.

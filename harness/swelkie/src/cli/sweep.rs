@@ -1,81 +1,33 @@
-//! `swelkie test` with `--test-count`, `--stress-count` or `--stress-duration`: many runs,
-//! and what they say together. The first of these ends at the first run that is not valid.
+//! Sweeps: `swelkie test` with `--test-count`, `--stress-count`, `--stress-duration` or `--shard`.
 
-use std::ffi::OsString;
-use std::path::Path;
+use std::ffi::OsStr;
 
-use crate::options::Keep;
+use super::arguments::TestArguments;
+use super::progress::SuiteProgress;
+use super::runner::{Runner, Suite};
+use super::{Failure, screen};
 use crate::suite::{self, Seeds};
 
-use super::Failure;
-use super::arguments::{KeepRule, Sweeping, TestArguments};
-use super::progress::SuiteProgress;
-use super::suite::{OptionKeys, PlayOptions, Suite, merged};
-
-impl TestArguments {
-    /// The seeds of all runs, if there are to be several.
-    pub fn seeds(&self, first: u64) -> Option<Seeds> {
-        let count = self.output.test_count as u64;
-        let series = (count > 1).then_some(Seeds::From {
-            first,
-            count: Some(count),
-            during: None,
-        });
-        series.or_else(|| self.sweeping.seeds(first))
+/// Runs one test with many seeds. Returns the exit status.
+pub fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8, Failure> {
+    let name = arguments.options.workload_name();
+    let (test, plan) = arguments.options.to_test(&name, seeds, program)?;
+    let suite = Suite::new(name, vec![test], &arguments.runner);
+    if arguments.runner.dry_run {
+        return suite.dry_run();
     }
-}
-
-impl Sweeping {
-    /// Whether a sweep is asked for.
-    pub fn stresses(&self) -> bool {
-        self.stress_count.is_some() || self.stress_duration.is_some()
-    }
-
-    /// The seeds of the sweep that is asked for, if one is.
-    pub fn seeds(&self, first: u64) -> Option<Seeds> {
-        self.stresses().then_some(Seeds::From {
-            first,
-            count: self.stress_count.map(|count| count as u64),
-            during: self.stress_duration,
-        })
-    }
-}
-
-impl From<KeepRule> for Keep {
-    fn from(rule: KeepRule) -> Keep {
-        match rule {
-            KeepRule::Failed => Keep::Failed,
-            KeepRule::All => Keep::All,
-            KeepRule::None => Keep::None,
-        }
-    }
-}
-
-/// Runs a sweep. Returns the exit status.
-pub fn run(arguments: &TestArguments, seeds: Seeds, command: &[OsString]) -> Result<u8, Failure> {
-    let keys = OptionKeys::new(Path::new(""));
-    let given = keys.given(command);
-    let name = arguments.tested.workload.as_deref().unwrap_or("swelkie");
-    let (rung, plan) = keys
-        .rung(name, &merged(&[], &given), &command[0], |_| seeds)
-        .map_err(Failure::Usage)?;
-    let progress = SuiteProgress::sweep(&plan.summary, &rung, arguments.output.quiet);
-    let suite = Suite {
-        name: name.to_owned(),
-        rungs: vec![rung],
-        budget: None,
+    let quiet = arguments.runner.quiet;
+    let progress = match arguments.runner.shard {
+        Some(_) => SuiteProgress::suite(&suite.name, &suite.tests, quiet),
+        None => SuiteProgress::sweep(&plan.summary, &suite.tests[0], quiet),
     };
-    let options = PlayOptions {
-        telling: &arguments.telling,
-        sweeping: &arguments.sweeping,
-        skipped: false,
-        fail_fast: arguments.output.test_count > 1,
-        reports: false,
-        json: arguments.output.json,
-        quiet: arguments.output.quiet,
-    };
-    suite.play(&options, progress, |played, color| match options.json {
-        true => suite.json(played),
-        false => suite::sweep(&suite.rungs[0], &played.cases, played.wall, color),
-    })
+    let mut runner = Runner::new(&suite, &arguments.runner)?;
+    runner.fail_fast = arguments.test_count > 1;
+    runner.report_skipped = false;
+    let cases = runner.run(progress);
+    let results = runner.results(&cases);
+    runner.print_results(&results, |page, results| {
+        suite::write_sweep(page, results, screen::color_on_stdout());
+    })?;
+    runner.finish(&results)
 }

@@ -1,6 +1,6 @@
 //! `swelkie test`: plan, run, summarise.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use super::arguments::TestArguments;
 use super::progress::Screen;
 use super::reporter::Reporter;
 use super::signals::Signals;
-use super::suite::{OptionKeys, merged, reproduce};
+use super::test_options::{TestOptions, value};
 use super::{Failure, print, screen, shrink, sweep};
 
 /// Shown under `swelkie test --help`.
@@ -28,43 +28,44 @@ Exit status: 0 valid, 1 invalid, 2 unknown, 254 wrong usage, 255 Swelkie failed,
 
 /// Runs once, or as often as was asked for. Returns the exit status.
 pub fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8, Failure> {
-    let seed = arguments.faults.seed.unwrap_or_else(drawn_seed);
+    let seed = arguments.runner.base_seed(value(&arguments.options.seed))?;
     arguments
         .carried
         .ignored
         .iter()
         .for_each(|told| screen::warn(told));
-    if arguments.output.dry_run {
-        let plan = plan(arguments, command, seed)?;
-        print(&super::plan::plan(&plan))?;
-        return Ok(0);
-    }
-    let status = match arguments.seeds(seed) {
-        Some(seeds) => sweep::run(arguments, seeds, command)?,
-        None => once(arguments, command, seed)?,
+    let program = &command[0];
+    let status = match arguments.sweep_seeds(seed) {
+        Some(seeds) => sweep::run(arguments, seeds, program)?,
+        None if arguments.runner.dry_run => {
+            let plan = plan(&arguments.options, program, seed)?;
+            print(&super::plan::plan(&plan))?;
+            0
+        }
+        None => once(arguments, program, seed)?,
     };
-    if !arguments.output.json && is_maelstrom(command) {
+    if !arguments.runner.json && !arguments.runner.dry_run && is_maelstrom(command) {
         print(closing(status))?;
     }
     Ok(status)
 }
 
-fn once(arguments: &TestArguments, command: &[OsString], seed: u64) -> Result<u8, Failure> {
-    let workload = arguments.tested.workload.as_deref().unwrap_or("swelkie");
-    let mut reporter = Reporter::new(&arguments.telling, workload, arguments.output.json)?;
+fn once(arguments: &TestArguments, program: &OsStr, seed: u64) -> Result<u8, Failure> {
+    let workload = &arguments.options.workload_name();
+    let mut reporter = Reporter::new(&arguments.runner, workload)?;
     let mut directory = None;
-    let judged = plan(arguments, command, seed).and_then(|plan| watch(plan, arguments));
+    let judged = plan(&arguments.options, program, seed).and_then(|plan| watch(plan, arguments));
     let status = match judged {
         Ok(report) => {
             let status = report.exit_status;
-            directory = (report.run.directory.clone()).filter(|_| arguments.sweeping.shrink);
+            directory = (report.run.directory.clone()).filter(|_| arguments.runner.shrink);
             let case = Case::judged(workload, report);
             let shown = show(&case, arguments, &reporter);
             reporter.add(case);
             shown.map(|()| status)
         }
         Err(failure) => {
-            let class = ci::class(workload, &arguments.tested.name());
+            let class = ci::class(workload, &arguments.options.target_name());
             reporter.add(Case::not_run(workload, class, seed, failure.to_string()));
             Err(failure)
         }
@@ -93,17 +94,16 @@ fn closing(status: u8) -> &'static str {
 }
 
 /// Plans a single run of `swelkie test`.
-pub fn plan(arguments: &TestArguments, command: &[OsString], seed: u64) -> Result<Plan, Failure> {
-    let given = OptionKeys::new(Path::new("")).given(command);
-    let mut options = arguments.options(seed, String::new())?;
-    options.command = reproduce(&command[0], &merged(&[], &given), &options)(seed);
+pub fn plan(test: &TestOptions, program: &OsStr, seed: u64) -> Result<Plan, Failure> {
+    let mut options = test.resolve(seed)?;
+    options.command = test.command_with_stored_inputs(program, &options)(seed);
     options
         .plan()
         .map_err(|error| Failure::Usage(error.to_string()))
 }
 
 fn watch(plan: Plan, arguments: &TestArguments) -> Result<Report, Failure> {
-    let mut screen = Screen::new(&plan, arguments.output.quiet, Signals::install()?);
+    let mut screen = Screen::new(&plan, arguments.runner.quiet, Signals::install()?);
     let result = plan.run(&mut screen);
     screen.clear();
     Ok(result?)
@@ -116,11 +116,11 @@ fn show(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> Result<(
     let color = screen::color_on_stdout();
     let width = screen::width_of_stdout().unwrap_or(usize::MAX);
     let valid = report.exit_status == 0;
-    if arguments.output.json {
+    if arguments.runner.json {
         let json = serde_json::to_string_pretty(report)
             .map_err(|error| Failure::Ours(error.to_string()))?;
         print(&format!("{}\n", ci::inert_json(&json)))?;
-    } else if valid && arguments.output.quiet {
+    } else if valid && arguments.runner.quiet {
         screen::warn_all(&Warnings::of(report).lines());
     } else {
         print(&reporter.folded(case, &on_screen(report, color, width, false)))?;

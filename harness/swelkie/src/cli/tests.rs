@@ -2,16 +2,19 @@
 //! in `tests/command_line.rs`.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::{Args as _, CommandFactory as _, Parser as _};
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
+use swelkie_protocol::diagnostic::Source;
 use swelkie_protocol::{Priority, Sensitivity};
 use swelkie_workloads::topology;
 
+use super::suite::{SuiteFile, schema};
+use super::test_options::TestOptions;
 use super::{Cli, Command};
 use crate::options::{Concurrency, Options, Target, TopologyChoice};
 
@@ -26,7 +29,8 @@ fn options(line: &str) -> Result<Options, String> {
     let cli = Cli::try_parse_from(line).map_err(|error| error.to_string())?;
     match cli.command {
         Command::Test(test) => test
-            .options(7, String::new())
+            .options
+            .resolve(7)
             .map_err(|failure| failure.to_string()),
         other => panic!("not a test: {other:?}"),
     }
@@ -54,9 +58,11 @@ fn complaint(line: &str) -> String {
 
 /// The command that repeats a run with seed 7.
 fn again(line: &str) -> String {
-    let keys = super::suite::OptionKeys::new(Path::new(""));
-    let given = keys.given(&words(&format!("swelkie {line}")));
-    super::suite::again("swelkie".as_ref(), &super::suite::merged(&[], &given))(7)
+    let cli = Cli::try_parse_from(words(&format!("swelkie {line}"))).expect(line);
+    let Command::Test(test) = cli.command else {
+        panic!("not a test: {line}");
+    };
+    test.options.command("swelkie".as_ref())(7)
 }
 
 #[test]
@@ -480,34 +486,167 @@ fn mistyped_names_get_the_nearest_and_the_list() {
     }
 }
 
+fn help(flag: &str) -> String {
+    let error = Cli::try_parse_from(["swelkie", "test", flag]).expect_err("help stops parsing");
+    error.to_string()
+}
+
 #[test]
-fn help_is_grouped_and_fits_on_a_page() {
-    let error = Cli::try_parse_from(["swelkie", "test", "--help"])
-        .expect_err("help is none of the options");
-    let help = error.to_string();
-    let headings = [
-        "What is tested:",
-        "Nodes:",
-        "Operations:",
-        "Network:",
-        "Faults:",
-        "Verdict:",
-        "Output:",
-        "Sweeps:",
-        "Limits:",
-    ];
-    let places: Vec<usize> = headings
-        .iter()
-        .map(|heading| help.find(heading).expect(heading))
+fn short_help_has_common_options_and_all_fault_kinds() {
+    let help = help("-h");
+    let is_option = |line: &&str| line.starts_with("      --") || line.starts_with("  -");
+    assert!(help.lines().filter(is_option).count() <= 25, "{help}");
+    assert!(help.lines().count() <= 70, "{help}");
+    let words: Vec<&str> = help.split([' ', '\n', ',', ']']).collect();
+    for (kind, _) in super::lists::fault_words() {
+        assert!(words.contains(&kind), "{kind} is missing from\n{help}");
+    }
+}
+
+#[test]
+fn long_help_has_every_option_in_groups() {
+    let help = help("--help");
+    let headings: Vec<&str> = help
+        .lines()
+        .filter(|line| !line.starts_with(' '))
+        .filter_map(|line| line.strip_suffix(':'))
         .collect();
-    assert!(places.is_sorted(), "{help}");
-    assert!(
-        help.lines().count() < 140,
-        "{} lines\n{help}",
-        help.lines().count()
+    assert_eq!(
+        headings,
+        [
+            "Options",
+            "What is tested",
+            "Nodes",
+            "Operations",
+            "Network",
+            "Faults",
+            "Verdict",
+            "Output",
+            "Sweeps",
+            "Limits",
+            "Examples"
+        ]
     );
-    assert!(
-        help.contains("Exit status: 0 valid, 1 invalid, 2 unknown"),
-        "{help}"
+    let definition = TestOptions::augment_args(clap::Command::new("test"));
+    let visible = definition
+        .get_arguments()
+        .filter(|option| !option.is_hide_set());
+    for long in visible.filter_map(clap::Arg::get_long) {
+        assert!(help.contains(&format!(" --{long}")), "{long} is missing");
+    }
+}
+
+#[test]
+fn documented_defaults_match_the_library() {
+    let defaults = format!("{:?}", accepted(""));
+    let definition = TestOptions::augment_args(clap::Command::new("test"));
+    let mut checked = 0;
+    for option in definition.get_arguments() {
+        let help = option
+            .get_help()
+            .expect("every option has help")
+            .to_string();
+        let default = help
+            .split_once("[default: ")
+            .and_then(|(_, rest)| rest.strip_suffix(']'));
+        // A default with spaces is a description, and the tail index applies only to `pareto`.
+        if let Some(default) = default.filter(|default| !default.contains(' '))
+            && option.get_id() != "latency_alpha"
+        {
+            let line = format!("--{} {default}", option.get_long().unwrap());
+            assert_eq!(format!("{:?}", accepted(&line)), defaults, "{line}");
+            checked += 1;
+        }
+    }
+    assert_eq!(checked, 21);
+}
+
+/// A test that uses every form of value, and the equivalent command line.
+const EVERY_FORM: [&str; 2] = [
+    r#"
+    [defaults]
+    builtin = "flood"
+    node-count = 9
+    strict = true
+    nemesis = "kill"
+    sensitivities = "team"
+    [[rung]]
+    name = "a"
+    workload = "broadcast"
+    bin = { a = "./old", b = "./new" }
+    args = ["-x", 3]
+    nodes = "a,b"
+    env = { A = "b c" }
+    wrap = "strace -f"
+    strict = false
+    home = true
+    rate = 0.5
+    time-limit = 20
+    nemesis = ["partition", "pause"]
+    sensitivities = []
+    assert = "ops.ok > 1"
+    duplicates = "allow"
+    keep = "none"
+    "#,
+    "-w broadcast --bin a=./old --bin b=./new --nodes a,b --env 'A=b c' --home --wrap 'strace -f' \
+     --time-limit 20 --rate 0.5 --nemesis partition,pause --assert 'ops.ok > 1' --duplicates allow \
+     --seed 7 -- -x 3",
+];
+
+#[test]
+fn suite_keys_match_flags() {
+    let [text, line] = EVERY_FORM;
+    let file = SuiteFile::parse(&Source::new("ci.toml", text)).unwrap();
+    let (_, test) = file.tests().next().unwrap();
+    assert_eq!(
+        test.command("swelkie".as_ref())(7),
+        format!("swelkie test {line}")
     );
+    assert_eq!(
+        format!("{:?}", test.resolve(7).unwrap()),
+        format!("{:?}", options(&format!("--keep none {line}")).unwrap())
+    );
+}
+
+#[test]
+fn schema_agrees_with_the_parser() {
+    let validator = jsonschema::validator_for(&schema()).expect("the schema is valid");
+    let check = |text: &str, is_valid: bool| {
+        let source = Source::new("ci.toml", text);
+        assert_eq!(SuiteFile::parse(&source).is_ok(), is_valid, "{text}");
+        let errors: Vec<String> = validator
+            .iter_errors(&source.parse_toml().unwrap())
+            .map(|error| error.to_string())
+            .collect();
+        assert_eq!(errors.is_empty(), is_valid, "{text}\n{errors:?}");
+    };
+    check(EVERY_FORM[0], true);
+    check(include_str!("../../tests/suites/builtin.toml"), true);
+    for (_, text) in crate::suite::SHIPPED {
+        check(text, true);
+    }
+    for text in [
+        "",
+        "rung = []",
+        "[[rung]]",
+        "[defaults]\nname = 'a'\n[[rung]]\nname = 'a'",
+    ] {
+        check(text, false);
+    }
+    for key in [
+        "json = true",
+        "test-count = 3",
+        "log-stderr = true",
+        "nodes-file = 'nodes'",
+        "sim = 'yes'",
+        "builtin = ['flood', 'hub']",
+        "nemesis = { kind = 'kill' }",
+        "keep = 'some'",
+        "repeat = 0",
+        "seeds = []",
+        "seeds = [1, 1]",
+        "expect = { knd = 'lost' }",
+    ] {
+        check(&format!("[[rung]]\nname = 'a'\n{key}"), false);
+    }
 }

@@ -7,22 +7,10 @@ use swelkie_report::ci;
 
 use super::{Case, End, Rung};
 
-/// All cases of a suite of this name. Those without a report (see
-/// [`SuiteLimits::reports`](super::SuiteLimits)) are left out.
+/// Converts a run for CI reports. Returns `None` if the run's report was not kept (see
+/// [`SuiteLimits::reports`](super::SuiteLimits::reports)).
 #[must_use]
-pub fn results(name: &str, rungs: &[Rung], cases: &[Case]) -> ci::Results {
-    let cases = cases
-        .iter()
-        .filter_map(|case| result(&rungs[case.rung], case));
-    ci::Results {
-        name: name.to_owned(),
-        cases: cases.collect(),
-    }
-}
-
-/// A case as a CI system is told of it.
-#[must_use]
-pub fn result(rung: &Rung, case: &Case) -> Option<ci::Case> {
+pub fn ci_case(rung: &Rung, case: &Case) -> Option<ci::Case> {
     let outcome = match &case.end {
         End::Judged(judged) => {
             let mut told = ci::Case::judged(&rung.name, judged.report.clone()?);

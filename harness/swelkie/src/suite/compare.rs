@@ -1,9 +1,7 @@
-//! Several nodes on one task, side by side: each is a rung, and the rungs differ in nothing
-//! else. One table, also as CSV and JSON. Of several runs it has the median, the least and
-//! the most.
+//! Ranks several nodes that ran the same workload, one test per node.
 //!
-//! Where every strategy is compared, the table is to choose by: what each is good for, and what it
-//! survives, the sturdiest first.
+//! Each metric is reported as the median, minimum and maximum over a node's runs. A survey of all
+//! strategies also shows what each strategy is good for and which faults it tolerates.
 
 use std::cmp::Ordering;
 use std::io;
@@ -12,10 +10,10 @@ use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
 use swelkie_nodes::registry::{self, Promises};
 use swelkie_protocol::text::three_digits;
-use swelkie_report::summary::style::SummaryWriter;
+use swelkie_report::summary::{self, SummaryWriter};
 
-use super::table::{RungRow, failures, warnings};
-use super::{Case, Rung};
+use super::table::write_failures;
+use super::{Case, Column, Counts, Results, Rung, TestResults, write_table};
 use crate::options::Target;
 
 /// What nodes are compared by, less being better: its name, the head of its column, and the
@@ -34,107 +32,100 @@ pub fn keys() -> [&'static str; 5] {
     FIGURES.map(|figure| figure.0)
 }
 
-/// Nodes in order: valid ones first, the best first.
+/// The results of a comparison, with valid nodes first and the best node at the top.
 pub struct Ranking<'a> {
-    nodes: Vec<Compared<'a>>,
-    /// Whether the table is to choose by.
-    to_choose: bool,
-}
-
-struct Compared<'a> {
-    row: RungRow<'a>,
-    validity: Validity,
-    /// What it promises, if it is built in.
-    promises: Option<Promises>,
-    /// The median, the least and the most, in the order of [`FIGURES`].
-    figures: [Option<[f64; 3]>; 5],
+    /// The results in ranking order.
+    pub results: Results<'a>,
+    /// Whether all strategies are compared.
+    survey: bool,
 }
 
 impl<'a> Ranking<'a> {
-    /// Of rungs that were played with [`reports`](super::SuiteLimits), sorted by one of the [`keys`];
-    /// `to_choose`: by what they survive before that.
+    /// Sorts `results` by one of the [`keys`]. The runs must have kept their
+    /// [`reports`](super::SuiteLimits::reports).
+    ///
+    /// A `survey` sorts by fault tolerance first, and its exit status ignores invalid runs of
+    /// probabilistic strategies, which do not guarantee delivery.
     #[must_use]
-    pub fn new(rungs: &'a [Rung], cases: &'a [Case], sort: &str, to_choose: bool) -> Ranking<'a> {
-        let by = keys().iter().position(|key| *key == sort).unwrap_or(0);
-        let rows = rungs.iter().enumerate();
-        let mut rows: Vec<Compared> = rows
-            .map(|(index, rung)| Compared::new(RungRow::of(index, rung, cases)))
-            .collect();
-        rows.sort_by(|a, b| a.order(b, by));
-        if to_choose {
-            rows.sort_by_key(Compared::frailty);
+    pub fn new(mut results: Results<'a>, sort: &str, survey: bool) -> Ranking<'a> {
+        let metric = keys().iter().position(|key| *key == sort).unwrap_or(0);
+        results.tests.sort_by(|a, b| rank(a, b, metric));
+        if survey {
+            results.tests.sort_by_key(|node| Tolerance::of(node.test));
         }
-        Ranking {
-            nodes: rows,
-            to_choose,
+        let mut ranking = Ranking { results, survey };
+        let all_passed = ranking.guaranteed().all(|node| node.counts().failed == 0);
+        if ranking.results.exit_status == 1 && all_passed {
+            let is_complete = Counts::of(ranking.results.cases()).skipped == 0;
+            ranking.results.exit_status = if is_complete { 0 } else { 2 };
         }
+        ranking
     }
 
-    /// Those whose failures count. That some strategies miss somebody now and then is no news to
-    /// whoever chooses among all: the table says it.
-    fn judged(&self) -> impl Iterator<Item = &Compared<'a>> {
-        let promising = |node: &&Compared| !self.to_choose || node.frailty() < Compared::CHANCE;
-        self.nodes.iter().filter(promising)
+    /// Returns the nodes whose failures count.
+    fn guaranteed(&self) -> impl Iterator<Item = &TestResults<'a>> {
+        let nodes = self.results.tests.iter();
+        nodes.filter(|node| !self.survey || Tolerance::of(node.test) != Tolerance::Probabilistic)
     }
 
-    /// Whether all kept what they promised.
-    #[must_use]
-    pub fn kept(&self) -> bool {
-        self.judged().all(|node| node.row.counts.failed == 0)
-    }
-
-    /// The first seed, the same for all nodes.
-    fn seed(&self) -> Option<u64> {
-        Some(self.nodes.first()?.row.rung.turn(0)?.0)
-    }
-
-    /// For people: the table, then what went wrong and the commands that repeat it.
-    #[must_use]
-    pub fn table(&self, mut page: SummaryWriter) -> String {
-        let heads = match self.to_choose {
-            true => ["node", "good for", "survives"],
-            false => ["node", "mode", "verdict"],
+    /// Writes the results table, the failures and the warnings.
+    pub fn write(&self, page: &mut SummaryWriter) {
+        let results = &self.results;
+        let labels = if self.survey {
+            vec![
+                Column::new("good for", results, |node| {
+                    registry::good_for(&node.test.name)
+                        .unwrap_or_default()
+                        .to_owned()
+                }),
+                Column::new("survives", results, |node| survives(node).to_owned()),
+            ]
+        } else {
+            vec![Column::new("mode", results, |node| {
+                mode(node.test).to_owned()
+            })]
         };
-        let heads = heads.into_iter();
-        let heads = heads.chain(FIGURES.map(|figure| figure.1));
-        let mut lines = vec![heads.map(str::to_owned).collect()];
-        let cells = |node: &Compared| node.cells(self.to_choose);
-        lines.extend(self.nodes.iter().map(cells));
-        page.table(3, &lines);
-        let seed = self.seed().map(|seed| format!("--seed {seed}; "));
-        page.line(&format!(
-            "({}msgs, bytes: between nodes, recovery included; ms: until the last read that missed an element)",
-            seed.unwrap_or_default()
-        ));
-        for compared in self.judged() {
-            failures(&mut page, &compared.row);
+        let metrics = FIGURES.iter().enumerate().map(|(metric, (_, title, _))| {
+            Column::new(title, results, |node| format_spread(measure(node, metric)))
+        });
+        write_table(page, results, labels, metrics.collect());
+        if !results.tests.is_empty() {
+            page.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed an element)");
         }
-        warnings(&mut page, self.nodes.iter().map(|node| &node.row));
-        page.text()
+        for node in self.guaranteed() {
+            write_failures(page, node);
+        }
+        summary::warnings(page, &results.warnings());
     }
 
-    /// For programs.
+    /// Returns the JSON of a suite, with the first seed and the ranking added.
     #[must_use]
     pub fn json(&self) -> Value {
-        let rows = self
-            .nodes
-            .iter()
-            .map(|row| row.fields().into_iter().collect());
-        json!({ "version": 1, "seed": self.seed(), "nodes": rows.collect::<Vec<Map<String, Value>>>() })
+        let mut json = super::json(&self.results);
+        json["seed"] = json!(
+            self.results
+                .suite
+                .first()
+                .and_then(|test| test.seeds.get(0))
+        );
+        let nodes = self.results.tests.iter();
+        json["nodes"] = nodes.map(|node| Map::from_iter(fields(node))).collect();
+        json
     }
 
-    /// For spreadsheets: the fields of the JSON.
+    /// Writes the ranking as CSV, with the aggregated warnings in the last column.
     ///
     /// # Errors
-    /// If `out` does not take it.
+    /// Fails if writing to `out` fails.
     pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
         let mut csv = csv::Writer::from_writer(out);
-        for (index, row) in self.nodes.iter().enumerate() {
-            let (names, values): (Vec<String>, Vec<Value>) = row.fields().into_iter().unzip();
+        for (index, node) in self.results.tests.iter().enumerate() {
+            let (names, values): (Vec<String>, Vec<Value>) = fields(node).into_iter().unzip();
             if index == 0 {
-                csv.write_record(names)?;
+                csv.write_record(names.iter().map(String::as_str).chain(["warnings"]))?;
             }
-            csv.write_record(values.iter().map(|value| match value {
+            let warnings = Value::from(super::warnings(node.cases));
+            csv.write_record(values.iter().chain([&warnings]).map(|value| match value {
                 Value::Null => String::new(),
                 Value::String(text) => text.clone(),
                 other => other.to_string(),
@@ -144,125 +135,122 @@ impl<'a> Ranking<'a> {
     }
 }
 
-impl<'a> Compared<'a> {
-    fn new(row: RungRow<'a>) -> Compared<'a> {
-        let judged = || row.cases.iter().filter_map(|case| case.judged());
-        let figures = FIGURES.map(|(_, _, name)| {
-            let workload = &row.rung.options.workload;
-            let named = |name: &str| match name.starts_with('.') {
-                true => format!("{workload}{name}"),
-                false => name.to_owned(),
-            };
-            let values = judged().filter_map(|judged| {
-                let figures = &judged.report.as_ref()?.figures;
-                let lost = figures.get(&named(".anomalies.lost"));
-                // An element that gets nowhere waits for nothing: that would flatter.
-                let flatters =
-                    name.contains("latency") && lost.is_some_and(|lost| lost.as_f64() > 0.0);
-                figures.get(&named(name)).filter(|_| !flatters)
-            });
-            spread(values.map(|figure| figure.as_f64()).collect())
-        });
-        let validity = judged().map(|judged| judged.validity).min();
-        let builtin = match &row.rung.options.target {
-            Target::Builtin(spec) => registry::resolve(spec).ok(),
-            Target::Binary(_) => None,
+/// The faults under which a node guarantees delivery, from the most tolerant to the least.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Tolerance {
+    /// The node is not built in.
+    Unknown,
+    LossAndKills,
+    Kills,
+    Loss,
+    FaultFree,
+    /// Delivery is not guaranteed even without faults.
+    Probabilistic,
+}
+
+impl Tolerance {
+    fn of(test: &Rung) -> Tolerance {
+        let Target::Builtin(spec) = &test.options.target else {
+            return Tolerance::Unknown;
         };
-        Compared {
-            promises: builtin.map(|entry| entry.promises),
-            validity: validity.unwrap_or(Validity::Unknown),
-            figures,
-            row,
+        match registry::resolve(spec).map(|entry| entry.promises) {
+            Err(_) => Tolerance::Unknown,
+            Ok(Promises {
+                everybody: false, ..
+            }) => Tolerance::Probabilistic,
+            Ok(Promises { kill, loss, .. }) => match (kill, loss) {
+                (true, true) => Tolerance::LossAndKills,
+                (true, false) => Tolerance::Kills,
+                (false, true) => Tolerance::Loss,
+                (false, false) => Tolerance::FaultFree,
+            },
         }
     }
+}
 
-    fn order(&self, other: &Compared, by: usize) -> Ordering {
-        let value = |row: &Compared, by: usize| row.figures[by].map_or(f64::INFINITY, |of| of[0]);
-        let figure = |by| value(self, by).total_cmp(&value(other, by));
-        let valid = |row: &Compared| row.validity == Validity::Valid;
-        valid(other)
-            .cmp(&valid(self))
-            .then_with(|| figure(by))
-            .then_with(|| figure(0))
-            .then_with(|| self.row.rung.name.cmp(&other.row.rung.name))
+fn survives(node: &TestResults) -> &'static str {
+    match Tolerance::of(node.test) {
+        Tolerance::Probabilistic => "misses some",
+        _ if validity(node) == Validity::Invalid => "INVALID",
+        Tolerance::Unknown => "?",
+        Tolerance::LossAndKills => "loss and kills",
+        Tolerance::Kills => "kills",
+        Tolerance::Loss => "loss",
+        Tolerance::FaultFree => "calm only",
     }
+}
 
-    fn mode(&self) -> &'static str {
-        match self.row.rung.options.sim {
-            true => "sim",
-            false => "live",
+/// Returns the worst verdict among a node's runs.
+fn validity(node: &TestResults) -> Validity {
+    let runs = node.cases.iter().filter_map(Case::judged);
+    runs.map(|run| run.validity)
+        .min()
+        .unwrap_or(Validity::Unknown)
+}
+
+fn mode(test: &Rung) -> &'static str {
+    if test.options.sim { "sim" } else { "live" }
+}
+
+/// Returns the median, minimum and maximum of the metric at index `metric` in [`FIGURES`].
+fn measure(node: &TestResults, metric: usize) -> Option<[f64; 3]> {
+    let qualify = |name: &str| match name.starts_with('.') {
+        true => format!("{}{name}", node.test.options.workload),
+        false => name.to_owned(),
+    };
+    let (name, lost) = (qualify(FIGURES[metric].2), qualify(".anomalies.lost"));
+    let values = node.cases.iter().filter_map(|case| {
+        let metrics = &case.judged()?.report.as_ref()?.figures;
+        // Lost values have no latency, so a run that loses values would look faster than it is.
+        let has_losses = metrics.get(&lost).is_some_and(|lost| lost.as_f64() > 0.0);
+        let is_misleading = has_losses && name.contains("latency");
+        metrics.get(&name).filter(|_| !is_misleading)
+    });
+    spread(values.map(|value| value.as_f64()).collect())
+}
+
+/// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
+fn rank(a: &TestResults, b: &TestResults, metric: usize) -> Ordering {
+    let median = |node, metric| measure(node, metric).map_or(f64::INFINITY, |[median, ..]| median);
+    let by_metric = |metric| median(a, metric).total_cmp(&median(b, metric));
+    let is_valid = |node| validity(node) == Validity::Valid;
+    is_valid(b)
+        .cmp(&is_valid(a))
+        .then_with(|| by_metric(metric))
+        .then_with(|| by_metric(0))
+        .then_with(|| a.test.name.cmp(&b.test.name))
+}
+
+fn format_spread(spread: Option<[f64; 3]>) -> String {
+    match spread {
+        None => "–".to_owned(),
+        Some([median, low, high]) if low < high => {
+            let [median, low, high] = [median, low, high].map(three_digits);
+            format!("{median} ({low}–{high})")
+        }
+        Some([median, ..]) => three_digits(median),
+    }
+}
+
+/// Returns the fields that describe a node in JSON and CSV.
+fn fields(node: &TestResults) -> Vec<(String, Value)> {
+    let counts = node.counts();
+    let plain = [
+        ("node", json!(node.test.name)),
+        ("mode", json!(mode(node.test))),
+        ("validity", json!(validity(node))),
+        ("runs", json!(counts.played())),
+        ("failed", json!(counts.failed)),
+    ];
+    let mut fields = plain.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    for (metric, key) in keys().iter().enumerate() {
+        let spread = measure(node, metric);
+        for (index, suffix) in ["", "_low", "_high"].into_iter().enumerate() {
+            let value = spread.map(|spread| spread[index]);
+            fields.push((format!("{key}{suffix}"), json!(value)));
         }
     }
-
-    /// The place of those that promise to reach everybody with a probability only.
-    const CHANCE: u8 = 4;
-
-    /// 0 for what survives everything, and for programs, of which nobody knows.
-    fn frailty(&self) -> u8 {
-        match self.promises {
-            Some(promises) if !promises.everybody => Compared::CHANCE,
-            Some(promises) => 2 * u8::from(!promises.kill) + u8::from(!promises.loss),
-            None => 0,
-        }
-    }
-
-    fn survives(&self) -> &'static str {
-        match (self.frailty(), self.promises) {
-            (Compared::CHANCE, _) => "misses some",
-            _ if self.validity == Validity::Invalid => "INVALID",
-            (_, None) => "?",
-            (0, _) => "loss and kills",
-            (1, _) => "kills",
-            (2, _) => "loss",
-            _ => "calm only",
-        }
-    }
-
-    fn cells(&self, to_choose: bool) -> Vec<String> {
-        let (failed, runs) = (self.row.counts.failed, self.row.counts.played());
-        let verdict = match self.validity {
-            Validity::Valid => "valid".to_owned(),
-            Validity::Invalid if runs > 1 => format!("INVALID {failed} of {runs}"),
-            Validity::Invalid => "INVALID".to_owned(),
-            Validity::Unknown => "unknown".to_owned(),
-        };
-        let mut cells = vec![self.row.name()];
-        match to_choose {
-            true => {
-                let good_for = registry::good_for(&self.row.rung.name).unwrap_or_default();
-                cells.extend([good_for.to_owned(), self.survives().to_owned()]);
-            }
-            false => cells.extend([self.mode().to_owned(), verdict]),
-        }
-        cells.extend(self.figures.map(|figure| match figure {
-            None => "–".to_owned(),
-            Some([median, low, high]) if low < high => {
-                let [median, low, high] = [median, low, high].map(three_digits);
-                format!("{median} ({low}–{high})")
-            }
-            Some([median, ..]) => three_digits(median),
-        }));
-        cells
-    }
-
-    fn fields(&self) -> Vec<(String, Value)> {
-        let plain = [
-            ("node", json!(self.row.rung.name)),
-            ("mode", json!(self.mode())),
-            ("validity", json!(self.validity)),
-            ("runs", json!(self.row.counts.played())),
-            ("failed", json!(self.row.counts.failed)),
-        ];
-        let mut fields = plain.map(|(name, value)| (name.to_owned(), value)).to_vec();
-        for (key, figure) in keys().iter().zip(self.figures) {
-            for (at, end) in ["", "_low", "_high"].into_iter().enumerate() {
-                fields.push((format!("{key}{end}"), json!(figure.map(|of| of[at]))));
-            }
-        }
-        let warnings = super::warnings(self.row.cases.iter().copied());
-        fields.push(("warnings".to_owned(), json!(warnings)));
-        fields
-    }
+    fields
 }
 
 /// The median, the least and the most; none of no values.

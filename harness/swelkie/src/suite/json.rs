@@ -1,62 +1,66 @@
-//! What came of a suite, for scripts.
+//! The JSON form of [`Results`], version 1.
+//!
+//! For given seeds in simulation, everything outside the objects named `run` is byte-identical for
+//! any number of jobs.
 
-use std::time::Duration;
-
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use swelkie_checkers::Figure;
+use swelkie_lab::interval::Confidence;
 
-use super::{Case, Counts, Rung, Sweep, evidence, exit_status, warnings, worst};
+use super::{Case, Counts, Results, TestResults, evidence, warnings, worst};
 
-/// A suite as JSON, version 1. Everything but the objects called `run` is the same to the
-/// byte for given seeds in simulation, for any number of jobs.
+/// Returns the results with every run and the warnings of each test.
 #[must_use]
-pub fn json(
-    name: &str,
-    rungs: &[Rung],
-    cases: &[Case],
-    signal: Option<i32>,
-    wall: Duration,
-) -> Value {
-    let told = rungs.iter().enumerate().map(|(index, told)| {
-        let of_rung = cases.iter().filter(|case| case.rung == index);
-        rung(told, rungs, &of_rung.collect::<Vec<&Case>>())
-    });
+pub fn json(results: &Results) -> Value {
+    let mut json = summary_json(results);
+    for (index, test) in results.tests.iter().enumerate() {
+        let entry = &mut json["rungs"][index];
+        entry["warnings"] = warnings(test.cases).into();
+        entry["cases"] = test.cases.iter().map(case).collect();
+    }
+    json
+}
+
+/// Returns the totals of the suite and of each test.
+#[must_use]
+pub fn summary_json(results: &Results) -> Value {
+    let tests = results.tests.iter().map(|test| test_summary(test, results));
     json!({
         "version": 1,
-        "suite": name,
-        "exit_status": exit_status(cases, signal),
-        "counts": Counts::of(cases),
-        "rungs": told.collect::<Vec<Value>>(),
-        "run": { "wall_s": wall.as_secs_f64(), "swelkie": env!("CARGO_PKG_VERSION") },
+        "suite": results.name,
+        "exit_status": results.exit_status,
+        "counts": Counts::of(results.cases()),
+        "rungs": tests.collect::<Value>(),
+        "run": { "wall_s": results.wall.as_secs_f64(), "swelkie": env!("CARGO_PKG_VERSION") },
     })
 }
 
-fn rung(rung: &Rung, rungs: &[Rung], cases: &[&Case]) -> Value {
-    let each = || cases.iter().copied();
-    let worst = worst(&rung.options, each()).into_iter();
-    let worst = worst.map(|(name, worst)| {
-        let value = json!({ "value": number(worst.figure), "seed": worst.seed });
-        (name, value)
-    });
-    let sweep = Sweep::of(each());
+fn test_summary(results: &TestResults, all: &Results) -> Value {
+    let TestResults { test, cases } = *results;
+    let worst = worst(&test.options, cases)
+        .into_iter()
+        .map(|(name, worst)| {
+            let value = json!({ "value": number(worst.figure), "seed": worst.seed });
+            (name, value)
+        });
+    let failure_rate = results.failure_rate();
+    let interval = failure_rate.interval(Confidence::P95);
     json!({
-        "name": rung.name,
-        "workload": rung.options.workload,
-        "target": rung.options.target.to_string(),
-        "mode": if rung.options.sim { "sim" } else { "live" },
-        "expected": rung.expect,
-        "needs": rung.needs.map(|needed| &rungs[needed].name),
-        "counts": Counts::of(each()),
+        "name": test.name,
+        "workload": test.options.workload,
+        "target": test.options.target.to_string(),
+        "mode": if test.options.sim { "sim" } else { "live" },
+        "expected": test.expect,
+        "needs": test.needs.map(|needed| &all.suite[needed].name),
+        "counts": results.counts(),
         "failure_share": {
-            "estimate": sweep.failed.estimate(),
-            "low": sweep.share.low,
-            "high": sweep.share.high,
+            "estimate": failure_rate.estimate(),
+            "low": interval.low,
+            "high": interval.high,
             "confidence": 0.95,
         },
-        "evidence": evidence(each()),
-        "warnings": warnings(each()),
-        "worst": worst.collect::<serde_json::Map<String, Value>>(),
-        "cases": each().map(case).collect::<Vec<Value>>(),
+        "evidence": evidence(cases),
+        "worst": worst.collect::<Map<String, Value>>(),
     })
 }
 
@@ -82,7 +86,7 @@ fn case(case: &Case) -> Value {
         told["evidence"] = json!(judged.kinds);
         let figures = judged.figures.iter();
         let figures = figures.map(|(name, &figure)| (name.clone(), number(figure)));
-        told["figures"] = figures.collect::<serde_json::Map<String, Value>>().into();
+        told["figures"] = figures.collect::<Map<String, Value>>().into();
         told["run"] = json!({ "wall_s": judged.wall_s, "directory": judged.directory });
     }
     told

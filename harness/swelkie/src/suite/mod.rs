@@ -1,35 +1,34 @@
-//! Suites and sweeps: many runs, and what they say together.
+//! The runner for suites, sweeps, comparisons and hunts.
 //!
-//! A suite is a list of named rungs: the same node under growing trouble. A rung is one
-//! set of options, played with several seeds, and what is expected of every run. A sweep
-//! (`swelkie test --stress-count`) is a suite of one rung.
+//! A suite is a list of named tests. A test ([`Rung`]) is one set of options, the seeds to run it
+//! with, and the expected verdict. A sweep is a suite of one test, a comparison has one test per
+//! node, and a hunt has one test per fault scenario.
 //!
 //! ```text
-//!   ci.toml ─► File ─┐                     ┌─► table, sweep   for people
-//!                    ├─► Rungs ─► play ─► Cases
-//!   flags ───────────┘                     ├─► json           for scripts
-//!                                          └─► ci             JUnit, annotations
+//!   suite file ─┐                                     ┌─► table   for people
+//!               ├─► tests ─► shard ─► play ─► Results ┼─► json    for scripts
+//!   flags ──────┘                                     └─► ci      JUnit, annotations
 //! ```
 //!
-//! [`play()`] runs simulations in parallel and real processes one run at a time. Every case
-//! ends as passed, failed or skipped with a reason, whatever happens: a budget that is
-//! used up, an easier rung that failed, Ctrl-C, a failure of ours. For given seeds the
-//! cases of simulations are the same for any number of jobs.
+//! [`play()`] runs simulations in parallel and real processes one run at a time. Every run is
+//! reported as passed, failed or skipped with a reason, even after a timeout, an interrupt or a
+//! panic. For given seeds, the results of simulations do not depend on the number of jobs.
 
 mod case;
 mod ci;
 mod clock;
 mod compare;
 mod evidence;
+mod executor;
 mod expect;
-pub mod file;
 mod json;
 mod play;
 mod queue;
+mod results;
 mod seeds;
+mod shard;
 mod shipped;
 mod status;
-mod sweep;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -42,17 +41,20 @@ use std::time::Duration;
 use crate::options::Options;
 
 pub use case::{Case, End, Judged};
-pub use ci::{result, results};
+pub use ci::ci_case;
 pub use compare::{Ranking, keys};
 pub use evidence::{EvidenceGroup, evidence, named_warnings, warnings};
+pub use executor::Executor;
 pub use expect::Expectation;
-pub use json::json;
-pub use play::{SuiteLimits, SuiteState, Watcher, play};
+pub use json::{json, summary_json};
+pub use play::{SuiteLimits, SuiteState, Watcher, play, play_with};
+pub use queue::RunOrder;
+pub use results::{Results, TestResults};
 pub use seeds::{Seeds, seed_list};
+pub use shard::{Stride, select_shard};
 pub use shipped::{SHIPPED, shipped};
 pub use status::{Counts, exit_status};
-pub use sweep::{Sweep, sweep};
-pub use table::{case_line, table};
+pub use table::{Column, case_line, write_suite, write_sweep, write_table};
 pub(crate) use worker::lock;
 pub use worst::{Worst, worst};
 
@@ -71,6 +73,8 @@ pub struct Rung {
     pub seeds: Seeds,
     /// How often with each.
     pub repeat: u32,
+    /// The runs that belong to this shard.
+    pub stride: Stride,
     /// What is expected of every run.
     pub expect: Expectation,
     /// The index of the rung that must have passed before, if it is played only then.
@@ -90,6 +94,7 @@ impl Rung {
             options,
             again: Box::new(move |_| command.clone()),
             repeat: 1,
+            stride: Stride::ALL,
             expect: Expectation::default(),
             needs: None,
             budget: None,
@@ -99,6 +104,7 @@ impl Rung {
     /// The seed and the repetition (from 1) of its nth run.
     #[must_use]
     pub fn turn(&self, index: u64) -> Option<(u64, u32)> {
+        let index = self.stride.nth(index)?;
         let repeat = u64::from(self.repeat.max(1));
         let seed = self.seeds.get(index / repeat)?;
         let repetition = u32::try_from(index % repeat).unwrap_or(u32::MAX);
@@ -109,7 +115,8 @@ impl Rung {
     #[must_use]
     pub fn len(&self) -> Option<u64> {
         let repeat = u64::from(self.repeat.max(1));
-        Some(self.seeds.count()?.saturating_mul(repeat))
+        let total = self.seeds.count()?.saturating_mul(repeat);
+        Some(self.stride.count(total))
     }
 
     /// Whether there is nothing to play.
@@ -126,6 +133,7 @@ impl fmt::Debug for Rung {
             .field("options", &self.options)
             .field("seeds", &self.seeds)
             .field("repeat", &self.repeat)
+            .field("stride", &self.stride)
             .field("expect", &self.expect)
             .field("needs", &self.needs)
             .field("budget", &self.budget)

@@ -22,6 +22,7 @@ use std::time::Duration;
 use swelkie_engine::Progress;
 
 use super::clock::Cancellation;
+use super::executor::{DefaultExecutor, Executor};
 use super::queue::{Job, RunQueue};
 use super::worker::{Worker, WorkerEvent};
 use super::{Case, End, Rung};
@@ -74,10 +75,21 @@ impl Watcher for () {}
 
 /// Plays all rungs. The cases come in the order of the rungs, and of the seeds in each.
 pub fn play(rungs: &[Rung], limits: &SuiteLimits, watcher: &mut dyn Watcher) -> Vec<Case> {
+    play_with(rungs, limits, &DefaultExecutor, watcher)
+}
+
+/// Like [`play`], but executes each run with `executor`.
+pub fn play_with(
+    rungs: &[Rung],
+    limits: &SuiteLimits,
+    executor: &dyn Executor,
+    watcher: &mut dyn Watcher,
+) -> Vec<Case> {
     let (clock, whole) = (Cancellation::start(limits), AtomicU64::new(0));
     let mut player = Player {
         rungs,
         limits,
+        executor,
         clock: &clock,
         whole: &whole,
         watcher,
@@ -95,6 +107,7 @@ pub fn play(rungs: &[Rung], limits: &SuiteLimits, watcher: &mut dyn Watcher) -> 
 struct Player<'a> {
     rungs: &'a [Rung],
     limits: &'a SuiteLimits<'a>,
+    executor: &'a dyn Executor,
     clock: &'a Cancellation<'a>,
     /// How many whole reports there are.
     whole: &'a AtomicU64,
@@ -174,10 +187,11 @@ impl Player<'_> {
         } else {
             1
         };
-        let queue = Mutex::new(RunQueue::new(self.rungs, wave));
+        let queue = Mutex::new(RunQueue::new(self.rungs, wave, self.executor.order()));
         let (sender, receiver) = mpsc::channel();
         let worker = Worker {
             rungs: self.rungs,
+            executor: self.executor,
             queue: &queue,
             clock: self.clock,
             whole: self.whole,

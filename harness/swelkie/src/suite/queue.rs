@@ -1,9 +1,19 @@
-//! Which run is next in a wave: rung after rung, seed after seed.
+//! The queue from which worker threads take the runs of a wave.
 
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use super::Rung;
 use super::clock::used_up;
+
+/// The order in which the runs of several tests are started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RunOrder {
+    /// All runs of one test, then all runs of the next test.
+    ByTest,
+    /// One run of each test in turn.
+    RoundRobin,
+}
 
 /// A run that is to be played now.
 #[derive(Clone, Copy, Debug)]
@@ -24,8 +34,9 @@ pub struct Job {
 pub struct RunQueue<'a> {
     rungs: &'a [Rung],
     wave: Vec<Queued>,
-    /// Which place of the wave is played.
-    at: usize,
+    /// The indices in `wave` of the tests that may have runs left. The first one is next.
+    pending: VecDeque<usize>,
+    run_order: RunOrder,
     order: u64,
     closed: bool,
 }
@@ -41,7 +52,7 @@ struct Queued {
 }
 
 impl<'a> RunQueue<'a> {
-    pub fn new(rungs: &'a [Rung], wave: &[usize]) -> RunQueue<'a> {
+    pub fn new(rungs: &'a [Rung], wave: &[usize], run_order: RunOrder) -> RunQueue<'a> {
         let place = |&rung: &usize| Queued {
             rung,
             begun: 0,
@@ -51,7 +62,8 @@ impl<'a> RunQueue<'a> {
         RunQueue {
             rungs,
             wave: wave.iter().map(place).collect(),
-            at: 0,
+            pending: (0..wave.len()).collect(),
+            run_order,
             order: 0,
             closed: false,
         }
@@ -66,8 +78,9 @@ impl<'a> RunQueue<'a> {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn next(&mut self) -> Option<Job> {
         while !self.closed
-            && let Some(place) = self.wave.get_mut(self.at)
+            && let Some(&index) = self.pending.front()
         {
+            let place = &mut self.wave[index];
             let rung = &self.rungs[place.rung];
             let since = *place.since.get_or_insert_with(Instant::now);
             let gone = since.elapsed();
@@ -77,9 +90,12 @@ impl<'a> RunQueue<'a> {
             // One run is played in any case, however short the time.
             let over = place.spent || enough && place.begun > 0;
             let Some((seed, repetition)) = next.filter(|_| !over) else {
-                self.at += 1;
+                self.pending.pop_front();
                 continue;
             };
+            if self.run_order == RunOrder::RoundRobin {
+                self.pending.rotate_left(1);
+            }
             place.begun += 1;
             self.order += 1;
             return Some(Job {

@@ -1,7 +1,5 @@
 //! What cases come to: counts and the exit status.
 
-use std::ops::AddAssign;
-
 use serde::Serialize;
 
 use super::{Case, End};
@@ -44,17 +42,10 @@ impl Counts {
     }
 }
 
-impl AddAssign for Counts {
-    fn add_assign(&mut self, other: Counts) {
-        self.passed += other.passed;
-        self.failed += other.failed;
-        self.skipped += other.skipped;
-    }
-}
-
 /// The exit status of all cases together: 128 + the signal that interrupted them; else
 /// the worst of 255 (we failed), 254 (could not be run), 1 (a promise was broken, or a
 /// broken node was not caught), 2 (unknown, or cases were left out), 0.
+/// Without any case nothing was tested, so the status is 2.
 pub fn exit_status<'c>(cases: impl IntoIterator<Item = &'c Case>, signal: Option<i32>) -> u8 {
     if let Some(signal) = signal {
         return u8::try_from(128 + signal).unwrap_or(255);
@@ -74,5 +65,5 @@ pub fn exit_status<'c>(cases: impl IntoIterator<Item = &'c Case>, signal: Option
         .into_iter()
         .map(of_case)
         .max_by_key(|&status| gravity(status))
-        .unwrap_or(0)
+        .unwrap_or(2)
 }

@@ -1,226 +1,259 @@
-//! The end of a suite for people: one line about each rung, then what failed and the
-//! command that repeats it.
+//! The results table of suites, sweeps, comparisons and hunts.
+//!
+//! The table has one row per test, with its seeds and run counts. Each command adds its own
+//! columns. The details of failed tests and the warnings follow the table.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use itertools::Itertools as _;
+use swelkie_lab::interval::Confidence;
 use swelkie_protocol::text::{counted, excerpt, grouped};
-use swelkie_protocol::units::short_duration;
+use swelkie_protocol::units::{percent, short_duration};
 use swelkie_report::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
 use swelkie_report::summary::{self, shown};
 
-use super::{Case, Counts, Rung, Worst, evidence, named_warnings, seed_list, worst};
+use super::{Case, Counts, Results, Rung, TestResults, evidence, seed_list, worst};
 
-/// As many figures have a column.
-const COLUMNS: usize = 4;
+/// The maximum number of metric columns in the table of a suite.
+const MAX_METRICS: usize = 4;
 
-/// The summary of a suite, with a newline at its end.
-#[must_use]
-pub fn table(
-    mut page: SummaryWriter,
-    name: &str,
-    rungs: &[Rung],
-    cases: &[Case],
-    wall: Duration,
-) -> String {
-    let rows: Vec<RungRow> = (rungs.iter().enumerate())
-        .map(|(index, rung)| RungRow::of(index, rung, cases))
-        .collect();
-    heading(&mut page, name, &rows, wall);
-    page.gap();
-    let figures = figures(&rows);
-    let mut lines = vec![titles(&figures, rungs)];
-    lines.extend(rows.iter().map(|row| row.cells(&figures)));
-    page.table(3, &lines);
-    if !figures.is_empty() {
-        page.line("(figures: the worst of each rung's runs)");
-    }
-    for row in &rows {
-        refused(&mut page, row);
-        failures(&mut page, row);
-    }
-    warnings(&mut page, &rows);
-    page.text()
+/// A column of the results table.
+pub struct Column {
+    title: String,
+    /// One cell per test.
+    cells: Vec<String>,
 }
 
-/// Lists the warnings of each test.
-pub(super) fn warnings<'a>(
-    page: &mut SummaryWriter,
-    rows: impl IntoIterator<Item = &'a RungRow<'a>>,
-) {
-    let of_row = |row: &RungRow| named_warnings(row.rung, row.cases.iter().copied());
-    summary::warnings(page, &Vec::from_iter(rows.into_iter().flat_map(of_row)));
-}
-
-/// What passes here and would not there is worth a line.
-fn refused(page: &mut SummaryWriter, row: &RungRow) {
-    let judged = row.cases.iter().filter_map(|case| case.judged());
-    let kinds: BTreeSet<&str> = (judged.flat_map(|one| &one.refused))
-        .map(String::as_str)
-        .collect();
-    if !kinds.is_empty() {
-        let kinds: Vec<&str> = kinds.into_iter().collect();
-        let kinds = kinds.join(", ");
-        page.line(&format!("Maelstrom would refuse {}: {kinds}", row.name()));
-    }
-}
-
-/// One rung.
-pub(super) struct RungRow<'a> {
-    pub rung: &'a Rung,
-    pub cases: Vec<&'a Case>,
-    pub counts: Counts,
-    worst: BTreeMap<String, Worst>,
-}
-
-impl<'a> RungRow<'a> {
-    pub fn of(index: usize, rung: &'a Rung, cases: &'a [Case]) -> RungRow<'a> {
-        let of_rung = cases.iter().filter(|case| case.rung == index);
-        let cases: Vec<&Case> = of_rung.collect();
-        RungRow {
-            counts: Counts::of(cases.iter().copied()),
-            worst: worst(&rung.options, cases.iter().copied()),
-            rung,
-            cases,
+impl Column {
+    /// Creates a column with one cell for each test in `results`.
+    pub fn new(title: &str, results: &Results, cell: impl Fn(&TestResults) -> String) -> Column {
+        Column {
+            title: title.to_owned(),
+            cells: results.tests.iter().map(cell).collect(),
         }
     }
+}
 
-    /// The rung's name, short enough for a column.
-    pub fn name(&self) -> String {
-        excerpt(self.rung.name.as_bytes(), 40)
+/// Writes the verdict line and the table. Empty columns are omitted.
+///
+/// The `labels` follow the name of the test, and the `metrics` follow the run counts.
+pub fn write_table(
+    page: &mut SummaryWriter,
+    results: &Results,
+    labels: Vec<Column>,
+    metrics: Vec<Column>,
+) {
+    write_verdict(page, results);
+    if results.tests.is_empty() {
+        return;
     }
-
-    fn passed(&self) -> bool {
-        self.counts.failed + self.counts.skipped == 0
-    }
-
-    fn cells(&self, figures: &[String]) -> Vec<String> {
-        let wall: f64 = self
-            .cases
-            .iter()
-            .filter_map(|case| Some(case.judged()?.wall_s))
-            .sum();
-        let blank = |count: u64| match count {
+    let count = |title, count: fn(Counts) -> u64| {
+        Column::new(title, results, |test| match count(test.counts()) {
             0 => String::new(),
             count => grouped(count),
-        };
-        let mut cells = vec![
-            self.name(),
-            self.rung.expect.to_string(),
-            excerpt(
-                seed_list(self.cases.iter().map(|case| case.seed)).as_bytes(),
-                24,
-            ),
-            blank(self.counts.passed),
-            blank(self.counts.failed),
-            blank(self.counts.skipped),
-        ];
-        cells.extend(figures.iter().map(|name| {
-            let worst = self.worst.get(name);
-            worst.map_or_else(String::new, |worst| shown(worst.figure))
-        }));
-        cells.push(match self.counts.played() > 0 {
-            true => short_duration(Duration::try_from_secs_f64(wall).unwrap_or_default()),
-            false => String::new(),
-        });
-        cells
-    }
-}
+        })
+    };
+    let has_content = |column: &Column| column.cells.iter().any(|cell| !cell.is_empty());
 
-/// The figures that get a column, those of the first rungs first.
-fn figures(rows: &[RungRow]) -> Vec<String> {
-    let mut names: Vec<String> = Vec::new();
-    for name in rows.iter().flat_map(|row| row.worst.keys()) {
-        if !names.contains(name) {
-            names.push(name.clone());
+    let mut columns = vec![Column::new("test", results, |test| short_name(test.test))];
+    columns.extend(labels.into_iter().filter(has_content));
+    columns.push(Column::new("seeds", results, |test| {
+        excerpt(seed_list(test.cases.iter().map(|case| case.seed)), 24)
+    }));
+    let left_aligned = columns.len();
+    let counts = [
+        count("passed", |counts| counts.passed),
+        count("failed", |counts| counts.failed),
+        count("skipped", |counts| counts.skipped),
+    ];
+    columns.extend(counts.into_iter().chain(metrics).filter(has_content));
+
+    let mut rows = vec![Vec::new(); 1 + results.tests.len()];
+    for Column { title, cells } in columns {
+        for (row, cell) in rows.iter_mut().zip([title].into_iter().chain(cells)) {
+            row.push(cell);
         }
     }
-    names.truncate(COLUMNS);
-    names
+    page.gap();
+    page.table(left_aligned, &rows);
 }
 
-/// A figure goes without its first word if that is a rung's workload.
-fn titles(figures: &[String], rungs: &[Rung]) -> Vec<String> {
-    let is_said =
-        |word: &str| word == "net" || rungs.iter().any(|rung| rung.options.workload == word);
-    let plain = ["rung", "expected", "seeds", "passed", "failed", "skipped"];
-    let mut titles: Vec<String> = plain.map(str::to_owned).to_vec();
-    titles.extend(figures.iter().map(|name| {
-        let parts = name.split_once('.').filter(|(word, _)| is_said(word));
-        let short = parts.map_or(name.as_str(), |(_, rest)| rest);
-        excerpt(short.as_bytes(), 32)
-    }));
-    titles.push("took".to_owned());
-    titles
-}
-
-/// `FAILED  ci: 1 of 3 rungs failed, 1 skipped; 41 of 63 runs as expected (12.3 s)`
-fn heading(page: &mut SummaryWriter, name: &str, rows: &[RungRow], wall: Duration) {
-    let mut counts = Counts::default();
-    rows.iter().for_each(|row| counts += row.counts);
-    let failed = rows.iter().filter(|row| row.counts.failed > 0).count();
-    let skipped = rows
+/// Writes a line such as `FAILED: ci: 1 of 3 tests failed, 41 of 63 runs as expected (12.3s)`.
+fn write_verdict(page: &mut SummaryWriter, results: &Results) {
+    let per_test: Vec<Counts> = results.tests.iter().map(TestResults::counts).collect();
+    let failed = per_test.iter().filter(|test| test.failed > 0).count();
+    let incomplete = per_test
         .iter()
-        .filter(|row| row.counts.failed == 0 && row.counts.skipped > 0);
-    let skipped = skipped.count();
-    let (word, style) = match (failed, skipped) {
-        (0, 0) => ("Passed", GOOD),
-        (0, _) => ("INCOMPLETE", DOUBTFUL),
-        _ => ("FAILED", BAD),
+        .filter(|test| test.failed == 0 && test.skipped > 0)
+        .count();
+    let verdict = match (results.exit_status, failed) {
+        (0, _) => page.paint("Passed", GOOD),
+        (_, 0) => page.paint("INCOMPLETE", DOUBTFUL),
+        _ => page.paint("FAILED", BAD),
     };
-    let rungs = counted(rows.len() as u64, "rung", "rungs");
+
     let mut parts = Vec::new();
-    if failed > 0 {
-        parts.push(format!("{failed} of {rungs} failed"));
+    if per_test.len() > 1 {
+        let tests = counted(per_test.len() as u64, "test", "tests");
+        if failed > 0 && results.exit_status != 0 {
+            parts.push(format!("{failed} of {tests} failed"));
+        }
+        if incomplete > 0 {
+            parts.push(format!("{incomplete} of {tests} skipped or cut short"));
+        }
+        if parts.is_empty() {
+            parts.push(tests);
+        }
     }
-    if skipped > 0 {
-        parts.push(format!("{skipped} of {rungs} skipped or cut short"));
-    }
-    if parts.is_empty() {
-        parts.push(rungs);
-    }
-    parts.push(format!(
-        "{} of {} as expected",
-        grouped(counts.passed),
-        counted(counts.all(), "run", "runs")
+    let total = Counts::of(results.cases());
+    parts.push(match total.all() {
+        0 => "no runs".to_owned(),
+        runs => format!(
+            "{} of {} as expected",
+            grouped(total.passed),
+            counted(runs, "run", "runs")
+        ),
+    });
+    page.line(&format!(
+        "{verdict}: {}: {} ({})",
+        excerpt(results.name, 80),
+        parts.join(", "),
+        short_duration(results.wall)
     ));
-    let (word, name) = (page.paint(word, style), excerpt(name.as_bytes(), 80));
-    let took = short_duration(wall);
-    page.line(&format!("{word}: {name}: {} ({took})", parts.join(", ")));
 }
 
-/// What went wrong in a rung: the kinds and their seeds, then its first case.
-pub(super) fn failures(page: &mut SummaryWriter, row: &RungRow) {
-    let cases = || row.cases.iter().copied();
-    if row.passed() {
+/// Writes the results of a suite.
+pub fn write_suite(page: &mut SummaryWriter, results: &Results) {
+    let expected = Column::new("expected", results, |test| test.test.expect.to_string());
+    write_table_with_worst_metrics(page, results, vec![expected]);
+    for test in &results.tests {
+        write_maelstrom_rejections(page, test);
+        write_failures(page, test);
+    }
+    summary::warnings(page, &results.warnings());
+}
+
+/// Writes the results of a sweep: the first failure in full, and the estimated failure rate.
+pub fn write_sweep(page: &mut SummaryWriter, results: &Results, color: bool) {
+    write_table_with_worst_metrics(page, results, Vec::new());
+    for test in &results.tests {
+        let rate = test.failure_rate();
+        if let Some(estimate) = rate.estimate() {
+            let interval = rate.interval(Confidence::P95);
+            let [estimate, low, high] = [estimate, interval.low, interval.high].map(percent);
+            page.gap();
+            page.fact(
+                "failure rate",
+                &format!("{estimate} (95% confidence interval: {low} to {high})"),
+            );
+        }
+        write_failures(page, test);
+        let first = test.first_failure().and_then(Case::judged);
+        if let Some(report) = first.and_then(|run| run.report.as_ref()) {
+            page.gap();
+            page.line(&format!("First failure, seed {}:", report.plan.seed));
+            for line in summary::summary(report, color).lines() {
+                page.line(&format!("  {line}"));
+            }
+        }
+    }
+    summary::warnings(page, &results.warnings());
+}
+
+fn write_table_with_worst_metrics(
+    page: &mut SummaryWriter,
+    results: &Results,
+    labels: Vec<Column>,
+) {
+    let worst_of = |test: &TestResults| worst(&test.test.options, test.cases);
+    let names = results
+        .tests
+        .iter()
+        .flat_map(|test| worst_of(test).into_keys());
+    let mut metrics: Vec<Column> = names
+        .unique()
+        .take(MAX_METRICS)
+        .map(|name| {
+            Column::new(&metric_title(&name, results.suite), results, |test| {
+                let worst = worst_of(test).remove(&name);
+                worst.map_or_else(String::new, |worst| shown(worst.figure))
+            })
+        })
+        .collect();
+    let has_metrics = !metrics.is_empty();
+    metrics.push(Column::new("time", results, total_time));
+    write_table(page, results, labels, metrics);
+    if has_metrics {
+        page.line("(metrics: the worst value among each test's runs)");
+    }
+}
+
+/// Shortens the name of a metric by removing a `net.` or workload prefix.
+fn metric_title(name: &str, tests: &[Rung]) -> String {
+    let is_redundant =
+        |prefix: &str| prefix == "net" || tests.iter().any(|test| test.options.workload == prefix);
+    match name.split_once('.') {
+        Some((prefix, rest)) if is_redundant(prefix) => excerpt(rest, 32),
+        _ => excerpt(name, 32),
+    }
+}
+
+fn total_time(test: &TestResults) -> String {
+    if test.counts().played() == 0 {
+        return String::new();
+    }
+    let runs = test.cases.iter().filter_map(Case::judged);
+    let seconds = runs.map(|run| run.wall_s).sum();
+    short_duration(Duration::try_from_secs_f64(seconds).unwrap_or_default())
+}
+
+fn short_name(test: &Rung) -> String {
+    excerpt(&test.name, 40)
+}
+
+/// Lists the protocol violations that Swelkie tolerates but Maelstrom rejects.
+fn write_maelstrom_rejections(page: &mut SummaryWriter, test: &TestResults) {
+    let runs = test.cases.iter().filter_map(Case::judged);
+    let kinds: BTreeSet<&String> = runs.flat_map(|run| &run.refused).collect();
+    if !kinds.is_empty() {
+        let (name, kinds) = (short_name(test.test), kinds.iter().join(", "));
+        page.line(&format!("Maelstrom would refuse {name}: {kinds}"));
+    }
+}
+
+/// Writes why runs of `test` failed or were skipped, and how to reproduce the first failure.
+pub(super) fn write_failures(page: &mut SummaryWriter, test: &TestResults) {
+    let counts = test.counts();
+    if counts.passed == counts.all() {
         return;
     }
     page.gap();
-    let name = row.name();
-    if let Some(case) = cases().find(|case| case.failed()) {
-        let word = page.paint("FAILED", BAD);
-        let kinds: Vec<String> = evidence(cases()).iter().map(ToString::to_string).collect();
-        let kinds = format!(
-            "{word}  {name}: {} of {}: {}",
-            grouped(row.counts.failed),
-            counted(row.counts.played(), "run", "runs"),
-            safe(&kinds.join(", "))
+    let name = short_name(test.test);
+    if let Some(case) = test.first_failure() {
+        let heading = format!(
+            "{}  {name}: {} of {}: {}",
+            page.paint("FAILED", BAD),
+            grouped(counts.failed),
+            counted(counts.played(), "run", "runs"),
+            safe(&evidence(test.cases).iter().join(", "))
         );
-        page.prose(&kinds, 8);
+        page.prose(&heading, 8);
         page.fact("first", &format!("{}: {}", case.name(), safe(case.story())));
-        if let Some(anomaly) = first_cause(case) {
-            page.prose(&format!("  {}", safe(&anomaly)), 4);
+        if let Some(cause) = first_cause(case) {
+            page.prose(&format!("  {}", safe(&cause)), 4);
         }
         page.quote("again", &safe(&case.command));
-        if let Some(directory) = case.judged().and_then(|judged| judged.directory.as_ref()) {
+        if let Some(directory) = case.judged().and_then(|run| run.directory.as_ref()) {
             page.quote("files", &safe(&directory.display().to_string()));
         }
     }
-    if let Some(case) = cases().find(|case| !case.failed() && !case.passed()) {
-        let word = page.paint("SKIPPED", DOUBTFUL);
+    let is_skipped = |case: &&Case| !case.failed() && !case.passed();
+    if let Some(case) = test.cases.iter().find(is_skipped) {
         page.line(&format!(
-            "{word}  {name}: {}: {}",
-            counted(row.counts.skipped, "run", "runs"),
+            "{}  {name}: {}: {}",
+            page.paint("SKIPPED", DOUBTFUL),
+            counted(counts.skipped, "run", "runs"),
             safe(case.story())
         ));
     }

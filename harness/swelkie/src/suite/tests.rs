@@ -4,6 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_report::ci;
 use swelkie_report::summary::SummaryWriter;
 
 use super::*;
@@ -36,6 +38,10 @@ fn told(rungs: &[Rung], cases: &[Case]) -> Vec<String> {
         format!("{name} {} {}", case.seed, case.outcome())
     };
     cases.iter().map(line).collect()
+}
+
+fn results<'a>(tests: &'a [Rung], cases: &'a [Case]) -> Results<'a> {
+    Results::new("suite", tests, cases, None, Duration::ZERO)
 }
 
 fn skipped(case: &Case) -> &str {
@@ -91,7 +97,7 @@ fn the_cases_are_the_same_for_any_number_of_jobs() {
     ];
     let told = |jobs| {
         let cases = play(&rungs, &limits(jobs), &mut ());
-        let mut json = json("s", &rungs, &cases, None, Duration::ZERO);
+        let mut json = json(&results(&rungs, &cases));
         for case in json["rungs"].as_array_mut().expect("rungs").iter_mut() {
             for case in case["cases"].as_array_mut().expect("cases") {
                 case["run"]["wall_s"].take();
@@ -195,9 +201,9 @@ fn a_broken_node_that_is_caught_passes_and_one_that_is_not_fails() {
         rung.expect = expected;
         let cases = play(std::slice::from_ref(&rung), &limits(1), &mut ());
         assert_eq!(exit_status(&cases, None), status, "{builtin}, {rung:?}");
-        let told = results("s", &[rung], &cases);
-        let failed = told.count(swelkie_report::ci::Status::Failed);
-        assert_eq!(failed, usize::from(status), "{told:?}");
+        let reported = ci_case(&rung, &cases[0]);
+        let failed = (reported.as_ref()).is_some_and(|case| case.status() == ci::Status::Failed);
+        assert_eq!(failed, status == 1, "{reported:?}");
     }
 }
 
@@ -221,7 +227,7 @@ fn the_exit_status_is_the_gravest_and_a_signal_goes_before_all() {
     assert_eq!(exit_status(&cases[..1], None), 0);
     assert_eq!(exit_status(&cases, None), 1);
     assert_eq!(exit_status(&cases, Some(2)), 130);
-    assert_eq!(exit_status(&[], None), 0);
+    assert_eq!(exit_status(&[], None), 2);
     cases[0].end = End::Skipped("the time was up".to_owned());
     assert_eq!(exit_status(&cases[..1], None), 2);
     assert_eq!(exit_status(&cases, None), 1);
@@ -262,11 +268,10 @@ fn a_comparison_counts_the_runs_that_were_played_and_not_those_that_were_skipped
     let rungs = [rung("hard", "broken-never-gossip", &[5, 6, 7])];
     let mut cases = play(&rungs, &limits(1), &mut ());
     cases[2].end = End::Skipped("the suite was interrupted".to_owned());
-    let comparison = Ranking::new(&rungs, &cases, "msgs", false);
+    let comparison = Ranking::new(results(&rungs, &cases), "msgs", false);
     let node = &comparison.json()["nodes"][0];
     assert_eq!((&node["runs"], &node["failed"]), (&2.into(), &2.into()));
-    let table = comparison.table(SummaryWriter::new(false));
-    assert!(table.contains("INVALID 2 of 2 "), "{table}");
+    assert_eq!(comparison.json()["counts"]["skipped"], 1);
 }
 
 #[test]
@@ -325,14 +330,73 @@ fn evidence_is_grouped_by_kind_with_the_seeds_that_have_it() {
     let grouped = evidence(&cases);
     assert_eq!(grouped.len(), 1, "{grouped:?}");
     assert_eq!(grouped[0].to_string(), "lost ×3 (seeds 4, 19, 33)");
-    let text = sweep(&rungs[0], &cases, Duration::from_secs(1), false);
-    for line in [
-        "FAILED: 3 of 3 runs are not valid\n",
-        "The first of them, seed 33:\n  INVALID: lost",
-        "\n  lost ×3 (seeds 4, 19, 33)\n",
-        "\nfailed        100% of all runs; between 29% and 100% with 95% confidence\n",
-    ] {
-        assert!(text.contains(line), "{line}\n---\n{text}");
+    let json = json(&results(&rungs, &cases));
+    let rate = &json["rungs"][0]["failure_share"];
+    assert_eq!(
+        (&rate["estimate"], &rate["high"]),
+        (&1.0.into(), &1.0.into())
+    );
+    assert!(
+        (rate["low"].as_f64().expect("a number") - 0.29).abs() < 0.01,
+        "{rate}"
+    );
+}
+
+#[test]
+fn results_table() {
+    let mut tests = [
+        rung("passes", "flood", &[1, 2, 3]),
+        rung("fails", "broken-never-gossip", &[4]),
+        rung("dependent", "flood", &[1]),
+    ];
+    tests[2].needs = Some(1);
+    let mut cases = play(&tests, &limits(2), &mut ());
+    for case in &mut cases {
+        case.command = "swelkie test …".to_owned();
+        if let End::Judged(run) = &mut case.end {
+            run.wall_s = 1.0;
+        }
+    }
+    let mut page = SummaryWriter::new(false);
+    write_suite(&mut page, &results(&tests, &cases));
+    insta::assert_snapshot!(page.text());
+}
+
+#[test]
+fn shards_are_disjoint_complete_and_balanced() {
+    let runs = |shard: Option<Shard>| {
+        let mut tests = [
+            rung("a", "flood", &[1]),
+            rung("b", "flood", &[1]),
+            rung("c", "flood", &[7, 3, 9]),
+            rung("d", "flood", &[1, 2, 3, 4, 5]),
+        ];
+        tests[2].repeat = 2;
+        if let Some(shard) = shard {
+            select_shard(&mut tests, shard);
+        }
+        let mut runs = Vec::new();
+        for test in &tests {
+            let turns: Vec<_> = (0..).map_while(|index| test.turn(index)).collect();
+            assert_eq!(test.len(), Some(turns.len() as u64));
+            runs.extend(turns.into_iter().map(|turn| (test.name.clone(), turn)));
+        }
+        runs
+    };
+    let mut all = runs(None);
+    all.sort();
+    for of in 1..=all.len() + 2 {
+        let shards: Vec<_> = (1..=of)
+            .map(|part| runs(Some(Shard { of, part })))
+            .collect();
+        assert!(
+            shards
+                .iter()
+                .all(|shard| shard.len() <= all.len().div_ceil(of))
+        );
+        let mut joined = shards.concat();
+        joined.sort();
+        assert_eq!(joined, all, "{of} shards");
     }
 }
 

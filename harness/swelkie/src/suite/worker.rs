@@ -15,7 +15,7 @@ use swelkie_store::report::Report;
 
 use super::clock::{Cancellation, used_up};
 use super::queue::{Job, RunQueue};
-use super::{Case, End, Judged, Rung};
+use super::{Case, End, Executor, Judged, Rung};
 use crate::options::Options;
 use crate::run::{self, RunError};
 
@@ -39,6 +39,7 @@ pub enum WorkerEvent {
 /// What every worker shares.
 pub struct Worker<'a, 'r> {
     pub rungs: &'a [Rung],
+    pub executor: &'a dyn Executor,
     pub queue: &'a Mutex<RunQueue<'r>>,
     pub clock: &'a Cancellation<'a>,
     /// How many whole reports there are.
@@ -48,7 +49,7 @@ pub struct Worker<'a, 'r> {
 impl Worker<'_, '_> {
     /// Plays what the queue gives until there is nothing more.
     pub fn work(&self, sender: &Sender<WorkerEvent>) {
-        while self.clock.signal(false).is_none() {
+        while self.clock.signal(false).is_none() && !self.executor.is_finished() {
             let Some(job) = lock(self.queue).next() else {
                 return;
             };
@@ -59,6 +60,9 @@ impl Worker<'_, '_> {
                 command: (self.rungs[job.rung].again)(job.seed),
                 end: self.run(&job, sender),
             };
+            if matches!(case.end, End::Skipped(_)) && self.executor.is_finished() {
+                return;
+            }
             if case.failed() && self.clock.limits.fail_fast {
                 lock(self.queue).close();
             }
@@ -81,11 +85,12 @@ impl Worker<'_, '_> {
         };
         let mut watcher = RunWatcher {
             clock: self.clock,
+            executor: self.executor,
             job,
             live: !options.sim,
             sender,
         };
-        let run = || options.plan().map_err(RunError::Usage)?.run(&mut watcher);
+        let run = || self.executor.execute(job.rung, options, &mut watcher);
         let (why, exit_status) = match catch_unwind(AssertUnwindSafe(run)) {
             Ok(Ok(report)) => return self.judged(report, job),
             Ok(Err(RunError::Usage(error))) => (error.to_string(), 254),
@@ -98,8 +103,8 @@ impl Worker<'_, '_> {
     fn judged(&self, report: Report, job: &Job) -> End {
         let rung = &self.rungs[job.rung];
         let interrupted = matches!(report.exit_status, 130 | 143);
-        // What an interrupted run shows to be broken is broken.
-        if interrupted && report.validity != Validity::Invalid {
+        // What an interrupted run shows to be broken is broken, unless the result is not needed.
+        if interrupted && (report.validity != Validity::Invalid || self.executor.is_finished()) {
             let after = Duration::from_secs_f64(report.run.wall_s.max(0.0));
             let after = short_duration(after);
             let why = match (self.clock.halt(), job.deadline) {
@@ -125,6 +130,7 @@ impl Worker<'_, '_> {
 /// Ends a run when its time is up, and passes on how a real one stands.
 struct RunWatcher<'a> {
     clock: &'a Cancellation<'a>,
+    executor: &'a dyn Executor,
     job: &'a Job,
     live: bool,
     sender: &'a Sender<WorkerEvent>,
@@ -151,6 +157,6 @@ impl run::Watcher for RunWatcher<'_> {
             .job
             .deadline
             .is_some_and(|(begun, budget)| begun.elapsed() >= budget);
-        self.clock.signal(spent)
+        self.clock.signal(spent || self.executor.is_finished())
     }
 }

@@ -70,4 +70,8 @@ with tempfile.TemporaryDirectory() as temporary:
     assert bad.stdout.count("\n::error title=echo.my-node · no faults · seed 1,file=my-node::INVALID") == 1, bad.stdout
     assert "❌" in summary.read_text() and "<details>" in summary.read_text()
     assert (checkout / "swelkie-junit.xml").exists() and (checkout / "swelkie-store/echo").is_dir()
+    hunt = "hunt -w broadcast --builtin flood --seed 1 --stress-count 1 --shard 2/99"
+    found = run("Test the nodes", checkout / "sub", ARGUMENTS=hunt, **env)
+    assert found.returncode == 1, found
+    assert 'name="lost/forgotten"' in (checkout / "swelkie-junit.xml").read_text()
 print("the workflow's shell steps do what they say")

@@ -6,6 +6,7 @@ use std::path::Path;
 use swelkie_protocol::text::{excerpt, grouped};
 
 use crate::cli::arguments::TestArguments;
+use crate::cli::test_options::{Setting, value};
 use crate::cli::{Failure, print, screen};
 use crate::options::Options;
 
@@ -35,13 +36,11 @@ type Calls = Vec<Vec<String>>;
 
 /// Plays the same run twice in virtual time and compares what the nodes asked of the system, and sent.
 pub fn run(arguments: &TestArguments) -> Result<u8, Failure> {
-    let mut arguments = arguments.clone();
-    arguments.tested.sim = true;
-    let workload = &mut arguments.tested.workload;
-    workload.get_or_insert_with(|| "echo".to_owned());
-    let seed = arguments.faults.seed.unwrap_or(1);
+    let mut test = arguments.options.clone();
+    test.sim = Some(true);
+    test.workload = test.workload.or(Setting::parse("echo").ok());
     let place = tempfile::tempdir()?;
-    let mut options = arguments.options(seed, String::new())?;
+    let mut options = test.resolve(value(&test.seed).unwrap_or(1))?;
     (options.calls, options.report) = (true, false);
     let [first, second] = TURNS.map(|turn| {
         options.store = place.path().join(turn);

@@ -107,7 +107,7 @@ fn suite(name: &str, rungs: &[Rung], all: Option<u64>) -> String {
     let parts: Vec<String> = simulated.into_iter().chain(real).collect();
     let rungs = match rungs.len() {
         1 => String::new(),
-        count => format!("{count} rungs, "),
+        count => format!("{count} tests, "),
     };
     let runs = match all {
         Some(1) => "1 run".to_owned(),

@@ -1,61 +1,67 @@
-//! From a suite file to rungs that can be played. Everything is checked before the first
-//! run: options, programs, schedules, assertions.
+//! Builds the tests of a suite file. Every test is planned before the first run, so that errors in
+//! options, programs, schedules and assertions are reported immediately.
 
-use std::ffi::{OsStr, OsString};
-use std::ops::Range;
+use std::ffi::OsStr;
 use std::path::Path;
 
-use swelkie_protocol::text::mistake::{Mistake, Source};
-use swelkie_protocol::text::{closest, hint};
+use swelkie_protocol::diagnostic::{Diagnostic, Source};
+use swelkie_protocol::text::{closest, excerpt, hint};
 
 use super::SuiteArguments;
-use super::keys::{OptionKeys, Setting, said};
-use super::play::Suite;
-use super::rung::merged;
+use super::file::{Locations, SuiteFile};
 use crate::cli::Failure;
-use crate::cli::arguments::TestArguments;
-use crate::cli::test::drawn_seed;
-use crate::suite::file::{self, File, RungBlock, SeedsAsked};
+use crate::cli::runner::Suite;
+use crate::cli::test_options::{SeedsKey, TestOptions, value};
 use crate::suite::{self, Rung, SHIPPED, Seeds};
 
-/// Reads the file and makes its rungs.
-pub fn assemble(arguments: &SuiteArguments, command: &[OsString]) -> Result<Suite, Failure> {
+/// Reads the suite that `arguments` name. `program` is the name under which Swelkie was started.
+pub fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite, Failure> {
     let path = &arguments.file;
-    let shown = path.display().to_string();
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    let shipped = suite::shipped(&shown).filter(|_| !path.exists());
-    let (text, name, prefix) = match shipped {
-        Some((text, prefix)) => (text.to_owned(), shown.clone(), prefix),
-        None => (read(path)?, stem.into_owned(), ""),
+    let display = path.display().to_string();
+    let shipped = suite::shipped(&display).filter(|_| !path.exists());
+    let (source, default_name, prefix) = match shipped {
+        Some((text, prefix)) => (Source::new(&display, text), display.clone(), prefix),
+        None => {
+            let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+            (Source::new(&display, &read(path)?), stem.into_owned(), "")
+        }
     };
-    let (file, mistakes) = file::parse(&shown, &text);
-    // What could not be read is no reason for a second complaint.
-    let whole = mistakes.is_empty();
-    let chosen = match whole {
-        true => chosen(&file, prefix, &arguments.only)?,
-        false => (0..file.rungs.len()).collect(),
-    };
-    let directory = path.parent().unwrap_or(Path::new(""));
-    let keys = OptionKeys::new(directory);
-    let mut maker = Maker {
-        given: keys.given(command),
-        keys,
-        program: &command[0],
-        drawn: drawn_seed(),
-        mistakes,
-        foreign: Vec::new(),
-        file: &file,
-        shipped: shipped.is_some(),
-    };
-    let rungs = maker.rungs(&chosen, whole);
-    let Maker {
-        mistakes, foreign, ..
-    } = maker;
-    conclude(&file.source, mistakes, foreign).map_err(Failure::Usage)?;
+    let file = SuiteFile::parse(&source).map_err(usage)?;
+    let names: Vec<&str> = file.tests().map(|(name, _)| name).collect();
+    let selected = select(&source, &names, prefix, &arguments.only)?;
+
+    let mut base_seed = file.suite.seed;
+    let mut tests: Vec<Rung> = Vec::new();
+    for (index, (name, mut options)) in file.tests().enumerate() {
+        if !selected.contains(&name) {
+            continue;
+        }
+        if shipped.is_none() {
+            options.rebase_paths(path.parent().unwrap_or(Path::new("")));
+        }
+        let mut options = arguments.options.or(&options);
+        // Built-in suites ask for `explore`, which applies only to programs in virtual time.
+        if shipped.is_some() && !(options.sim == Some(true) && options.bin.is_some()) {
+            options.explore = arguments.options.explore;
+        }
+        let seeds = seeds(&options, || {
+            let seed = arguments.runner.base_seed(base_seed)?;
+            Ok(*base_seed.insert(seed))
+        })?;
+        let (mut test, _) = options
+            .to_test(name, seeds, program)
+            .map_err(|error| locate(&error, &source, index, name))?;
+        test.needs = options.needs.and_then(|needs| {
+            tests
+                .iter()
+                .position(|earlier| earlier.name == *needs.get_ref())
+        });
+        tests.push(test);
+    }
+    let name = file.suite.name.clone().unwrap_or(default_name);
     Ok(Suite {
-        name: file.name.clone().unwrap_or(name),
-        rungs,
-        budget: file.budget,
+        budget: value(&file.suite.budget),
+        ..Suite::new(name, tests, &arguments.runner)
     })
 }
 
@@ -73,156 +79,89 @@ fn read(path: &Path) -> Result<String, Failure> {
     })
 }
 
-/// All mistakes in one text; those of other files last.
-fn conclude(source: &Source, mistakes: Vec<Mistake>, foreign: Vec<String>) -> Result<(), String> {
-    let mut messages = match source.judge(mistakes) {
-        Ok(_) => Vec::new(),
-        Err(mistakes) => mistakes.messages,
-    };
-    messages.extend(foreign);
-    match messages.is_empty() {
-        true => Ok(()),
-        false => Err(messages.join("\n\n")),
-    }
-}
-
-/// The indices of the rungs that are played: those whose names begin so, and are wanted.
-fn chosen(file: &File, prefix: &str, only: &[String]) -> Result<Vec<usize>, Failure> {
-    let names: Vec<&str> = file.rungs.iter().map(RungBlock::called).collect();
-    let begins = |index: &usize| names[*index].starts_with(prefix);
-    let begin: Vec<usize> = (0..names.len()).filter(begins).collect();
-    if begin.is_empty() && !names.is_empty() {
+/// Returns the names that start with `prefix` and, unless `only` is empty, are listed in `only`.
+fn select<'a>(
+    source: &Source,
+    names: &[&'a str],
+    prefix: &str,
+    only: &[String],
+) -> Result<Vec<&'a str>, Failure> {
+    let mut selected = names.to_vec();
+    selected.retain(|name| name.starts_with(prefix));
+    if selected.is_empty() {
         return Err(Failure::Usage(format!(
-            "{}: no rung's name begins with `{prefix}`; there are:\n  {}",
-            file.source.name,
+            "{}: no test name starts with `{prefix}`; the tests are:\n  {}",
+            source.name(),
             names.join("\n  ")
         )));
     }
-    if only.is_empty() {
-        return Ok(begin);
-    }
-    if let Some(stranger) = only.iter().find(|name| !names.contains(&name.as_str())) {
-        let shown = swelkie_protocol::text::excerpt(stranger.as_bytes(), 60);
-        let guess = closest(stranger, names.iter().copied());
-        let guess = guess.map(|name| format!("; did you mean \"{name}\"?"));
+    if let Some(unknown) = only.iter().find(|name| !selected.contains(&name.as_str())) {
+        let suggestion = closest(unknown, selected.iter().copied())
+            .map(|name| format!("; did you mean \"{name}\"?"));
         return Err(Failure::Usage(format!(
-            "--only \"{shown}\": there is no such rung{} (there are {})",
-            guess.unwrap_or_default(),
-            swelkie_protocol::text::excerpt(names.join(", ").as_bytes(), 400)
+            "--only \"{}\": unknown test{} (the tests are {})",
+            excerpt(unknown, 60),
+            suggestion.unwrap_or_default(),
+            excerpt(selected.join(", "), 400)
         )));
     }
-    let wanted = |index: &usize| only.iter().any(|name| name == names[*index]);
-    Ok(begin.into_iter().filter(wanted).collect())
+    selected.retain(|name| only.is_empty() || only.iter().any(|wanted| wanted == name));
+    Ok(selected)
 }
 
-struct Maker<'a> {
-    keys: OptionKeys,
-    /// What the command line says goes before what the file says.
-    given: Vec<Setting>,
-    program: &'a OsStr,
-    /// The base seed if nobody names one.
-    drawn: u64,
-    mistakes: Vec<Mistake>,
-    /// Mistakes in other files, such as a schedule of faults.
-    foreign: Vec<String>,
-    file: &'a File<'a>,
-    /// Whether it comes with Swelkie: then the command line says what is tested, and how.
-    shipped: bool,
+/// Returns the seeds of a test. `base_seed` is called only if the test does not name its seeds.
+fn seeds(
+    options: &TestOptions,
+    base_seed: impl FnOnce() -> Result<u64, Failure>,
+) -> Result<Seeds, Failure> {
+    let base_seed = || value(&options.seed).map_or_else(base_seed, Ok);
+    let consecutive = |first, count| Seeds::From {
+        first,
+        count: Some(count),
+        during: None,
+    };
+    let seeds = match &options.seeds {
+        None => consecutive(base_seed()?, 1),
+        Some(SeedsKey::Count(count)) => consecutive(base_seed()?, count.get()),
+        Some(SeedsKey::Range(range)) => consecutive(range.first, range.count),
+        Some(SeedsKey::List(seeds)) => Seeds::List(seeds.clone()),
+    };
+    let first = seeds.get(0).unwrap_or_default();
+    Ok(options.stress_seeds(first).unwrap_or(seeds))
 }
 
-impl Maker<'_> {
-    fn rungs(&mut self, chosen: &[usize], whole: bool) -> Vec<Rung> {
-        let file = self.file;
-        let defaults = self
-            .keys
-            .read(&file.defaults.options, "[defaults]", &mut self.mistakes);
-        let mut rungs = Vec::new();
-        for &index in chosen {
-            let block = &file.rungs[index];
-            let before = self.mistakes.len();
-            let mut own = self
-                .keys
-                .read(&block.options, "this rung", &mut self.mistakes);
-            own = merged(&own, &self.given).into_iter().cloned().collect();
-            // Whatever is missing may be what could not be read.
-            if self.mistakes.len() > before || !whole {
-                continue;
-            }
-            let mut settings = merged(&defaults, &own);
-            let given = |key: &str| settings.iter().any(|setting| setting.key == key);
-            let explorable = given("sim") && given("bin");
-            settings.retain(|one| one.key != "explore" || explorable || !self.shipped);
-            let rung = self.rung(block, &settings);
-            rungs.extend(rung.map(|rung| Rung {
-                needs: block.needs.as_ref().and_then(|needs| {
-                    let needed = |&at: &usize| file.rungs[at].called() == needs.get_ref();
-                    chosen.iter().position(needed)
-                }),
-                ..rung
-            }));
-        }
-        rungs
+/// Points an error from planning a test at the first option that the error mentions, or else at the
+/// name of the test.
+fn locate(error: &Failure, source: &Source, test: usize, name: &str) -> Failure {
+    let text = error.to_string();
+    // An error in another file, such as a fault schedule, already has a location.
+    if text.starts_with("error: ") {
+        return Failure::Usage(format!("{text}\n  = note: in test `{}`", excerpt(name, 80)));
     }
-
-    fn rung(&mut self, block: &RungBlock, settings: &[&Setting]) -> Option<Rung> {
-        let seeds = |test: &TestArguments| self.seeds(block, test);
-        let made = self
-            .keys
-            .rung(block.called(), settings, self.program, seeds);
-        let rung = match made {
-            Ok((rung, _)) => rung,
-            Err(text) => return self.wrong(block, settings, &text),
-        };
-        let defaults = &self.file.defaults;
-        let expect = block.expect.as_ref().or(defaults.expect.as_ref());
-        Some(Rung {
-            repeat: block.repeat.or(defaults.repeat).unwrap_or(1),
-            expect: expect.cloned().unwrap_or_default(),
-            budget: block.budget.or(defaults.budget),
-            ..rung
-        })
-    }
-
-    fn seeds(&self, block: &RungBlock, test: &TestArguments) -> Seeds {
-        let file = self.file;
-        let base = test.faults.seed.or(file.seed).unwrap_or(self.drawn);
-        let asked = block.seeds.as_ref().or(file.defaults.seeds.as_ref());
-        let seeds = match asked {
-            None => Seeds::List(vec![base]),
-            Some(SeedsAsked::These(seeds)) => seeds.clone(),
-            Some(&SeedsAsked::Count(count)) => Seeds::From {
-                first: base,
-                count: Some(count),
-                during: None,
-            },
-        };
-        let stress = test.sweeping.seeds(seeds.get(0).unwrap_or(base));
-        stress.unwrap_or(seeds)
-    }
-
-    /// Something is wrong with the rung as a whole, or with what a key means beside others.
-    fn wrong<T>(&mut self, block: &RungBlock, settings: &[&Setting], text: &str) -> Option<T> {
-        let name = block.called();
-        if text.starts_with("error: ") {
-            self.foreign.push(format!("{text}\n    = in rung `{name}`"));
-            return None;
-        }
-        let span = mentioned(text, settings).unwrap_or_else(|| {
-            let span = block.name.as_ref().map(|name| name.span());
-            span.unwrap_or_else(|| block.span.clone())
-        });
-        let mistake = Mistake::at(span, format!("rung `{name}` cannot be run"));
-        self.mistakes.push(said(mistake, text));
-        None
-    }
+    let locations: Locations = source.parse_toml().unwrap_or_default();
+    let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '-';
+    let mentioned = text
+        .split(is_separator)
+        .filter_map(|word| word.strip_prefix("--"));
+    let span = mentioned
+        .chain(["name"])
+        .find_map(|key| locations.find(test, key));
+    let (label, help) = match text.split_once('\n') {
+        Some((label, help)) => (
+            label,
+            Some(help.trim().trim_start_matches("help: ").replace('\n', "; ")),
+        ),
+        None => (text.as_str(), None),
+    };
+    usage(
+        Diagnostic::error(format!("cannot run test `{name}`"))
+            .with_source(source)
+            .with_span(span)
+            .with_label(label)
+            .with_suggestion(help),
+    )
 }
 
-/// The key that a complaint speaks of.
-fn mentioned(text: &str, settings: &[&Setting]) -> Option<Range<usize>> {
-    let flags = text.split("--").skip(1).map(|rest| {
-        let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '-');
-        &rest[..end.unwrap_or(rest.len())]
-    });
-    let found = flags.filter_map(|flag| settings.iter().find(|one| one.key == flag));
-    found.map(|setting| setting.span.clone()).next()
+fn usage(error: Diagnostic) -> Failure {
+    Failure::Usage(error.to_string())
 }

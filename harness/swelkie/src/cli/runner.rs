@@ -1,0 +1,253 @@
+//! Connects the runner to the command line: sharding, signals, progress, output and CI reports.
+//!
+//! `suite`, `compare`, `hunt` and the sweeps of `test` each build a [`Suite`] and pass it to a
+//! [`Runner`].
+
+use std::time::{Duration, Instant};
+
+use itertools::Itertools as _;
+use serde_json::Value;
+use swelkie_protocol::units::exact_duration;
+use swelkie_report::ci;
+use swelkie_report::summary::SummaryWriter;
+
+use super::arguments::RunnerArguments;
+use super::progress::SuiteProgress;
+use super::reporter::Reporter;
+use super::signals::Signals;
+use super::{Failure, print, screen, shrink};
+use crate::run::RunError;
+use crate::suite::{self, Case, Results, Rung, SuiteLimits, SuiteState, Watcher};
+
+/// The tests that a command runs.
+pub struct Suite {
+    pub name: String,
+    pub tests: Vec<Rung>,
+    /// The time limit for all tests together.
+    pub budget: Option<Duration>,
+}
+
+impl Suite {
+    /// Creates a suite without a budget. With `--shard`, it contains only the runs of that shard.
+    pub fn new(
+        name: impl Into<String>,
+        mut tests: Vec<Rung>,
+        arguments: &RunnerArguments,
+    ) -> Suite {
+        let mut name = name.into();
+        if let Some(shard) = arguments.shard {
+            suite::select_shard(&mut tests, shard);
+            name = format!("{name} (shard {shard})");
+        }
+        Suite {
+            name,
+            tests,
+            budget: None,
+        }
+    }
+
+    /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
+    pub fn dry_run(&self) -> Result<u8, Failure> {
+        let mut text = String::new();
+        for test in self.tests.iter().filter(|test| !test.is_empty()) {
+            let plan = test.options.plan().map_err(RunError::Usage)?;
+            text += &format!(
+                "{}: expected {}, {}\n",
+                test.name,
+                test.expect,
+                describe_runs(test)
+            );
+            for line in super::plan::plan(&plan).lines() {
+                text += format!("  {line}").trim_end();
+                text += "\n";
+            }
+            text += "\n";
+        }
+        if let Some(budget) = self.budget {
+            text += &format!("budget: {}\n", exact_duration(budget));
+        }
+        print(&text)?;
+        Ok(0)
+    }
+}
+
+/// Returns a description such as `seeds 1…20, 2 times each`.
+fn describe_runs(test: &Rung) -> String {
+    const MAX_LISTED: usize = 1000;
+    let mut seeds = (0..)
+        .map_while(|index| test.turn(index))
+        .map(|(seed, _)| seed);
+    let mut text = match test.len() {
+        Some(_) => format!("seeds {}", suite::seed_list(seeds.dedup().take(MAX_LISTED))),
+        None => format!("seeds from {} on", seeds.next().unwrap_or_default()),
+    };
+    if let Some(duration) = test.seeds.during() {
+        text += &format!(" for {}", exact_duration(duration));
+    }
+    if test.repeat > 1 {
+        text += &format!(", {} times each", test.repeat);
+    }
+    if let Some(budget) = test.budget {
+        text += &format!(", budget {}", exact_duration(budget));
+    }
+    text
+}
+
+/// Runs a [`Suite`] and reports its results.
+pub struct Runner<'a> {
+    suite: &'a Suite,
+    arguments: &'a RunnerArguments,
+    reporter: Reporter,
+    signals: Signals,
+    start: Instant,
+    /// Start no further runs after the first failure.
+    pub fail_fast: bool,
+    /// Keep the reports of passed runs even if no CI report needs them.
+    pub keep_reports: bool,
+    /// Include skipped runs in CI reports.
+    pub report_skipped: bool,
+}
+
+impl<'a> Runner<'a> {
+    /// Creates the JUnit file, if requested, and installs the signal handlers.
+    #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
+    pub fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>, Failure> {
+        Ok(Runner {
+            suite,
+            arguments,
+            reporter: Reporter::new(arguments, &suite.name)?,
+            signals: Signals::install()?,
+            start: Instant::now(),
+            fail_fast: false,
+            keep_reports: false,
+            report_skipped: true,
+        })
+    }
+
+    /// Runs the suite.
+    pub fn run(&mut self, mut progress: SuiteProgress) -> Vec<Case> {
+        let limits = SuiteLimits {
+            jobs: self.arguments.jobs(),
+            budget: self.suite.budget,
+            fail_fast: self.fail_fast,
+            reports: self.keep_reports || self.reporter.listens(),
+            stop: &|| self.signals.came(),
+        };
+        let mut watcher = LiveReport {
+            progress: &mut progress,
+            reporter: &mut self.reporter,
+        };
+        let cases = suite::play(&self.suite.tests, &limits, &mut watcher);
+        progress.clear();
+        cases
+    }
+
+    /// Runs the suite with a custom executor. The runs are not reported to CI individually.
+    pub fn run_with(&self, executor: &dyn suite::Executor, watcher: &mut dyn Watcher) -> Vec<Case> {
+        let limits = SuiteLimits {
+            jobs: self.arguments.jobs(),
+            budget: self.suite.budget,
+            fail_fast: self.fail_fast,
+            reports: self.keep_reports,
+            stop: &|| self.signals.came(),
+        };
+        suite::play_with(&self.suite.tests, &limits, executor, watcher)
+    }
+
+    /// Returns the signal that interrupted the command, if any.
+    pub fn signal(&self) -> Option<i32> {
+        self.signals.came()
+    }
+
+    /// Returns the wall time since the runner was created.
+    pub fn elapsed(&self) -> Duration {
+        self.start.elapsed()
+    }
+
+    /// Groups the completed `cases` by test and computes the exit status.
+    pub fn results<'r>(&self, cases: &'r [Case]) -> Results<'r>
+    where
+        'a: 'r,
+    {
+        let Suite { name, tests, .. } = self.suite;
+        Results::new(name, tests, cases, self.signal(), self.elapsed())
+    }
+
+    /// Prints the output of `json` with `--json`, and the output of `write` otherwise.
+    pub fn print(
+        &self,
+        json: impl FnOnce() -> Value,
+        write: impl FnOnce(&mut SummaryWriter),
+    ) -> Result<(), Failure> {
+        if self.arguments.json {
+            print(&ci::inert_json(&format!("{:#}\n", json())))?;
+        } else {
+            let mut page = screen::page(screen::color_on_stdout());
+            write(&mut page);
+            print(&page.text())?;
+        }
+        Ok(())
+    }
+
+    /// Prints `results` as JSON or with `write`. With `--quiet`, a pass prints only the warnings.
+    pub fn print_results(
+        &self,
+        results: &Results,
+        write: impl FnOnce(&mut SummaryWriter, &Results),
+    ) -> Result<(), Failure> {
+        if self.arguments.quiet && !self.arguments.json && results.exit_status == 0 {
+            screen::warn_all(&results.warnings());
+            return Ok(());
+        }
+        self.print(|| suite::json(results), |page| write(page, results))
+    }
+
+    /// Writes the CI reports with one case per run, then shrinks the first invalid run if
+    /// requested. Returns the exit status.
+    pub fn finish(self, results: &Results) -> Result<u8, Failure> {
+        let cases = results
+            .cases()
+            .filter_map(|case| suite::ci_case(&self.suite.tests[case.rung], case))
+            .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped)
+            .collect();
+        let should_shrink = self.arguments.shrink && self.signal().is_none();
+        self.finish_with(cases);
+
+        let mut runs = results.cases().filter_map(Case::judged);
+        let invalid = runs.find(|run| run.exit_status == 1 && run.unmet.is_some());
+        match invalid.and_then(|run| run.directory.as_deref()) {
+            Some(directory) if should_shrink => shrink::after(directory, results.exit_status),
+            _ => Ok(results.exit_status),
+        }
+    }
+
+    /// Writes the CI reports with these cases.
+    pub fn finish_with(self, cases: Vec<ci::Case>) {
+        self.reporter.finish_with(cases);
+    }
+}
+
+/// Reports each run as it ends, so that a partial JUnit file exists if the process is killed.
+struct LiveReport<'a> {
+    progress: &'a mut SuiteProgress,
+    reporter: &'a mut Reporter,
+}
+
+impl Watcher for LiveReport<'_> {
+    fn ended(&mut self, test: &Rung, case: &Case) {
+        self.progress.ended(test, case);
+        if self.reporter.listens()
+            && let Some(case) = suite::ci_case(test, case)
+        {
+            self.reporter.add(case);
+        }
+    }
+
+    fn line(&mut self, line: &str) {
+        self.progress.line(line);
+    }
+
+    fn stands(&mut self, state: &SuiteState) {
+        self.progress.stands(state);
+    }
+}

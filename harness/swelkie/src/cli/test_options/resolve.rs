@@ -1,0 +1,327 @@
+//! Converts [`TestOptions`] into the options of a run: applies the defaults, and checks the
+//! constraints that involve several options.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::path::PathBuf;
+
+use swelkie_engine::{EngineOptions, Recovery};
+use swelkie_network::{Latency, LatencyShape, node_names};
+use swelkie_protocol::Seed;
+use swelkie_protocol::units::Unit;
+use swelkie_workloads::KeyRange;
+use swelkie_workloads::registry::TransactionOptions;
+
+use super::TestOptions;
+use super::setting::{value, values};
+use crate::cli::arguments::{DuplicateRule, TraceRule};
+use crate::cli::values::isolation_levels;
+use crate::cli::{Failure, lists};
+use crate::input::InputFile;
+use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
+use crate::plan::Plan;
+use crate::run::RunError;
+use crate::suite::{Expectation, Rung, Seeds};
+
+impl TestOptions {
+    /// Returns the options of a single run with `seed`, without a reproduce command.
+    ///
+    /// # Errors
+    /// Fails if required options are missing or options contradict each other.
+    pub fn resolve(&self, seed: u64) -> Result<Options, Failure> {
+        let nodes = self.node_names()?;
+        let target = self.target(&nodes)?;
+        let workload = self.workload()?;
+        let default = Options::new(&workload, target);
+        let models = match self.consistency_models {
+            Some(_) => isolation_levels(&values(&self.consistency_models), &workload)
+                .map_err(Failure::Usage)?,
+            None => default.transactions.models.clone(),
+        };
+        Ok(Options {
+            sim: is_set(self.sim),
+            nodes,
+            nodes_file: value(&self.nodes_file).map(|list| list.file),
+            time_limit: value(&self.time_limit).unwrap_or(default.time_limit),
+            rate: value(&self.rate).unwrap_or(default.rate),
+            concurrency: value(&self.concurrency),
+            latency: self.node_latency(default.latency)?,
+            client_latency: value(&self.client_latency).unwrap_or(default.client_latency),
+            topology: value(&self.topology).unwrap_or(default.topology),
+            labels: LabelChoice {
+                priorities: values(&self.priorities),
+                sensitivities: values(&self.sensitivities),
+                team_size: value(&self.team_size),
+                branching: value(&self.branching),
+            },
+            keys: KeyRange {
+                count: value(&self.key_count).unwrap_or(default.keys.count),
+                writes: value(&self.max_writes_per_key).map_or(default.keys.writes, |n| n as u64),
+            },
+            transactions: TransactionOptions {
+                length: value(&self.max_txn_length).unwrap_or(default.transactions.length),
+                models,
+            },
+            unique_values: is_set(self.unique_values),
+            nemesis: values(&self.nemesis),
+            nemesis_interval: value(&self.nemesis_interval).unwrap_or(default.nemesis_interval),
+            faults: value(&self.faults).map(InputFile::shared),
+            explore: is_set(self.explore),
+            seed: Seed(seed),
+            init_timeout: value(&self.init_timeout).unwrap_or(default.init_timeout),
+            rpc_timeout: value(&self.rpc_timeout),
+            recovery: Recovery {
+                bound: value(&self.recovery).unwrap_or(default.recovery.bound),
+                fixed: is_set(self.recovery_fixed),
+            },
+            agreement: value(&self.agreement),
+            availability: value(&self.availability),
+            assertions: values(&self.assert),
+            strict: is_set(self.strict),
+            allow_duplicates: self.duplicates == Some(DuplicateRule::Allow),
+            engine: EngineOptions {
+                wipe: is_set(self.wipe),
+                storm_limit: value(&self.storm_limit)
+                    .map_or(default.engine.storm_limit, |n| n as u64),
+                spawn_limit: value(&self.spawn_limit).unwrap_or(default.engine.spawn_limit),
+                ..default.engine
+            },
+            store: value(&self.store).unwrap_or(default.store),
+            no_store: is_set(self.no_store),
+            report: !is_set(self.no_report),
+            keep: self.keep.map_or(default.keep, Keep::from),
+            journal_messages: !is_set(self.no_messages),
+            journal_limit: value(&self.journal_limit).unwrap_or(default.journal_limit),
+            line_limit: value(&self.line_limit).map_or(default.line_limit, |limit| {
+                usize::try_from(limit).unwrap_or(usize::MAX)
+            }),
+            queue_limit: value(&self.queue_limit).unwrap_or(default.queue_limit),
+            trace: self.trace.map(|rule| match rule {
+                TraceRule::Flame => TraceFormat::Flame,
+                TraceRule::Chrome => TraceFormat::Chrome,
+            }),
+            log_stderr: is_set(self.log_stderr),
+            log_net_send: is_set(self.log_net_send),
+            log_net_recv: is_set(self.log_net_recv),
+            ..default
+        })
+    }
+
+    /// Returns a test for the runner, and the plan of its first run.
+    ///
+    /// `program` is the name under which Swelkie was started.
+    ///
+    /// # Errors
+    /// Fails if the options cannot be resolved or the first run cannot be planned.
+    pub fn to_test(
+        &self,
+        name: &str,
+        seeds: Seeds,
+        program: &OsStr,
+    ) -> Result<(Rung, Plan), Failure> {
+        let mut options = self.resolve(seeds.get(0).unwrap_or_default())?;
+        options.keep = self.keep.map_or(Keep::Failed, Keep::from);
+        let plan = options.plan().map_err(RunError::Usage)?;
+        let test = Rung {
+            seeds,
+            again: self.command_with_stored_inputs(program, &options),
+            repeat: self.repeat.map_or(1, u32::from),
+            expect: self
+                .expect
+                .as_ref()
+                .map(Expectation::from)
+                .unwrap_or_default(),
+            budget: value(&self.budget),
+            ..Rung::new(name, options)
+        };
+        Ok((test, plan))
+    }
+
+    /// Returns the seeds from `first` on that `--stress-count` and `--stress-duration` ask for.
+    pub fn stress_seeds(&self, first: u64) -> Option<Seeds> {
+        let count = value(&self.stress_count).map(|count| count as u64);
+        let during = value(&self.stress_duration);
+        (count.is_some() || during.is_some()).then_some(Seeds::From {
+            first,
+            count,
+            during,
+        })
+    }
+
+    /// Returns the name of the workload, or a placeholder for reports if there is none.
+    pub fn workload_name(&self) -> String {
+        value(&self.workload).unwrap_or_else(|| "swelkie".to_owned())
+    }
+
+    /// Returns the name of the node under test, or a placeholder for reports if there is none.
+    pub fn target_name(&self) -> String {
+        let program = values(&self.bin).into_iter().next();
+        let program = program.map(|program| program.path.display().to_string());
+        let builtin = values(&self.builtin).pop();
+        builtin.or(program).unwrap_or_else(|| "nothing".to_owned())
+    }
+
+    fn node_names(&self) -> Result<Vec<String>, Failure> {
+        let mut names = value(&self.nodes_file).map_or_else(Vec::new, |list| list.names);
+        names.extend(values(&self.nodes));
+        match (names.is_empty(), value(&self.node_count)) {
+            (true, count) => Ok(node_names(count.unwrap_or(Options::DEFAULT_NODE_COUNT))),
+            (false, None) => Ok(names),
+            (false, Some(_)) => Err(usage("--nodes cannot be used with --node-count")),
+        }
+    }
+
+    fn workload(&self) -> Result<String, Failure> {
+        value(&self.workload).ok_or_else(|| {
+            Failure::Usage(format!(
+                "which promises shall be tested? Name a workload with -w: {}\n\
+                 (`swelkie list workloads` shows their messages; Maelstrom's default is lin-kv)",
+                lists::workload_names()
+            ))
+        })
+    }
+
+    fn target(&self, nodes: &[String]) -> Result<Target, Failure> {
+        // As with other options, the last `--builtin` wins.
+        match (values(&self.builtin).last(), values(&self.bin).as_slice()) {
+            (Some(_), [_, ..]) => Err(usage(
+                "--bin and --builtin exclude each other: a run tests your program or one of Swelkie's nodes.\n\
+                 To mix them start Swelkie's as a program: --bin n0=swelkie … -- node flood",
+            )),
+            (None, []) => Err(self.nothing_to_test()),
+            (Some(spec), []) => self.builtin(spec),
+            (None, _) => self.binary(nodes).map(Target::Binary),
+        }
+    }
+
+    fn nothing_to_test(&self) -> Failure {
+        let workload = value(&self.workload).unwrap_or_else(|| "broadcast".to_owned());
+        let known = lists::some_nodes_for(&workload);
+        Failure::Usage(format!(
+            "nothing to test: name your node program with --bin ./my-node, or a built-in node with --builtin ({known})"
+        ))
+    }
+
+    fn builtin(&self, spec: &str) -> Result<Target, Failure> {
+        let for_programs = [
+            ("--env", !values(&self.env).is_empty()),
+            ("--cwd", self.cwd.is_some()),
+            ("--home", is_set(self.home)),
+            ("--wrap", self.wrap.is_some()),
+            ("node arguments", !values(&self.args).is_empty()),
+        ];
+        if let Some((flag, _)) = for_programs.iter().find(|flag| flag.1) {
+            return Err(Failure::Usage(format!(
+                "{flag}: only for programs given by --bin; a built-in node takes its parameters in its spec \
+                 (`swelkie list nodes`).\n\
+                 To start it like any other program: --bin swelkie -- node {spec}"
+            )));
+        }
+        Ok(Target::Builtin(spec.to_owned()))
+    }
+
+    fn binary(&self, nodes: &[String]) -> Result<Binary, Failure> {
+        let mut programs = BTreeMap::new();
+        let mut everywhere: Option<PathBuf> = None;
+        for program in &values(&self.bin) {
+            let path = program.path.clone();
+            let earlier = match &program.node {
+                Some(node) => programs.insert(node.clone(), path),
+                None => everywhere.replace(path),
+            };
+            if let Some(earlier) = earlier {
+                let whose = program.node.as_deref().unwrap_or("all nodes");
+                return Err(Failure::Usage(format!(
+                    "--bin names two programs for {whose}: {} and {}; write NODE=PATH for one node alone",
+                    earlier.display(),
+                    program.path.display()
+                )));
+            }
+        }
+        check_owners(&programs, nodes)?;
+        if let (None, Some(node)) = (
+            &everywhere,
+            nodes.iter().find(|node| !programs.contains_key(*node)),
+        ) {
+            return Err(Failure::Usage(format!(
+                "no program for {node}: give one for it (--bin {node}=PATH) or for all other nodes (--bin PATH)"
+            )));
+        }
+        let program = everywhere.or_else(|| programs.values().next().cloned());
+        Ok(Binary {
+            program: program.unwrap_or_default(),
+            programs,
+            args: values(&self.args),
+            env: values(&self.env),
+            cwd: value(&self.cwd),
+            home: is_set(self.home),
+            wrap: value(&self.wrap).unwrap_or_default(),
+        })
+    }
+}
+
+/// `--bin n7=./old` must name a node.
+fn check_owners(programs: &BTreeMap<String, PathBuf>, nodes: &[String]) -> Result<(), Failure> {
+    let Some((owner, path)) = programs.iter().find(|(owner, _)| !nodes.contains(owner)) else {
+        return Ok(());
+    };
+    let shown = swelkie_protocol::text::excerpt(owner.as_bytes(), 40);
+    let path = path.display();
+    let some: Vec<&str> = nodes.iter().take(8).map(String::as_str).collect();
+    let more = if nodes.len() > some.len() {
+        ", …"
+    } else {
+        ""
+    };
+    Err(Failure::Usage(format!(
+        "--bin {shown}={path}: there is no node {shown} (there are {}{more}); \
+         write ./{shown}={path} if that is the name of a file",
+        some.join(", ")
+    )))
+}
+
+impl TestOptions {
+    /// `--latency`, `--latency-dist` and its options together.
+    fn node_latency(&self, default: Latency) -> Result<Latency, Failure> {
+        let mean = value(&self.latency).unwrap_or(default.mean);
+        let distribution = value(&self.latency_dist);
+        let text = distribution
+            .as_deref()
+            .map_or(default.shape.name(), str::trim);
+        // normal(sd=20ms) is normal sd=20ms.
+        let plain: String = match text.strip_suffix(')').and_then(|open| open.split_once('(')) {
+            Some((name, options)) => format!("{name} {}", options.replace(',', " ")),
+            None => text.to_owned(),
+        };
+        let shape = LatencyShape::parse(&plain, mean, Some(Unit::Millis));
+        let mut shape =
+            shape.map_err(|error| Failure::Usage(format!("--latency-dist {text}: {error}")))?;
+        let name = shape.name();
+        let misplaced = |flag: &str, fits: &str| {
+            Err(Failure::Usage(format!(
+                "{flag} belongs to {fits} latency, and --latency-dist is {name}"
+            )))
+        };
+        if let Some(given) = value(&self.latency_sd) {
+            match &mut shape {
+                LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } => *sd = given,
+                _ => return misplaced("--latency-sd", "normal and lognormal"),
+            }
+        }
+        if let Some(given) = value(&self.latency_alpha) {
+            match &mut shape {
+                LatencyShape::Pareto { alpha } => *alpha = given,
+                _ => return misplaced("--latency-alpha", "pareto"),
+            }
+        }
+        Ok(Latency { mean, shape })
+    }
+}
+
+fn is_set(switch: Option<bool>) -> bool {
+    switch == Some(true)
+}
+
+fn usage(text: &str) -> Failure {
+    Failure::Usage(text.to_owned())
+}

@@ -1,0 +1,50 @@
+//! The hook that lets a hunt use the runner for an open-ended search.
+
+use swelkie_store::report::Report;
+
+use super::RunOrder;
+use crate::options::Options;
+use crate::run::{RunError, Watcher};
+
+/// Executes the individual runs of a suite, on the runner's worker threads.
+pub trait Executor: Sync {
+    /// Executes one run of the test at index `test`.
+    ///
+    /// The implementation must end the run when `watcher` requests it.
+    ///
+    /// # Errors
+    /// Fails if the run cannot be planned or started.
+    fn execute(
+        &self,
+        test: usize,
+        options: Options,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Report, RunError>;
+
+    /// Returns the order in which runs are started.
+    fn order(&self) -> RunOrder {
+        RunOrder::ByTest
+    }
+
+    /// Returns whether no further results are needed. Once true, the result must stay true.
+    ///
+    /// The runner then cancels the runs in progress. Unlike runs that exceed a budget, cancelled
+    /// and unstarted runs are not reported as skipped.
+    fn is_finished(&self) -> bool {
+        false
+    }
+}
+
+/// Executes each run exactly as `swelkie test` does.
+pub(super) struct DefaultExecutor;
+
+impl Executor for DefaultExecutor {
+    fn execute(
+        &self,
+        _test: usize,
+        options: Options,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Report, RunError> {
+        options.plan().map_err(RunError::Usage)?.run(watcher)
+    }
+}

@@ -1,0 +1,46 @@
+//! Splits the runs of a suite between the jobs of a CI matrix or a Slurm array.
+//!
+//! The runs of all tests are dealt to the shards in turn, in suite order. The assignment depends
+//! only on the suite, so the shards need no coordination.
+
+use swelkie_lab::experiment::shard::Shard;
+
+use super::Rung;
+
+/// The runs of a test that belong to one shard: `first`, `first + step`, and so on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stride {
+    first: u64,
+    step: u64,
+}
+
+impl Stride {
+    /// Selects every run.
+    pub const ALL: Stride = Stride { first: 0, step: 1 };
+
+    /// Converts an index among the selected runs into an index among all runs.
+    pub(super) fn nth(self, index: u64) -> Option<u64> {
+        index.checked_mul(self.step)?.checked_add(self.first)
+    }
+
+    /// Returns how many of `total` runs are selected.
+    pub(super) fn count(self, total: u64) -> u64 {
+        total.saturating_sub(self.first).div_ceil(self.step)
+    }
+}
+
+/// Restricts `tests` to the runs of `shard`. Every run belongs to exactly one shard.
+pub fn select_shard(tests: &mut [Rung], shard: Shard) {
+    let step = shard.of as u64;
+    // The number of runs that go to other shards before this shard's next run.
+    let mut first = shard.part as u64 - 1;
+    for test in tests {
+        // A test that is limited only by time shifts the turn by one, like a single run.
+        let shift = test.len().unwrap_or(1) % step;
+        test.stride = Stride { first, step };
+        first = match first.checked_sub(shift) {
+            Some(first) => first,
+            None => step - (shift - first),
+        };
+    }
+}
