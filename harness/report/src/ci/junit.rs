@@ -20,7 +20,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use maud::{Markup, PreEscaped, html};
+use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 use rustc_hash::FxHashMap;
 use swelkie_protocol::text::printable;
 use swelkie_store::report::Report;
@@ -47,19 +47,16 @@ pub fn junit(results: &Results, attached: &dyn Fn(&Case) -> Attached) -> String 
             None => suites.push((&case.suite, vec![(case, name)])),
         }
     }
-    let all: Vec<&Case> = results.cases.iter().collect();
-    let document = html! {
-        (PreEscaped("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"))
-        testsuites name=(line(&results.name)) tests=(all.len())
-            failures=(count(&all, Status::Failed)) errors=(count(&all, Status::Error))
-            time=(seconds(&all))
-        {
-            @for (name, cases) in &suites { "\n  " (suite(name, cases, attached)) }
-            "\n"
-        }
-        "\n"
-    };
-    document.into_string()
+    let mut report = quick_junit::Report::new(line(&results.name));
+    report.set_time(total_time(&results.cases));
+    report.add_test_suites(
+        suites
+            .iter()
+            .map(|(name, cases)| test_suite(name, cases, attached)),
+    );
+    let xml = report.to_string().expect("writing to a string cannot fail");
+    // quick-junit always writes `skipped` on the root element, where Jenkins' schema forbids it.
+    xml.replacen(&format!(" skipped=\"{}\"", report.skipped), "", 1)
 }
 
 /// The names of the cases, told apart where class and name are the same.
@@ -78,36 +75,39 @@ fn unique_names(cases: &[Case]) -> Vec<String> {
     names
 }
 
-fn count(cases: &[&Case], status: Status) -> usize {
-    cases.iter().filter(|case| case.status() == status).count()
+fn total_time<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Duration {
+    cases.into_iter().map(|case| case.duration).sum()
 }
 
-fn seconds(cases: &[&Case]) -> String {
-    let time: Duration = cases.iter().map(|case| case.duration).sum();
-    format!("{:.3}", time.as_secs_f64())
-}
-
-fn suite(name: &str, cases: &[(&Case, String)], attached: &dyn Fn(&Case) -> Attached) -> Markup {
+fn test_suite(
+    name: &str,
+    cases: &[(&Case, String)],
+    attached: &dyn Fn(&Case) -> Attached,
+) -> TestSuite {
     let all: Vec<&Case> = cases.iter().map(|(case, _)| *case).collect();
     let reports = || all.iter().filter_map(|case| case.report());
-    let began = reports().next().map(|report| line(&report.run.started));
     let shared = shared(reports());
-    html! {
-        testsuite name=(line(name)) tests=(all.len())
-            failures=(count(&all, Status::Failed)) errors=(count(&all, Status::Error))
-            time=(seconds(&all)) skipped=(count(&all, Status::Skipped))
-            timestamp=[began] file=[file(&all).as_deref().map(line)]
-        {
-            @if !shared.is_empty() {
-                "\n    " properties {
-                    @for (name, value) in &shared { "\n      " property name=(name) value=(value) {} }
-                    "\n    "
-                }
-            }
-            @for (case, name) in cases { "\n    " (testcase(case, name, &shared, &attached(case))) }
-            "\n  "
-        }
+
+    let mut suite = TestSuite::new(line(name));
+    suite.set_time(total_time(all.iter().copied()));
+    // The start time of a report is already formatted.
+    if let Some(first) = reports().next() {
+        suite
+            .extra
+            .insert("timestamp".into(), line(&first.run.started).into());
     }
+    if let Some(file) = file(&all) {
+        suite.extra.insert("file".into(), line(&file).into());
+    }
+    suite.add_properties(
+        shared
+            .iter()
+            .map(|(name, value)| Property::new(name, value)),
+    );
+    for (case, name) in cases {
+        suite.add_test_case(test_case(case, name, &shared, &attached(case)));
+    }
+    suite
 }
 
 /// The program that all cases of a suite test.
@@ -180,26 +180,36 @@ pub fn is_told(name: &str) -> bool {
     whole.contains(&name) || ends.iter().any(|end| name.ends_with(end))
 }
 
-fn testcase(case: &Case, name: &str, shared: &Properties, attached: &Attached) -> Markup {
-    let (kind, message) = (line(case.kind()), line(case.headline()));
-    let why = || match &case.outcome {
-        CaseOutcome::Judged(report) => paragraph(&story(report)),
-        _ => paragraph(case.headline()),
-    };
+fn test_case(case: &Case, name: &str, shared: &Properties, attached: &Attached) -> TestCase {
+    let mut test_case = TestCase::new(name, test_case_status(case));
+    test_case
+        .set_classname(line(&case.class))
+        .set_time(case.duration);
     let (out, err) = (system_out(case, shared, attached), system_err(attached));
-    html! {
-        testcase classname=(line(&case.class)) name=(name) time=(seconds(&[case])) {
-            @match case.status() {
-                Status::Passed => {}
-                Status::Failed => { "\n      " failure type=(kind) message=(message) { (why()) } }
-                Status::Error => { "\n      " error type=(kind) message=(message) { (why()) } }
-                Status::Skipped => { "\n      " skipped type=(kind) message=(message) { (why()) } }
-            }
-            @if !out.is_empty() { "\n      " system-out { (out) } }
-            @if !err.is_empty() { "\n      " system-err { (err) } }
-            "\n    "
-        }
+    if !out.is_empty() {
+        test_case.set_system_out(out);
     }
+    if !err.is_empty() {
+        test_case.set_system_err(err);
+    }
+    test_case
+}
+
+fn test_case_status(case: &Case) -> TestCaseStatus {
+    let mut status = match case.status() {
+        Status::Passed => return TestCaseStatus::success(),
+        Status::Failed => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        Status::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
+        Status::Skipped => TestCaseStatus::skipped(),
+    };
+    let description = case
+        .report()
+        .map_or_else(|| case.headline().to_owned(), story);
+    status
+        .set_type(line(case.kind()))
+        .set_message(line(case.headline()))
+        .set_description(paragraph(&description));
+    status
 }
 
 /// What went wrong, under which faults, and how to see it again.
