@@ -3,9 +3,7 @@
 //! Anything that a node wrote must pass through [`excerpt`] or [`printable`] before it is shown,
 //! because terminals and CI systems interpret some character sequences as commands.
 
-pub mod mistake;
 pub mod table;
-pub mod toml;
 
 use std::borrow::Borrow;
 use std::fmt::{Display, Write as _};
