@@ -1,72 +1,87 @@
-//! The program with which the kernel decides, for each system call of a node, whether the tracer is
-//! asked. Everything that is not in the [table](crate::system::calls) runs at full speed.
+//! The seccomp filter that sends the system calls in [`calls::TABLE`] to the tracer. All other
+//! calls run at full speed.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
+use std::mem::offset_of;
 use std::os::fd::{AsFd, OwnedFd};
 use std::process::Command;
 
-use libc::sock_filter;
+use libc::{BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W, seccomp_data};
+use nix::sys::personality::{self, Persona};
+use seccompiler::{
+    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition,
+    SeccompFilter, SeccompRule, TargetArch, sock_filter,
+};
 
-use crate::system::calls;
-use crate::system::sys::{self, CALL_ARCHITECTURE, CALL_ARGUMENTS, CALL_NUMBER};
+use crate::system::{calls, sys};
 
-const X86_64: u32 = 0xc000_003e;
-/// From here on: system calls of programs with 32-bit addresses.
-const X32: u32 = 0x4000_0000;
-/// Nobody waits for so little to be written, unless to stdout and stderr.
+/// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
 pub(crate) const SMALL: u32 = 4_096;
 
-const LOAD: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16;
-const EQUAL: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
-const GREATER: u16 = (libc::BPF_JMP | libc::BPF_JGT | libc::BPF_K) as u16;
-const ANSWER: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
+/// Compiles the filter. Writes of up to `small` bytes are not traced, except to standard streams.
+fn compile(small: u32) -> Result<BpfProgram, BackendError> {
+    let argument = |index, operator, value: u32| {
+        let condition =
+            SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, value.into())?;
+        SeccompRule::new(vec![condition])
+    };
+    // A call matches if any of its rules does, or if it has none.
+    let mut rules: BTreeMap<_, _> = calls::TABLE
+        .iter()
+        .map(|call| (call.number, Vec::new()))
+        .collect();
+    let is_standard_stream = argument(0, SeccompCmpOp::Le, libc::STDERR_FILENO as u32)?;
+    let is_large = argument(2, SeccompCmpOp::Gt, small)?;
+    rules.insert(libc::SYS_write, vec![is_standard_stream, is_large]);
+    let is_sigsegv = argument(0, SeccompCmpOp::Eq, libc::SIGSEGV as u32)?;
+    rules.insert(libc::SYS_rt_sigaction, vec![is_sigsegv]);
 
-fn step(code: u16, k: u32) -> sock_filter {
-    sock_filter {
-        code,
-        jt: 0,
-        jf: 0,
+    let filter = SeccompFilter::new(
+        rules,
+        SeccompAction::Allow,
+        SeccompAction::Trace(0),
+        TargetArch::x86_64,
+    )?;
+    let mut program = trace_32_bit_calls();
+    program.extend(BpfProgram::try_from(filter)?);
+    Ok(program)
+}
+
+/// Returns a prologue that traces every i386 and x32 call, so that the tracer can report them.
+///
+/// seccompiler cannot express this: its programs kill on a foreign architecture, and its rules
+/// match single call numbers only.
+fn trace_32_bit_calls() -> BpfProgram {
+    const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+    const X32_SYSCALL_BIT: u32 = 0x4000_0000;
+    // A jump skips `jt` instructions if its comparison with `k` is true, and `jf` otherwise.
+    let instruction = |code: u32, k, jt, jf| sock_filter {
+        code: code as u16,
+        jt,
+        jf,
         k,
-    }
+    };
+    let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
+    vec![
+        load(offset_of!(seccomp_data, arch)),
+        instruction(BPF_JMP | BPF_JEQ, AUDIT_ARCH_X86_64, 0, 2),
+        load(offset_of!(seccomp_data, nr)),
+        instruction(BPF_JMP | BPF_JGE, X32_SYSCALL_BIT, 0, 1),
+        instruction(BPF_RET, libc::SECCOMP_RET_TRACE, 0, 0),
+    ]
 }
 
-/// Skips so many steps if the test holds, and others if it does not.
-fn test(code: u16, k: u32, jt: u8, jf: u8) -> sock_filter {
-    sock_filter { code, jt, jf, k }
-}
-
-/// The filter. Writes of no more than `small` bytes pass, but those to stdout and stderr.
-fn program(small: u32) -> Vec<sock_filter> {
-    let ask = step(ANSWER, libc::SECCOMP_RET_TRACE);
-    let allow = step(ANSWER, libc::SECCOMP_RET_ALLOW);
-    let mut program = vec![
-        step(LOAD, CALL_ARCHITECTURE),
-        test(EQUAL, X86_64, 1, 0),
-        ask,
-        step(LOAD, CALL_NUMBER),
-        test(GREATER, X32 - 1, 0, 1),
-        ask,
-        // write(fd, …, length)
-        test(EQUAL, libc::SYS_write as u32, 0, 6),
-        step(LOAD, CALL_ARGUMENTS),
-        test(GREATER, 2, 0, 2),
-        step(LOAD, CALL_ARGUMENTS + 16),
-        test(GREATER, small, 0, 1),
-        ask,
-        allow,
-        // rt_sigaction(SIGSEGV, …)
-        test(EQUAL, libc::SYS_rt_sigaction as u32, 0, 4),
-        step(LOAD, CALL_ARGUMENTS),
-        test(EQUAL, libc::SIGSEGV as u32, 0, 1),
-        ask,
-        allow,
-    ];
-    for call in calls::TABLE {
-        program.extend([test(EQUAL, call.number as u32, 0, 1), ask]);
-    }
-    program.push(allow);
-    program
+/// Disables address randomization and installs the filter. Runs between `fork` and `exec`, so it
+/// must not allocate.
+fn confine(filter: &BpfProgram) -> io::Result<()> {
+    // A container may deny this. The tracer detects random addresses and reports them.
+    _ = personality::set(Persona::ADDR_NO_RANDOMIZE);
+    seccompiler::apply_filter(filter).map_err(|error| match error {
+        seccompiler::Error::Prctl(error) | seccompiler::Error::Seccomp(error) => error,
+        _ => io::ErrorKind::InvalidInput.into(),
+    })
 }
 
 /// Makes a command's process wait for its tracer. `tell` is called in it with a handle of it, for
@@ -75,12 +90,12 @@ pub fn gate(
     command: &mut Command,
     mut tell: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
 ) {
-    let filters = [SMALL, 0].map(program);
+    let filters = [SMALL, 0].map(|small| compile(small).expect("the filter's rules are valid"));
     sys::before_program(command, move || {
         tell(sys::pidfd(std::process::id().cast_signed())?)?;
         let stdin = io::stdin().as_fd().try_clone_to_owned()?;
         let mut all_writes = [0];
         File::from(stdin).read_exact(&mut all_writes)?;
-        sys::confine(&filters[usize::from(all_writes != [0])])
+        confine(&filters[usize::from(all_writes != [0])])
     });
 }

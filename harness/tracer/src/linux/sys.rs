@@ -3,24 +3,40 @@
 //! A [`Tid`] names a thread that this thread traces. Whoever holds one may find that it has died
 //! meanwhile, from a SIGKILL at any moment: then reads give nothing, writes do nothing, and
 //! [`wait`] tells of the death.
+//!
+//! ptrace, process memory and CPU affinity go through nix. Descriptors go through rustix, as in the
+//! rest of the workspace. Raw libc calls remain where neither has a wrapper, and wherever a signal
+//! number is involved: nodes and the [`Watchdog`] use real-time signals, which nix's `Signal` cannot
+//! represent.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::{offset_of, size_of};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use libc::{c_int, c_long, pid_t};
+use nix::errno::Errno;
+use nix::sched::{self, CpuSet};
+use nix::sys::ptrace::{self, AddressType, Options, regset};
+use nix::sys::uio::{self, RemoteIoVec};
+use nix::unistd::Pid;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::fs::{OFlags, SeekFrom};
+use rustix::net::sockopt::{self, Timeout};
+use rustix::process::{PidfdFlags, PidfdGetfdFlags};
+use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec};
+
 use crate::Exit;
-use libc::{c_int, c_long, c_void, pid_t};
 
 /// A thread's number.
 pub(crate) type Tid = pid_t;
 
 /// A thread's registers.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Registers(libc::user_regs_struct);
 
 impl Registers {
@@ -107,18 +123,8 @@ impl Registers {
     }
 }
 
-impl PartialEq for Registers {
-    fn eq(&self, other: &Registers) -> bool {
-        const SIZE: usize = size_of::<libc::user_regs_struct>() / size_of::<u64>();
-        // SAFETY: so many numbers and nothing else.
-        let numbers = |one: &Registers| -> [u64; SIZE] { unsafe { std::mem::transmute(one.0) } };
-        numbers(self) == numbers(other)
-    }
-}
-
-/// A thread's registers for floating-point numbers and vectors.
-pub(crate) type Floats = [u64; FLOATS];
-const FLOATS: usize = size_of::<libc::user_fpregs_struct>() / size_of::<u64>();
+/// A thread's floating-point and vector registers, or `None` if the thread has died.
+pub(crate) type Floats = Option<libc::user_fpregs_struct>;
 
 /// Why a thread stands still.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,7 +185,7 @@ pub(crate) enum WaitStatus {
 pub(crate) fn wait() -> WaitStatus {
     match wait_for(-1, libc::__WALL | libc::__WNOTHREAD) {
         Some((tid, event)) => WaitStatus::Event(tid, event),
-        None if last_error() == libc::EINTR => WaitStatus::Tick,
+        None if Errno::last() == Errno::EINTR => WaitStatus::Tick,
         None => WaitStatus::Nobody,
     }
 }
@@ -189,7 +195,7 @@ pub(crate) fn wait_only(tid: Tid) -> StopReason {
     loop {
         match wait_for(tid, libc::__WALL) {
             Some((_, event)) => return event,
-            None if last_error() == libc::EINTR => {}
+            None if Errno::last() == Errno::EINTR => {}
             None => return StopReason::Ended(Exit::Signal(libc::SIGKILL)),
         }
     }
@@ -202,29 +208,23 @@ fn wait_for(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
     (found > 0).then(|| (found, decode(status)))
 }
 
-fn last_error() -> i32 {
-    io::Error::last_os_error().raw_os_error().unwrap_or(0)
-}
-
+/// Makes a ptrace request that nix does not cover. Returns whether it succeeded.
 fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) -> bool {
-    // SAFETY: all requests of this module take numbers or places of ours that are large enough.
+    // SAFETY: every caller passes integers, or a pointer to a buffer of the size that `request` needs.
     unsafe { libc::ptrace(request, tid, address, data) != -1 }
 }
 
 /// Begins to trace a process. When this thread ends, however it does, the process is killed.
 pub(crate) fn seize(tid: Tid) -> io::Result<()> {
-    let options = libc::PTRACE_O_TRACESYSGOOD
-        | libc::PTRACE_O_TRACEFORK
-        | libc::PTRACE_O_TRACEVFORK
-        | libc::PTRACE_O_TRACECLONE
-        | libc::PTRACE_O_TRACEEXEC
-        | libc::PTRACE_O_TRACEVFORKDONE
-        | libc::PTRACE_O_TRACESECCOMP
-        | libc::PTRACE_O_EXITKILL;
-    match request(libc::PTRACE_SEIZE, tid, 0, options as usize) {
-        true => Ok(()),
-        false => Err(io::Error::last_os_error()),
-    }
+    let options = Options::PTRACE_O_TRACESYSGOOD
+        | Options::PTRACE_O_TRACEFORK
+        | Options::PTRACE_O_TRACEVFORK
+        | Options::PTRACE_O_TRACECLONE
+        | Options::PTRACE_O_TRACEEXEC
+        | Options::PTRACE_O_TRACEVFORKDONE
+        | Options::PTRACE_O_TRACESECCOMP
+        | Options::PTRACE_O_EXITKILL;
+    Ok(ptrace::seize(Pid::from_raw(tid), options)?)
 }
 
 /// How far a thread goes on.
@@ -251,26 +251,31 @@ pub(crate) fn go_on(tid: Tid, until: Until, signal: i32) -> bool {
 /// Stops a thread each time it is about to execute the instruction at this address, with a SIGTRAP; at 0 it
 /// stops nowhere. For a thread that stands still.
 pub(crate) fn set_trap(tid: Tid, address: u64) {
-    const WHERE: usize = offset_of!(libc::user, u_debugreg);
-    const WHETHER: usize = WHERE + 7 * size_of::<c_long>();
-    request(libc::PTRACE_POKEUSER, tid, WHETHER, 0);
+    let set_debug_register = |index: usize, value: u64| {
+        let offset = offset_of!(libc::user, u_debugreg) + index * size_of::<c_long>();
+        _ = ptrace::write_user(
+            Pid::from_raw(tid),
+            offset as AddressType,
+            value.cast_signed(),
+        );
+    };
+    // DR0 holds the address of the breakpoint, and DR7 enables it.
+    set_debug_register(7, 0);
     if address != 0 {
-        request(libc::PTRACE_POKEUSER, tid, WHERE, address as usize);
-        request(libc::PTRACE_POKEUSER, tid, WHETHER, 1);
+        set_debug_register(0, address);
+        set_debug_register(7, 1);
     }
 }
 
 /// Stops a thread that runs or waits in the kernel; [`StopReason::Interrupted`] follows.
 pub(crate) fn interrupt(tid: Tid) {
-    request(libc::PTRACE_INTERRUPT, tid, 0, 0);
+    _ = ptrace::interrupt(Pid::from_raw(tid));
 }
 
 /// The number that belongs to the last event: of the child that was born, of the thread that ran
 /// the new program.
 pub(crate) fn event_number(tid: Tid) -> Tid {
-    let mut number: c_long = 0;
-    request(libc::PTRACE_GETEVENTMSG, tid, 0, (&raw mut number) as usize);
-    number as Tid
+    ptrace::getevent(Pid::from_raw(tid)).unwrap_or(0) as Tid
 }
 
 /// The signals that a thread has blocked.
@@ -285,66 +290,50 @@ pub(crate) fn block(tid: Tid, mask: u64) {
 }
 
 pub(crate) fn floats(tid: Tid) -> Floats {
-    let mut floats = [0; FLOATS];
-    request(libc::PTRACE_GETFPREGS, tid, 0, (&raw mut floats) as usize);
-    floats
+    ptrace::getregset::<regset::NT_PRFPREG>(Pid::from_raw(tid)).ok()
 }
 
+/// Returns a thread's registers, or zeros if the thread has died.
 pub(crate) fn registers(tid: Tid) -> Registers {
-    // SAFETY: plain numbers, for which zero is a value.
-    let mut registers: libc::user_regs_struct = unsafe { std::mem::zeroed() };
-    request(libc::PTRACE_GETREGS, tid, 0, (&raw mut registers) as usize);
-    Registers(registers)
+    // SAFETY: the struct contains only integers.
+    let zeros = |_| unsafe { std::mem::zeroed() };
+    Registers(ptrace::getregs(Pid::from_raw(tid)).unwrap_or_else(zeros))
 }
 
 pub(crate) fn set_registers(tid: Tid, registers: &Registers) {
-    request(
-        libc::PTRACE_SETREGS,
-        tid,
-        0,
-        (&raw const registers.0) as usize,
-    );
+    _ = ptrace::setregs(Pid::from_raw(tid), registers.0);
 }
 
-/// Reads a thread's memory. False if some of it is not there.
+/// Reads a thread's memory. Returns false if part of the range is not mapped.
 pub(crate) fn read(tid: Tid, address: u64, to: &mut [u8]) -> bool {
-    let local = libc::iovec {
-        iov_base: to.as_mut_ptr().cast(),
-        iov_len: to.len(),
-    };
-    let remote = libc::iovec {
-        iov_base: address as *mut c_void,
-        iov_len: to.len(),
-    };
-    // SAFETY: the kernel writes to `to` alone and checks the other address.
-    let read = unsafe { libc::process_vm_readv(tid, &raw const local, 1, &raw const remote, 1, 0) };
-    read == to.len().cast_signed()
-        || refused(read, tid).is_some_and(|memory| memory.read_exact_at(to, address).is_ok())
+    let (base, len) = (address as usize, to.len());
+    let remote = [RemoteIoVec { base, len }];
+    let result = uio::process_vm_readv(Pid::from_raw(tid), &mut [IoSliceMut::new(to)], &remote);
+    match result {
+        Err(Errno::EPERM | Errno::ENOSYS) => memory(tid)
+            .and_then(|memory| memory.read_exact_at(to, address))
+            .is_ok(),
+        result => result == Ok(len),
+    }
 }
 
-/// The file of a thread's memory, if the faster call was refused: containers do that, and let tracers
-/// open the file.
-fn refused(result: isize, tid: Tid) -> Option<File> {
-    let refused = result < 0 && [libc::EPERM, libc::ENOSYS].contains(&last_error());
-    let path = || format!("/proc/{tid}/mem");
-    refused.then(|| File::options().read(true).write(true).open(path()).ok())?
-}
-
-/// Writes to a thread's memory as the thread could itself. False if some of it is not there.
+/// Writes to a thread's memory. Returns false if part of the range is not writable.
 pub(crate) fn write(tid: Tid, address: u64, from: &[u8]) -> bool {
-    let local = libc::iovec {
-        iov_base: from.as_ptr().cast_mut().cast(),
-        iov_len: from.len(),
-    };
-    let remote = libc::iovec {
-        iov_base: address as *mut c_void,
-        iov_len: from.len(),
-    };
-    // SAFETY: the kernel only reads `from` and checks the other address.
-    let written =
-        unsafe { libc::process_vm_writev(tid, &raw const local, 1, &raw const remote, 1, 0) };
-    written == from.len().cast_signed()
-        || refused(written, tid).is_some_and(|memory| memory.write_all_at(from, address).is_ok())
+    let (base, len) = (address as usize, from.len());
+    let remote = [RemoteIoVec { base, len }];
+    match uio::process_vm_writev(Pid::from_raw(tid), &[IoSlice::new(from)], &remote) {
+        Err(Errno::EPERM | Errno::ENOSYS) => memory(tid)
+            .and_then(|memory| memory.write_all_at(from, address))
+            .is_ok(),
+        result => result == Ok(len),
+    }
+}
+
+/// Opens a thread's memory as a file. Containers that deny the faster `process_vm_readv` and
+/// `process_vm_writev` still allow this to a tracer.
+fn memory(tid: Tid) -> io::Result<File> {
+    let path = format!("/proc/{tid}/mem");
+    File::options().read(true).write(true).open(path)
 }
 
 /// Writes to a thread's memory even where the thread may not, such as its code.
@@ -357,91 +346,67 @@ pub(crate) fn patch(tid: Tid, address: u64, bytes: &[u8]) {
     let offset = (address - begin) as usize;
     words[offset..offset + bytes.len()].copy_from_slice(bytes);
     for (index, word) in words.chunks_exact(WORD as usize).enumerate() {
-        let word = usize::from_le_bytes(word.try_into().expect("a whole word"));
-        request(
-            libc::PTRACE_POKEDATA,
-            tid,
-            begin as usize + index * WORD as usize,
-            word,
-        );
+        let word = c_long::from_le_bytes(word.try_into().expect("a whole word"));
+        let address = begin + index as u64 * WORD;
+        _ = ptrace::write(Pid::from_raw(tid), address as AddressType, word);
     }
 }
 
-/// A descriptor of a process, duplicated into this one.
+/// Duplicates a descriptor of another process into this one.
 pub(crate) fn duplicate(pidfd: &OwnedFd, number: i32) -> Option<OwnedFd> {
-    // SAFETY: numbers only; what comes back is a new descriptor that nobody else has.
-    unsafe {
-        let fd = libc::syscall(libc::SYS_pidfd_getfd, pidfd.as_raw_fd(), number, 0);
-        (fd >= 0).then(|| OwnedFd::from_raw_fd(fd as i32))
+    // The number comes from a node, and rustix requires that it is not negative.
+    if number < 0 {
+        return None;
     }
+    rustix::process::pidfd_getfd(pidfd, number, PidfdGetfdFlags::empty()).ok()
 }
 
-/// A handle of a process.
+/// Opens a pidfd for a process.
 pub(crate) fn pidfd(process: Tid) -> io::Result<OwnedFd> {
-    // SAFETY: numbers only; what comes back is a new descriptor that nobody else has.
-    unsafe {
-        match libc::syscall(libc::SYS_pidfd_open, process, 0) {
-            -1 => Err(io::Error::last_os_error()),
-            fd => Ok(OwnedFd::from_raw_fd(fd as i32)),
-        }
-    }
+    let pid = rustix::process::Pid::from_raw(process).ok_or(io::ErrorKind::InvalidInput)?;
+    Ok(rustix::process::pidfd_open(pid, PidfdFlags::empty())?)
 }
 
-/// Which of these descriptors are ready for what is asked of them, without waiting.
+/// Returns which descriptors are ready for their `poll` events, without blocking.
 pub(crate) fn ready<'a>(wanted: impl Iterator<Item = (&'a OwnedFd, i16)>) -> Vec<bool> {
-    let descriptor = |(fd, events): (&OwnedFd, i16)| libc::pollfd {
-        fd: fd.as_raw_fd(),
-        events,
-        revents: 0,
-    };
-    let mut polled: Vec<_> = wanted.map(descriptor).collect();
-    // SAFETY: the array is ours and as long as said.
-    unsafe { libc::poll(polled.as_mut_ptr(), polled.len() as libc::nfds_t, 0) };
-    polled.iter().map(|fd| fd.revents != 0).collect()
+    let mut polled: Vec<_> = wanted
+        .map(|(fd, events)| PollFd::new(fd, PollFlags::from_bits_retain(events.cast_unsigned())))
+        .collect();
+    _ = poll(&mut polled, Some(&Timespec::default()));
+    polled.iter().map(|fd| !fd.revents().is_empty()).collect()
 }
 
-/// Whether reading from a descriptor never waits.
+/// Returns whether a descriptor has `O_NONBLOCK` set.
 pub(crate) fn is_nonblocking(fd: &OwnedFd) -> bool {
-    // SAFETY: numbers only.
-    unsafe { libc::fcntl(fd.as_raw_fd(), libc::F_GETFL) & libc::O_NONBLOCK != 0 }
+    rustix::fs::fcntl_getfl(fd).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK))
 }
 
-/// For how many nanoseconds reading from a descriptor waits at most, if it is a socket that was told.
+/// Returns the receive timeout in nanoseconds, if the descriptor is a socket that has one.
 pub(crate) fn receive_timeout(fd: &OwnedFd) -> Option<u64> {
-    let mut time = [0_u64; 2];
-    let mut size = size_of_val(&time) as libc::socklen_t;
-    let (fd, to) = (fd.as_raw_fd(), (&raw mut time).cast());
-    // SAFETY: the place is ours and as large as said.
-    unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, libc::SO_RCVTIMEO, to, &raw mut size) };
-    let whole = time[0].saturating_mul(1_000_000_000);
-    Some(whole.saturating_add(time[1] * 1_000)).filter(|&span| span > 0)
+    let timeout = sockopt::socket_timeout(fd, Timeout::Recv).ok()??;
+    Some(timeout.as_nanos().try_into().unwrap_or(u64::MAX))
 }
 
-/// The next part of a file that is no hole.
+/// Returns the next range of a sparse file that contains data.
 pub(crate) fn next_data(file: &File, from: u64) -> Option<std::ops::Range<u64>> {
-    // SAFETY: numbers only.
-    let seek = |from: u64, what| unsafe { libc::lseek(file.as_raw_fd(), from.cast_signed(), what) };
-    let begin = u64::try_from(seek(from, libc::SEEK_DATA)).ok()?;
-    Some(begin..u64::try_from(seek(begin, libc::SEEK_HOLE)).ok()?)
+    let begin = rustix::fs::seek(file, SeekFrom::Data(from)).ok()?;
+    Some(begin..rustix::fs::seek(file, SeekFrom::Hole(begin)).ok()?)
 }
 
-/// Makes a timer descriptor ready at once, or as if it had never been set.
+/// Makes a timerfd expire immediately, or disarms it.
 pub(crate) fn expire(timer: &OwnedFd, expired: bool) {
-    // SAFETY: plain numbers, for which zero is a value; the place is ours.
-    unsafe {
-        let mut time: libc::itimerspec = std::mem::zeroed();
-        time.it_value.tv_nsec = expired.into();
-        let (fd, none) = (timer.as_raw_fd(), std::ptr::null_mut());
-        libc::timerfd_settime(fd, 0, &raw const time, none);
-        if expired {
-            // The kernel's own clock has to pass a nanosecond.
-            let mut fd = libc::pollfd {
-                fd,
-                events: libc::POLLIN,
-                revents: 0,
-            };
-            libc::poll(&raw mut fd, 1, 100);
-        }
+    let nanos = |tv_nsec| Timespec { tv_sec: 0, tv_nsec };
+    let time = Itimerspec {
+        it_interval: nanos(0),
+        it_value: nanos(expired.into()),
+    };
+    _ = rustix::time::timerfd_settime(timer, TimerfdTimerFlags::empty(), &time);
+    if expired {
+        // The kernel's own clock has to pass that nanosecond.
+        _ = poll(
+            &mut [PollFd::new(timer, PollFlags::IN)],
+            Some(&nanos(100_000_000)),
+        );
     }
 }
 
@@ -456,31 +421,25 @@ pub(crate) fn signal(process: Tid, thread: Option<Tid>, signal: i32) {
     }
 }
 
-/// Keeps a thread, and what it starts, on these cores.
+/// Restricts a thread, and the threads that it starts, to these cores.
 pub(crate) fn pin(tid: Tid, cores: &[usize]) {
-    // SAFETY: plain numbers, for which zero is a value; the place is ours.
-    unsafe {
-        let mut set: libc::cpu_set_t = std::mem::zeroed();
-        cores.iter().for_each(|&core| libc::CPU_SET(core, &mut set));
-        libc::sched_setaffinity(tid, size_of::<libc::cpu_set_t>(), &raw const set);
+    let mut set = CpuSet::new();
+    if cores.iter().try_for_each(|&core| set.set(core)).is_ok() {
+        _ = sched::sched_setaffinity(Pid::from_raw(tid), &set);
     }
 }
 
-/// The core that this thread is on.
+/// Returns the core that the calling thread runs on.
 pub(crate) fn core() -> usize {
-    // SAFETY: it takes nothing.
-    unsafe { libc::sched_getcpu().max(0) as usize }
+    sched::sched_getcpu().unwrap_or(0)
 }
 
-/// The cores that this thread may use.
+/// Returns the cores that the calling thread may use.
 pub(crate) fn cores() -> Vec<usize> {
-    // SAFETY: plain numbers, for which zero is a value; the place is ours.
-    unsafe {
-        let mut set: libc::cpu_set_t = std::mem::zeroed();
-        libc::sched_getaffinity(0, size_of::<libc::cpu_set_t>(), &raw mut set);
-        let all = 0..libc::CPU_SETSIZE as usize;
-        all.filter(|&core| libc::CPU_ISSET(core, &set)).collect()
-    }
+    let set = sched::sched_getaffinity(Pid::from_raw(0)).unwrap_or_default();
+    (0..CpuSet::count())
+        .filter(|&core| set.is_set(core) == Ok(true))
+        .collect()
 }
 
 /// Interrupts [`wait`] every 10 ms while it exists. Belongs to the thread that made it.
@@ -626,31 +585,6 @@ impl Drop for SharedPage {
         unsafe { libc::munmap(self.0.cast(), SharedPage::SIZE) };
     }
 }
-
-/// What a child does before it runs a traced program: the same addresses in each run, and the
-/// filter. Nobody can take either back.
-pub(crate) fn confine(filter: &[libc::sock_filter]) -> io::Result<()> {
-    const FILTER: libc::c_ulong = 1;
-    let program = libc::sock_fprog {
-        len: filter.len() as u16,
-        filter: filter.as_ptr().cast_mut(),
-    };
-    // SAFETY: the kernel reads the program before the call returns.
-    unsafe {
-        libc::personality(libc::ADDR_NO_RANDOMIZE as libc::c_ulong);
-        if libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0
-            || libc::syscall(libc::SYS_seccomp, FILTER, 0, &raw const program) != 0
-        {
-            return Err(io::Error::last_os_error());
-        }
-    }
-    Ok(())
-}
-
-/// Offsets that a filter reads of a system call.
-pub(crate) const CALL_NUMBER: u32 = offset_of!(libc::seccomp_data, nr) as u32;
-pub(crate) const CALL_ARCHITECTURE: u32 = offset_of!(libc::seccomp_data, arch) as u32;
-pub(crate) const CALL_ARGUMENTS: u32 = offset_of!(libc::seccomp_data, args) as u32;
 
 /// The library of clock functions that the kernel maps into every process.
 pub(crate) fn vdso() -> &'static [u8] {
