@@ -1,13 +1,9 @@
-//! Histories of a million operations: how much processor time `swelkie check` takes, reading
-//! included. It uses one core.
+//! `swelkie check` on histories of up to a million operations, parsing included.
 //!
 //!     cargo bench -p swelkie --bench check
 //!
-//! Ten clients ask one store that is right, or is stale once near the end. Every command may use
-//! 3 GB of memory. Each line also has a hundredth and a tenth of the size: so should the time be.
-#![allow(missing_docs)]
-
-mod processor;
+//! Ten clients use one store, which is either correct or returns stale reads near the end. The
+//! command uses one core and may use 3 GB of memory. Its time should be linear in the history's size.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,9 +11,13 @@ use std::io::{BufWriter, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use processor::used;
+use divan::Bencher;
 
 const CLIENTS: usize = 10;
+
+/// Exit statuses of `swelkie check`.
+const VALID: i32 = 0;
+const INVALID: i32 = 1;
 
 /// A store, and what clients ask of it.
 struct Store {
@@ -192,44 +192,84 @@ fn record(
     }
 }
 
+/// Records a history of `count` operations and measures the command that checks it.
+fn check(
+    bencher: Bencher,
+    workload: &str,
+    count: usize,
+    status: i32,
+    ask: impl FnMut(&mut Store, usize, usize) -> Asked,
+) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = directory.path().join("history.jsonl");
+    let percent_unanswered = if count > 100_000 { 5 } else { 1 };
+    record(&path, workload, count, percent_unanswered, ask);
+    let script = format!("ulimit -v 3000000; exec \"$0\" check -w {workload} \"$1\"");
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", &script, env!("CARGO_BIN_EXE_swelkie")])
+        .arg(&path)
+        .stderr(Stdio::inherit());
+    bencher.counter(count).bench_local(|| {
+        let output = command.output().expect("swelkie starts");
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(output.status.code(), Some(status), "{stdout}");
+    });
+}
+
 fn main() {
-    let made = tempfile::tempdir().expect("a directory");
-    let path = made.path().join("history.jsonl");
-    println!("{:44} {:>10} {:>8}", "", "operations", "seconds");
-    for (name, workload, status, count) in [
-        ("registers, new values, one key", "lin-kv", 0, 1_000_000),
-        ("registers, values 0 to 4, 100 keys", "lin-kv", 0, 100_000),
-        ("the same, one read stale", "lin-kv", 1, 100_000),
-        ("transactions on lists", "txn-list-append", 0, 1_000_000),
-        ("the same, one read stale", "txn-list-append", 1, 1_000_000),
-        ("transactions on registers", "txn-rw-register", 0, 1_000_000),
-        ("logs", "kafka", 0, 500_000),
-    ] {
-        for count in [count / 100, count / 10, count] {
-            let stale = |done: usize| status == 1 && done + 100 > count;
-            record(
-                &path,
-                workload,
-                count,
-                if count > 100_000 { 5 } else { 1 },
-                |store, client, done| match workload {
-                    "lin-kv" if name.contains("new") => register(store, 1, true, false),
-                    "lin-kv" => register(store, 100, false, stale(done)),
-                    "kafka" => log(store, client),
-                    _ => transaction(store, workload == "txn-list-append", stale(done)),
-                },
-            );
-            let before = used();
-            let check = format!("ulimit -v 3000000; exec \"$0\" check -w {workload} \"$1\"");
-            let mut command = Command::new("sh");
-            command
-                .args(["-c", &check, env!("CARGO_BIN_EXE_swelkie")])
-                .arg(&path);
-            let output = command.stderr(Stdio::inherit()).output().expect("it runs");
-            let seconds = used() - before;
-            let said = String::from_utf8_lossy(&output.stdout);
-            assert_eq!(output.status.code(), Some(status), "{name}: {said}");
-            println!("{name:44} {count:>10} {seconds:>8.2}");
-        }
-    }
+    divan::main();
+}
+
+#[divan::bench(args = [10_000, 100_000, 1_000_000], sample_count = 3, sample_size = 1)]
+fn lin_kv_unique_values(bencher: Bencher, count: usize) {
+    check(bencher, "lin-kv", count, VALID, |store, _, _| {
+        register(store, 1, true, false)
+    });
+}
+
+#[divan::bench(args = [1_000, 10_000, 100_000], sample_count = 3, sample_size = 1)]
+fn lin_kv_repeated_values(bencher: Bencher, count: usize) {
+    check(bencher, "lin-kv", count, VALID, |store, _, _| {
+        register(store, 100, false, false)
+    });
+}
+
+#[divan::bench(args = [1_000, 10_000, 100_000], sample_count = 3, sample_size = 1)]
+fn lin_kv_stale_reads(bencher: Bencher, count: usize) {
+    check(bencher, "lin-kv", count, INVALID, |store, _, done| {
+        register(store, 100, false, done + 100 > count)
+    });
+}
+
+#[divan::bench(args = [10_000, 100_000, 1_000_000], sample_count = 3, sample_size = 1)]
+fn txn_list_append(bencher: Bencher, count: usize) {
+    check(bencher, "txn-list-append", count, VALID, |store, _, _| {
+        transaction(store, true, false)
+    });
+}
+
+#[divan::bench(args = [10_000, 100_000, 1_000_000], sample_count = 3, sample_size = 1)]
+fn txn_list_append_stale_reads(bencher: Bencher, count: usize) {
+    check(
+        bencher,
+        "txn-list-append",
+        count,
+        INVALID,
+        |store, _, done| transaction(store, true, done + 100 > count),
+    );
+}
+
+#[divan::bench(args = [10_000, 100_000, 1_000_000], sample_count = 3, sample_size = 1)]
+fn txn_rw_register(bencher: Bencher, count: usize) {
+    check(bencher, "txn-rw-register", count, VALID, |store, _, _| {
+        transaction(store, false, false)
+    });
+}
+
+#[divan::bench(args = [5_000, 50_000, 500_000], sample_count = 3, sample_size = 1)]
+fn kafka(bencher: Bencher, count: usize) {
+    check(bencher, "kafka", count, VALID, |store, client, _| {
+        log(store, client)
+    });
 }

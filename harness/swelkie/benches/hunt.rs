@@ -1,122 +1,199 @@
-//! How long it takes to find twelve planted mistakes, and how small their runs become.
+//! The time needed to find each of twelve planted bugs, and how far their runs shrink.
 //!
 //!     cargo bench -p swelkie --bench hunt
 //!
-//! For each mistake medians of eight seeds: seconds until `swelkie hunt` saw it, and until one run of a plain
-//! sweep with all its faults at random was invalid; what is not found within a minute counts as one. Then
-//! what a whole hunt says of it. Takes a quarter of an hour.
-#![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
-#![allow(missing_docs)]
+//! Each sample uses another seed, and is stopped after a minute. Takes a quarter of an hour.
 
+mod notes;
 #[path = "../tests/common/runtimes.rs"]
 #[expect(dead_code, reason = "it has nodes of its own")]
 mod runtimes;
 
+use std::cell::Cell;
+use std::fmt;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
-use std::time::Instant;
 
+use divan::Bencher;
 use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
 
-const SEEDS: u64 = 8;
-const MOST: &str = "60";
+const TIMEOUT_SECONDS: &str = "60";
 
-/// Workload, node, mistake.
-const MISTAKES: [(&str, &str, &str); 12] = [
-    ("broadcast", "planted/broadcast.py", "no-retry"),
-    ("broadcast", "planted/broadcast.py", "dropped-batch"),
-    ("broadcast", "planted/broadcast.py", "ack-before-store"),
-    ("broadcast", "planted/broadcast.py", "ack-before-fsync"),
-    ("broadcast", "beginner.py", "waits"),
-    ("unique-ids", "planted/ids.py", "duplicate-id"),
-    ("unique-ids", "planted/ids.py", "trusted-clock"),
-    ("g-counter", "planted/counter.py", "wrong-merge"),
-    ("lin-kv", "planted/cache.py", "stale-cache"),
-    ("lin-kv", "broken-raft-stale-reads", ""),
-    ("txn-list-append", "broken-lost-update", ""),
-    ("broadcast", "racing/race.c", "race"),
+/// A node with a planted bug.
+#[derive(Clone, Copy)]
+struct Bug {
+    workload: &'static str,
+    /// A program under `tests/nodes`, or a built-in node.
+    node: &'static str,
+    /// The argument that enables the bug in a program. A built-in node has none.
+    argument: Option<&'static str>,
+}
+
+const BUGS: [Bug; 12] = [
+    Bug::program("broadcast", "planted/broadcast.py", "no-retry"),
+    Bug::program("broadcast", "planted/broadcast.py", "dropped-batch"),
+    Bug::program("broadcast", "planted/broadcast.py", "ack-before-store"),
+    Bug::program("broadcast", "planted/broadcast.py", "ack-before-fsync"),
+    Bug::program("broadcast", "beginner.py", "waits"),
+    Bug::program("unique-ids", "planted/ids.py", "duplicate-id"),
+    Bug::program("unique-ids", "planted/ids.py", "trusted-clock"),
+    Bug::program("g-counter", "planted/counter.py", "wrong-merge"),
+    Bug::program("lin-kv", "planted/cache.py", "stale-cache"),
+    Bug::builtin("lin-kv", "broken-raft-stale-reads"),
+    Bug::builtin("txn-list-append", "broken-lost-update"),
+    Bug::program("broadcast", "racing/race.c", "race"),
 ];
 
-/// Seconds that something takes, with the median seed.
-fn median(act: impl Fn(u64)) -> f64 {
-    let time = |seed| {
-        let begin = Instant::now();
-        act(seed * 10_000);
-        begin.elapsed().as_secs_f64()
-    };
-    let mut times: Vec<f64> = (1..=SEEDS).map(time).collect();
-    times.sort_by(f64::total_cmp);
-    times[times.len() / 2]
+impl Bug {
+    const fn program(workload: &'static str, node: &'static str, argument: &'static str) -> Bug {
+        Bug {
+            workload,
+            node,
+            argument: Some(argument),
+        }
+    }
+
+    const fn builtin(workload: &'static str, node: &'static str) -> Bug {
+        Bug {
+            workload,
+            node,
+            argument: None,
+        }
+    }
+
+    /// Returns whether the node keeps nothing on disk. A kill would expose that, and not the bug.
+    fn is_volatile(self) -> bool {
+        matches!(self.argument, Some("race" | "waits"))
+    }
+}
+
+impl fmt::Display for Bug {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(self.argument.unwrap_or(self.node))
+    }
+}
+
+/// A node that is ready to be tested in a temporary directory.
+struct Fixture {
+    bug: Bug,
+    directory: TempDir,
+    /// The arguments that select the node.
+    target: Vec<String>,
+}
+
+impl Fixture {
+    fn new(bug: Bug) -> Fixture {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let target = match bug.argument {
+            Some(argument) => {
+                let program = runtimes::prepare(bug.node, directory.path()).expect("its runtime");
+                [vec!["--bin".to_owned()], program, vec![argument.to_owned()]].concat()
+            }
+            None => vec!["--builtin".to_owned(), bug.node.to_owned()],
+        };
+        Fixture {
+            bug,
+            directory,
+            target,
+        }
+    }
+
+    fn swelkie(&self, arguments: &str) -> Command {
+        let mut command = Command::new("timeout");
+        command
+            .args(["--foreground", "--signal=KILL", TIMEOUT_SECONDS])
+            .arg(env!("CARGO_BIN_EXE_swelkie"))
+            .args(arguments.split(' '))
+            .args(["-w", self.bug.workload])
+            .args((self.bug.argument == Some("race")).then_some("--node-count=1"))
+            .args(&self.target)
+            .current_dir(self.directory.path())
+            .env("TMPDIR", self.directory.path());
+        command
+    }
+
+    fn hunt(&self, arguments: &str) -> Command {
+        let faults = if self.bug.is_volatile() {
+            " --nemesis partition"
+        } else {
+            ""
+        };
+        self.swelkie(&format!("hunt {arguments}{faults}"))
+    }
+}
+
+/// Returns a generator of seeds whose sweeps do not overlap.
+fn seeds() -> impl Fn() -> u64 {
+    let next = Cell::new(10_000);
+    move || next.replace(next.get() + 10_000)
 }
 
 fn main() {
-    let place = tempfile::tempdir().expect("a directory");
-    println!("{:24} {:>6} {:>6}", "seconds", "hunt", "sweep");
-    for (workload, node, mistake) in MISTAKES {
-        let program = (!mistake.is_empty())
-            .then(|| runtimes::prepare(node, place.path()).expect("its runtime"));
-        let swelkie = |line: &str| {
-            let mut run = Command::new("timeout");
-            run.args([
-                "--foreground",
-                "--signal=KILL",
-                MOST,
-                env!("CARGO_BIN_EXE_swelkie"),
-            ]);
-            run.current_dir(place.path())
-                .env("TMPDIR", place.path())
-                .args(line.split(' '))
-                .args(["-w", workload]);
-            run.args((mistake == "race").then_some("--node-count=1"));
-            match &program {
-                Some(program) => run.arg("--bin").args(program).arg(mistake),
-                None => run.args(["--builtin", node]),
-            };
-            run
-        };
-        // These two keep nothing on disk: a kill would show that, and not their mistake.
-        let forgets = ["race", "waits"].contains(&mistake);
-        let only = if forgets { " --nemesis partition" } else { "" };
-        let hunted = median(|seed| {
-            let mut hunt = swelkie(&format!("hunt --seed {seed}{only}"));
-            let mut hunt = hunt
-                .stdout(Stdio::null())
-                .stderr(Stdio::piped())
-                .spawn()
-                .expect("it runs");
-            // Its first line is its first finding. By an alarm `timeout` hears that time is up.
-            BufReader::new(hunt.stderr.as_mut().expect("piped"))
-                .lines()
-                .next();
-            kill_process(Pid::from_child(&hunt), Signal::ALARM).expect("it is there");
-            hunt.wait().expect("it ends");
-        });
-        let faults = match program {
-            None => "partition,kill,pause",
-            Some(_) if forgets => "partition --explore",
-            Some(_) => "partition,kill,pause,power,clock",
-        };
-        let swept = median(|seed| {
-            let line = format!(
-                "test --sim --test-count 1000000 --time-limit 10 --rate 20 --latency 10 \
-                 --nemesis-interval 1 --seed {seed} -q --no-store --nemesis {faults}"
-            );
-            swelkie(&line).output().expect("it runs");
-        });
-        let name = if mistake.is_empty() { node } else { mistake };
-        println!("{name:24} {hunted:>6.1} {swept:>6.1}");
-        let whole = swelkie(&format!("hunt --budget 15 --seed 1 -q{only}")).output();
-        let whole = String::from_utf8(whole.expect("it runs").stdout).expect("text");
-        for cause in whole
+    divan::main();
+    notes::print();
+}
+
+/// `swelkie hunt`, until its first finding.
+#[divan::bench(args = BUGS, sample_count = 8, sample_size = 1)]
+fn hunt(bencher: Bencher, bug: Bug) {
+    let fixture = Fixture::new(bug);
+    bencher.with_inputs(seeds()).bench_local_values(|seed| {
+        let mut hunt = fixture
+            .hunt(&format!("--seed {seed}"))
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("swelkie starts");
+        // The first line is the first finding. SIGALRM tells `timeout` that the time is up.
+        BufReader::new(hunt.stderr.as_mut().expect("piped"))
+            .lines()
+            .next();
+        kill_process(Pid::from_child(&hunt), Signal::ALARM).expect("the process exists");
+        hunt.wait().expect("the process exits");
+    });
+}
+
+/// The baseline: a plain sweep under random faults, until its first invalid run.
+#[divan::bench(args = BUGS, sample_count = 8, sample_size = 1)]
+fn sweep(bencher: Bencher, bug: Bug) {
+    let fixture = Fixture::new(bug);
+    let faults = match bug.argument {
+        None => "partition,kill,pause",
+        Some(_) if bug.is_volatile() => "partition --explore",
+        Some(_) => "partition,kill,pause,power,clock",
+    };
+    bencher.with_inputs(seeds()).bench_local_values(|seed| {
+        let arguments = format!(
+            "test --sim --test-count 1000000 --time-limit 10 --rate 20 --latency 10 \
+             --nemesis-interval 1 --seed {seed} -q --no-store --nemesis {faults}"
+        );
+        fixture
+            .swelkie(&arguments)
+            .output()
+            .expect("swelkie starts")
+    });
+}
+
+/// A whole hunt with a budget of 15 s. The notes show each cause and its smallest run.
+#[divan::bench(args = BUGS, sample_count = 1, sample_size = 1)]
+fn shrink(bencher: Bencher, bug: Bug) {
+    let fixture = Fixture::new(bug);
+    bencher.bench_local(|| {
+        let output = fixture
+            .hunt("--budget 15 --seed 1 -q")
+            .output()
+            .expect("swelkie starts");
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        notes::add(bug.to_string());
+        for cause in stdout
             .split("\n\n")
             .filter(|part| part.contains("\nsmallest "))
         {
             let smallest = cause.lines().filter(|line| line.starts_with("smallest "));
-            cause
-                .lines()
-                .take(2)
-                .chain(smallest)
-                .for_each(|line| println!("    {line}"));
+            for line in cause.lines().take(2).chain(smallest) {
+                notes::add(format!("    {line}"));
+            }
         }
-    }
+    });
 }

@@ -1,4 +1,4 @@
-//! Real processes: throughput against a bare relay, echo, start-up.
+//! Real processes: throughput against a bare relay, and echo.
 //!
 //!     cargo bench -p swelkie --bench live
 //!
@@ -8,6 +8,9 @@
 //!
 //! The relay moves whole-line chunks from each node to the next and looks at
 //! nothing: no parsing, no latency, no journal. It is what a harness cannot beat.
+//!
+//! This benchmark does not use divan, which times a fixed amount of work: a live run lasts for a
+//! fixed time, and its results are the work done and the CPU time used.
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
 #![allow(missing_docs)]
 
@@ -201,47 +204,8 @@ fn echo(store: &std::path::Path) {
     }
 }
 
-/// The whole command, start to exit, against the node alone.
-fn start_up(store: &std::path::Path) {
-    let mut walls: Vec<f64> = (0..20)
-        .map(|_| {
-            let clock = Instant::now();
-            let status = Command::new(env!("CARGO_BIN_EXE_swelkie"))
-                .args([
-                    "test",
-                    "-w",
-                    "echo",
-                    "--builtin",
-                    "echo",
-                    "--node-count",
-                    "1",
-                    "--time-limit",
-                    "0",
-                    "--store",
-                ])
-                .arg(store)
-                .stdout(Stdio::null())
-                .stderr(Stdio::null())
-                .status()
-                .expect("it runs");
-            assert_eq!(
-                status.code(),
-                Some(2),
-                "nothing was tried, so nothing is known"
-            );
-            clock.elapsed().as_secs_f64() * 1e3
-        })
-        .collect();
-    walls.sort_by(f64::total_cmp);
-    println!(
-        "start-up to exit, one node, no operations: {:.1} ms (median of 20), {:.1} ms at best",
-        walls[10], walls[0]
-    );
-}
-
 fn main() {
     let store = tempfile::tempdir().expect("a temporary directory");
     throughput(store.path());
     echo(store.path());
-    start_up(store.path());
 }

@@ -1,28 +1,24 @@
-//! Programs in virtual time: how long the whole command takes, and what it costs beside a live run.
+//! Programs in virtual time: the duration of the whole command, and its CPU time relative to a live run.
 //!
-//!     cargo bench -p swelkie --bench virtual_time [-- node.go …]
+//!     cargo bench -p swelkie --bench virtual_time [-- node.go]
 //!
-//! Five nodes that send a message every 100 ms, and 50 requests a second, for 20 virtual seconds: some
-//! 2,000 messages. The median of ten runs; processor time also as a share of that of one live run. Then
-//! what an intercepted call costs beside a plain ptrace stop, and a sweep of Go nodes on one core.
-#![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
-#![allow(missing_docs)]
+//! Runtimes that are not installed are skipped.
 
-mod processor;
+mod notes;
 #[path = "../tests/common/runtimes.rs"]
 mod runtimes;
 
 use std::process::Command;
-use std::time::Instant;
 
-use processor::used;
+use divan::Bencher;
 use runtimes::{TICKING, prepare};
+use tempfile::TempDir;
 
-const TURNS: usize = 10;
 const RUN: &str = "--time-limit 20 --rate 50";
 const SWEEP: &str =
     "--sim --time-limit 10 --nemesis partition --nemesis-interval 2 --stress-count 100 --jobs 1";
-const STOPS: u32 = 50_000;
+/// The cost of one stop is the difference between the two times, divided by 50,000.
+const STOPS: [u32; 2] = [0, 50_000];
 
 fn test(options: &str, node: &[String]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_swelkie"));
@@ -35,55 +31,76 @@ fn test(options: &str, node: &[String]) -> Command {
     command
 }
 
-/// Real time and processor time, of the median of so many turns.
-fn time(command: &mut Command, turns: usize) -> (f64, f64) {
-    let once = |_| {
-        let (begin, before) = (Instant::now(), used());
-        let output = command.output().expect("it runs");
-        assert!(output.status.success(), "{output:?}");
-        (begin.elapsed().as_secs_f64(), used() - before)
+fn run(command: &mut Command) {
+    let output = command.output().expect("the command starts");
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// Returns the CPU time of a command and its descendants, in clock ticks.
+fn cpu_ticks(command: &mut Command) -> f64 {
+    // The fields `cutime` and `cstime` of proc_pid_stat(5).
+    let children = || -> f64 {
+        let stat = std::fs::read_to_string("/proc/self/stat").expect("procfs");
+        let (_, fields) = stat.rsplit_once(") ").expect("a command name");
+        let times = fields.split(' ').skip(13).take(2);
+        times
+            .map(|ticks| ticks.parse::<f64>().expect("a number"))
+            .sum()
     };
-    let mut times: Vec<(f64, f64)> = (0..turns).map(once).collect();
-    times.sort_by(|one, other| one.0.total_cmp(&other.0));
-    times[turns / 2]
+    let before = children();
+    run(command);
+    children() - before
+}
+
+/// Builds a program under `tests/nodes`. Returns its directory and command line, or `None` if its
+/// runtime is not installed.
+fn build(source: &str) -> Option<(TempDir, Vec<String>)> {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let program = prepare(source, directory.path())?;
+    Some((directory, program))
 }
 
 fn main() {
-    let chosen: Vec<String> = std::env::args()
-        .skip(1)
-        .filter(|word| word != "--bench")
-        .collect();
-    let [made, other] = [0, 1].map(|_| tempfile::tempdir().expect("a directory"));
-    let ticking = |name: &str| prepare(&format!("ticking/{name}"), made.path());
-    println!(
-        "{:16} {:>8} {:>10} {:>16}",
-        "", "seconds", "processor", "share of live"
-    );
-    for name in TICKING {
-        if (chosen.is_empty() || chosen.iter().any(|one| one == name))
-            && let Some(node) = ticking(name)
-        {
-            let (wall, processor) = time(&mut test(&format!("--sim {RUN}"), &node), TURNS);
-            let share = processor / time(&mut test(RUN, &node), 1).1;
-            println!("{name:16} {wall:>8.2} {processor:>10.2} {share:>16.2}");
-        }
-    }
-    let [stops, node] = [prepare("stops.c", other.path()), ticking("node.c")]
-        .map(|node| node.expect("a C compiler"));
-    let [few, many] = [0, STOPS].map(|count| {
-        let line = [&stops[..], &[count.to_string()], &node].concat();
-        let ours = time(
-            &mut test("--sim --node-count 1 --time-limit 1", &line),
-            TURNS,
-        );
-        [ours.0, time(Command::new(&line[0]).arg(&line[1]), TURNS).0]
-    });
-    let [ours, plain] = [0, 1].map(|which| (many[which] - few[which]) * 1e6 / f64::from(STOPS));
-    println!("an intercepted call {ours:.1} µs, a plain ptrace stop {plain:.1} µs");
-    if let Some(node) = ticking("node.go") {
-        println!(
-            "100 runs of node.go under partitions {:.1} s",
-            time(&mut test(SWEEP, &node), 1).0
-        );
+    divan::main();
+    notes::print();
+}
+
+/// Five nodes that send a message every 100 ms and serve 50 requests a second, for 20 virtual
+/// seconds: about 2,000 messages.
+#[divan::bench(args = TICKING, sample_count = 10, sample_size = 1)]
+fn runtime(bencher: Bencher, name: &str) {
+    let Some((_directory, node)) = build(&format!("ticking/{name}")) else {
+        return;
+    };
+    let mut simulated = test(&format!("--sim {RUN}"), &node);
+    bencher.bench_local(|| run(&mut simulated));
+    let ratio = cpu_ticks(&mut simulated) / cpu_ticks(&mut test(RUN, &node));
+    notes::add(format!(
+        "{name}: {ratio:.2} times the CPU time of a live run"
+    ));
+}
+
+/// A node that first makes system calls that the tracer intercepts.
+#[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
+fn intercepted_calls(bencher: Bencher, count: u32) {
+    let (_stops_directory, stops) = build("stops.c").expect("a C compiler");
+    let (_node_directory, node) = build("ticking/node.c").expect("a C compiler");
+    let program = [stops, vec![count.to_string()], node].concat();
+    let mut command = test("--sim --node-count 1 --time-limit 1", &program);
+    bencher.bench_local(|| run(&mut command));
+}
+
+/// The baseline for [`intercepted_calls`]: ptrace stops at which the tracer does nothing.
+#[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
+fn plain_ptrace_stops(bencher: Bencher, count: u32) {
+    let (_directory, stops) = build("stops.c").expect("a C compiler");
+    bencher.bench_local(|| run(Command::new(&stops[0]).arg(count.to_string())));
+}
+
+/// 100 runs of Go nodes under partitions, on one core.
+#[divan::bench(sample_count = 1, sample_size = 1)]
+fn go_sweep(bencher: Bencher) {
+    if let Some((_directory, node)) = build("ticking/node.go") {
+        bencher.bench_local(|| run(&mut test(SWEEP, &node)));
     }
 }

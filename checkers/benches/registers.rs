@@ -1,19 +1,22 @@
-//! How long the operations of a map of registers take to judge.
+//! Time and memory needed to check a map of registers for linearizability.
 //!
-//! `cargo run --release -p swelkie-checkers --example registers [OPERATIONS]`
+//!     cargo bench -p swelkie-checkers --bench registers
 //!
 //! The histories are those of a store that does each operation at one moment, while answers take
 //! their time and some get lost.
 
-mod measure;
-
 use std::collections::BTreeMap;
+use std::fmt;
 
-use measure::{cpu_ms, peak_mib};
+use divan::{AllocProfiler, Bencher};
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::{Cause, History, NodeRecord, Operation, Outcome, Phase, Validity, Value};
 
+#[global_allocator]
+static ALLOCATOR: AllocProfiler = AllocProfiler::system();
+
 /// What a history is made of.
+#[derive(Clone, Copy)]
 struct Shape {
     name: &'static str,
     operations: usize,
@@ -28,85 +31,83 @@ struct Shape {
     stale: Option<u64>,
 }
 
-fn main() {
-    let scale = std::env::args().nth(1);
-    let million: usize = scale.map_or(1_000_000, |text| text.parse().expect("how many operations"));
-    let unique = Shape {
-        name: "different values, one key",
-        operations: million,
-        keys: 1,
-        clients: 10,
-        values: None,
-        lost: 20,
-        stale: None,
-    };
-    let repeated = Shape {
-        name: "repeated values, 100 keys",
-        operations: million / 10,
-        keys: 100,
-        clients: 10,
-        values: Some(5),
-        lost: 100,
-        stale: None,
-    };
-    judge(&unique);
-    judge(&Shape {
-        name: "different values, one key, answers never lost",
-        lost: u64::MAX,
-        ..unique
-    });
-    judge(&Shape {
-        name: "different values, one key, some reads stale",
-        stale: Some(million as u64 / 4),
-        ..unique
-    });
-    judge(&repeated);
-    for (name, lost, stale) in [
-        (
-            "repeated values, 100 keys, some reads stale",
-            100,
-            Some(1_000),
-        ),
-        ("repeated values, 20 lost answers per key", 50, None),
-        (
-            "repeated values, 20 lost answers, stale reads",
-            50,
-            Some(1_000),
-        ),
-        (
-            "repeated values, 50 lost answers, stale reads",
-            20,
-            Some(1_000),
-        ),
-    ] {
-        judge(&Shape {
-            name,
-            lost,
-            stale,
-            ..repeated
-        });
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(self.name)
     }
 }
 
-/// Judges one history and says what it cost; the peak resident set is that of all so far.
-fn judge(shape: &Shape) {
-    let history = history(shape);
-    let begin = cpu_ms();
-    let verdict = keys::check(&history);
-    let took = cpu_ms() - begin;
-    println!(
-        "{:48} {:8} {:7} operations {took:5} ms, peak so far {} MiB",
-        shape.name,
-        format!("{:?}", verdict.validity),
-        history.operations.len(),
-        peak_mib(),
-    );
-    let expected = if shape.stale.is_some() {
-        Validity::Invalid
-    } else {
-        Validity::Valid
+const UNIQUE: Shape = Shape {
+    name: "1,000,000 unique values, one key",
+    operations: 1_000_000,
+    keys: 1,
+    clients: 10,
+    values: None,
+    lost: 20,
+    stale: None,
+};
+
+const REPEATED: Shape = Shape {
+    name: "100,000 repeated values, 100 keys",
+    operations: 100_000,
+    keys: 100,
+    clients: 10,
+    values: Some(5),
+    lost: 100,
+    stale: None,
+};
+
+const SHAPES: [Shape; 8] = [
+    UNIQUE,
+    Shape {
+        name: "unique values, no timeouts",
+        lost: u64::MAX,
+        ..UNIQUE
+    },
+    Shape {
+        name: "unique values, stale reads",
+        stale: Some(250_000),
+        ..UNIQUE
+    },
+    REPEATED,
+    Shape {
+        name: "repeated values, stale reads",
+        stale: Some(1_000),
+        ..REPEATED
+    },
+    Shape {
+        name: "repeated values, 20 timeouts per key",
+        lost: 50,
+        ..REPEATED
+    },
+    Shape {
+        name: "repeated values, 20 timeouts per key, stale reads",
+        lost: 50,
+        stale: Some(1_000),
+        ..REPEATED
+    },
+    Shape {
+        name: "repeated values, 50 timeouts per key, stale reads",
+        lost: 20,
+        stale: Some(1_000),
+        ..REPEATED
+    },
+];
+
+fn main() {
+    divan::main();
+}
+
+#[divan::bench(args = SHAPES, sample_count = 3, sample_size = 1)]
+fn check(bencher: Bencher, shape: Shape) {
+    let history = history(&shape);
+    let expected = match shape.stale {
+        Some(_) => Validity::Invalid,
+        None => Validity::Valid,
     };
-    assert_eq!(verdict.validity, expected, "{:#?}", verdict.anomalies);
+    bencher
+        .counter(history.operations.len())
+        .bench_local(|| assert_eq!(keys::check(&history).validity, expected));
 }
 
 /// What happens next to a client: it asks, the store serves it, it hears the answer.

@@ -1,27 +1,27 @@
-//! How long a million broadcast operations take to judge, and in how much memory.
+//! Time and memory needed to check a million broadcast operations.
 //!
-//! `cargo run --release -p swelkie-checkers --example million [OPERATIONS]`
-//!
-//! Each history is judged in a fresh process, so that the peak resident set is its own.
+//!     cargo bench -p swelkie-checkers --bench broadcast
 
-mod measure;
+use std::fmt;
 
-use std::process::Command;
-
+use divan::{AllocProfiler, Bencher};
 use swelkie_checkers::set::{self, Rules};
 use swelkie_checkers::{
     Cause, Element, Elements, History, NodeRecord, Operation, Outcome, Phase, Validity, Value,
     View, availability, stats,
 };
 
-use measure::{cpu_ms, peak_mib};
+#[global_allocator]
+static ALLOCATOR: AllocProfiler = AllocProfiler::system();
 
+const OPERATIONS: usize = 1_000_000;
 const NODES: usize = 5;
 const MILLISECOND: u64 = 1_000_000;
 /// One operation every 10 µs.
 const PACE: u64 = 10_000;
 
 /// What a history is made of.
+#[derive(Clone, Copy)]
 struct Shape {
     name: &'static str,
     /// One operation in this many is a read.
@@ -30,6 +30,12 @@ struct Shape {
     deaf: Option<usize>,
     /// Every read of node 1 shows nothing but every second one, and then everything.
     flapping: bool,
+}
+
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(self.name)
+    }
 }
 
 const SHAPES: [Shape; 5] = [
@@ -66,52 +72,38 @@ const SHAPES: [Shape; 5] = [
 ];
 
 fn main() {
-    let mut arguments = std::env::args().skip(1);
-    let operations: usize = arguments
-        .next()
-        .map_or(1_000_000, |text| text.parse().expect("how many operations"));
-    if let Some(shape) = arguments.next() {
-        return judge(
-            &SHAPES[shape.parse::<usize>().expect("which shape")],
-            operations,
-        );
-    }
-    println!("{operations} operations on {NODES} nodes");
-    for shape in 0..SHAPES.len() {
-        let mut child = Command::new(std::env::current_exe().expect("this program"));
-        child.args([operations.to_string(), shape.to_string()]);
-        assert!(child.status().expect("started").success());
-    }
+    divan::main();
 }
 
-fn judge(shape: &Shape, operations: usize) {
-    let history = history(shape, operations);
-    let built = peak_mib();
-    let begin = cpu_ms();
-    let verdict = set::check(&history, &Rules::BROADCAST);
-    let set = cpu_ms() - begin;
-    let verdict = verdict.merge(availability::check(&history, None));
-    let figures = stats::figures(&history);
-    let all = cpu_ms() - begin;
-    let settling = cpu_ms();
-    let settled = set::settled(&history, &Rules::BROADCAST);
-    println!(
-        "{:48} {:8} set {:4} ms, with statistics {:4} ms, settled() {:3} ms; history {built} MiB, peak {} MiB",
-        shape.name,
-        format!("{:?}", verdict.validity),
-        set,
-        all,
-        cpu_ms() - settling,
-        peak_mib(),
-    );
-    let broken = shape.deaf.is_some() || shape.flapping;
-    assert_eq!(
-        verdict.validity == Validity::Invalid,
-        broken,
-        "{:#?}",
-        verdict.anomalies
-    );
-    assert!(settled != shape.deaf.is_some() && figures.get("ops.count").is_some());
+/// Builds the history. The allocation profile shows its size.
+#[divan::bench(args = SHAPES, sample_count = 1, sample_size = 1)]
+fn build_history(shape: Shape) -> History {
+    history(&shape, OPERATIONS)
+}
+
+/// Computes the verdict and the statistics.
+#[divan::bench(args = SHAPES, sample_count = 3, sample_size = 1)]
+fn check(bencher: Bencher, shape: Shape) {
+    let history = history(&shape, OPERATIONS);
+    let is_broken = shape.deaf.is_some() || shape.flapping;
+    bencher.bench_local(|| {
+        let verdict = set::check(&history, &Rules::BROADCAST);
+        let verdict = verdict.merge(availability::check(&history, None));
+        assert_eq!(verdict.validity == Validity::Invalid, is_broken);
+        stats::figures(&history)
+    });
+}
+
+/// Decides whether the final reads agree.
+#[divan::bench(args = SHAPES, sample_count = 3, sample_size = 1)]
+fn settled(bencher: Bencher, shape: Shape) {
+    let history = history(&shape, OPERATIONS);
+    bencher.bench_local(|| {
+        assert_eq!(
+            set::settled(&history, &Rules::BROADCAST),
+            shape.deaf.is_none()
+        );
+    });
 }
 
 /// Elements show on node k after k ms; reads take 1 ms.

@@ -1,17 +1,15 @@
-//! How long transactions take to judge, and in how much memory.
+//! Time and memory needed to check transactions for strict serializability.
 //!
-//! `cargo run --release -p swelkie-checkers --example transactions [TRANSACTIONS]`
+//!     cargo bench -p swelkie-checkers --bench transactions
 //!
 //! Ten clients run transactions of up to 4 steps on 10 keys at a time, each written 16 times.
-//! Each history is judged in a fresh process, so that the peak resident set is its own.
 
-mod measure;
-
-use std::process::Command;
-
-use measure::{cpu_ms, peak_mib};
+use divan::{AllocProfiler, Bencher};
 use swelkie_checkers::transactions::{self, Data, Model};
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Validity, Value};
+
+#[global_allocator]
+static ALLOCATOR: AllocProfiler = AllocProfiler::system();
 
 /// What transactions see of each other.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -25,57 +23,41 @@ enum Store {
     Lagging,
 }
 
-const SHAPES: [(Data, Store); 8] = [
-    (Data::Lists, Store::Serializable),
-    (Data::Lists, Store::Snapshot),
-    (Data::Lists, Store::Stale),
-    (Data::Lists, Store::Lagging),
-    (Data::Registers, Store::Serializable),
-    (Data::Registers, Store::Snapshot),
-    (Data::Registers, Store::Stale),
-    (Data::Registers, Store::Lagging),
+const STORES: [Store; 4] = [
+    Store::Serializable,
+    Store::Snapshot,
+    Store::Stale,
+    Store::Lagging,
 ];
+const COUNTS: [usize; 3] = [10_000, 100_000, 1_000_000];
 
 const CLIENTS: usize = 10;
 const KEYS: usize = 10;
 const WRITES: usize = 16;
 
 fn main() {
-    let mut arguments = std::env::args().skip(1);
-    let count = arguments.next().map(|text| text.parse().expect("how many"));
-    if let (Some(count), Some(shape)) = (count, arguments.next()) {
-        let (data, store) = SHAPES[shape.parse::<usize>().expect("which shape")];
-        return judge(count, data, store);
-    }
-    for count in count.map_or(vec![10_000, 100_000, 1_000_000], |count: usize| vec![count]) {
-        println!("{count} transactions");
-        for shape in 0..SHAPES.len() {
-            let mut child = Command::new(std::env::current_exe().expect("this program"));
-            child.args([count.to_string(), shape.to_string()]);
-            assert!(child.status().expect("started").success());
-        }
-    }
+    divan::main();
 }
 
-fn judge(count: usize, data: Data, store: Store) {
+#[divan::bench(consts = COUNTS, args = STORES, sample_count = 3, sample_size = 1)]
+fn lists<const COUNT: usize>(bencher: Bencher, store: Store) {
+    check(bencher, COUNT, Data::Lists, store);
+}
+
+#[divan::bench(consts = COUNTS, args = STORES, sample_count = 3, sample_size = 1)]
+fn registers<const COUNT: usize>(bencher: Bencher, store: Store) {
+    check(bencher, COUNT, Data::Registers, store);
+}
+
+fn check(bencher: Bencher, count: usize, data: Data, store: Store) {
     let history = history(count, data, store);
-    let (built, begin) = (peak_mib(), cpu_ms());
-    let verdict = transactions::check(&history, data, &[Model::STRICT_SERIALIZABLE]);
-    let kinds = verdict.figures.0.keys();
-    let kinds: Vec<&str> = kinds
-        .filter_map(|name| name.strip_prefix("txn.anomalies."))
-        .collect();
-    println!(
-        "  {:10} {:13} {:6} ms, peak {:5} MiB, {built} of them the history; {:?} {}",
-        format!("{data:?}"),
-        format!("{store:?}"),
-        cpu_ms() - begin,
-        peak_mib(),
-        verdict.validity,
-        kinds.join(" ")
-    );
-    let valid = store == Store::Serializable;
-    assert_eq!(verdict.validity == Validity::Valid, valid);
+    bencher.counter(count).bench_local(|| {
+        let verdict = transactions::check(&history, data, &[Model::STRICT_SERIALIZABLE]);
+        assert_eq!(
+            verdict.validity == Validity::Valid,
+            store == Store::Serializable
+        );
+    });
 }
 
 struct Open {
