@@ -19,6 +19,8 @@ use swelkie_protocol::units::short_size;
 pub(super) struct Backlog {
     limit: u64,
     total: u64,
+    /// Whether a backlog has crossed the limit since [`Backlog::take_overflow`].
+    overflowed: bool,
     nodes: Vec<Waiting>,
     names: Vec<NodeId>,
     index: FxHashMap<NodeId, usize>,
@@ -38,6 +40,7 @@ impl Backlog {
         Backlog {
             limit,
             total: 0,
+            overflowed: false,
             nodes: names.iter().map(|_| Waiting::default()).collect(),
             index: names.iter().cloned().zip(0..).collect(),
             names,
@@ -61,7 +64,15 @@ impl Backlog {
                 waiting.writers.insert(src.clone(), bytes);
             }
         }
-        waiting.over |= waiting.bytes > self.limit;
+        if !waiting.over && waiting.bytes > self.limit {
+            waiting.over = true;
+            self.overflowed = true;
+        }
+    }
+
+    /// Returns whether some node's backlog has crossed the limit since the last call.
+    pub(super) fn take_overflow(&mut self) -> bool {
+        std::mem::take(&mut self.overflowed)
     }
 
     /// A node took some of it, or it was thrown away.

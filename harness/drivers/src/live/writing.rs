@@ -92,14 +92,16 @@ impl<C: Core> Driver<'_, C> {
         Ok(())
     }
 
-    /// Every 10 ms: decides who is slowed, reads those who are, and ends the run
-    /// when too much waits.
+    /// Decides which writers to slow, reads from those, and ends the run if too much is queued.
+    /// Acts every 10 ms, and as soon as a backlog crosses its limit: a fast writer can produce
+    /// more than 10 MiB in one interval.
     pub(super) fn keep_pace(&mut self, now: Time) -> Result<(), Error> {
-        if now < self.next_pace {
+        let in_network = self.core.in_flight_bytes();
+        let network_overflowed = !self.network_full && in_network > self.settings.backlog;
+        if !self.backlog.take_overflow() && !network_overflowed && now < self.next_pace {
             return Ok(());
         }
         self.next_pace = now + PACE;
-        let in_network = self.core.in_flight_bytes();
         self.check_queue_limit(in_network, now)?;
         let full = if self.network_full {
             self.settings.backlog / 2
