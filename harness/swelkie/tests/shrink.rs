@@ -94,6 +94,23 @@ fn a_hunt_in_which_no_run_can_be_judged_does_not_pass() {
 }
 
 #[test]
+fn hunt_does_not_count_undecided_runs_as_failed() {
+    let directory = tempfile::tempdir().unwrap();
+    // At this rate, only some runs both write and read.
+    let flags = "hunt -w broadcast --builtin flood-retry --sim --seed 1 --rate 0.00001 \
+                 --time-limit 1 --stress-count 3";
+    let run = swelkie(
+        directory.path(),
+        &flags.split_whitespace().collect::<Vec<_>>(),
+    );
+    let shown = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{shown}");
+    let header = shown.lines().find(|line| line.starts_with("test "));
+    let columns: Vec<&str> = header.expect(&shown).split_whitespace().collect();
+    assert_eq!(columns, ["test", "seeds", "passed", "undecided"]);
+}
+
+#[test]
 fn interrupted_shrink_reports_the_signal() {
     // Crashes in the original run. In later runs it creates `shrinking` and never answers.
     let node = "test -e first || { : > first; exit 1; }; : > shrinking; exec sleep 9999";

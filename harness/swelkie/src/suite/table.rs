@@ -18,6 +18,9 @@ use super::{Case, Counts, Results, Rung, TestResults, evidence, seed_list, worst
 /// The maximum number of metric columns in the table of a suite.
 const MAX_METRICS: usize = 4;
 
+/// The maximum number of seeds, or ranges of seeds, in a cell.
+const MAX_SEED_RANGES: usize = 4;
+
 /// A column of the results table.
 pub struct Column {
     title: String,
@@ -59,12 +62,21 @@ pub fn write_table(
     let mut columns = vec![Column::new("test", results, |test| short_name(test.test))];
     columns.extend(labels.into_iter().filter(has_content));
     columns.push(Column::new("seeds", results, |test| {
-        excerpt(seed_list(test.cases.iter().map(|case| case.seed)), 24)
+        let seeds = seed_list(test.cases.iter().map(|case| case.seed));
+        match seeds.match_indices(", ").nth(MAX_SEED_RANGES - 1) {
+            Some((end, _)) => format!("{}, …", &seeds[..end]),
+            None => seeds,
+        }
     }));
     let left_aligned = columns.len();
+    // Only a hunt can succeed with runs that did not pass, if none of them found a violation.
+    let not_passed = match results.exit_status {
+        0 => "undecided",
+        _ => "failed",
+    };
     let counts = [
         count("passed", |counts| counts.passed),
-        count("failed", |counts| counts.failed),
+        count(not_passed, |counts| counts.failed),
         count("skipped", |counts| counts.skipped),
     ];
     columns.extend(counts.into_iter().chain(metrics).filter(has_content));
