@@ -1,9 +1,9 @@
-# A tag makes a release: programs for Linux, wheels, and an image.
+# Publishes Linux binaries, wheels and a container image when a version tag is pushed:
 #
 #     git tag v0.1.0 && git push origin v0.1.0
 #
-# Once before the first: PyPI has to know this workflow as the publisher of `swelkie`, and
-# `repository` in Cargo.toml tells `cargo binstall` where to look.
+# Before the first release, register this workflow on PyPI as the trusted publisher of `swelkie`,
+# and set `repository` in Cargo.toml for `cargo binstall`.
 name: Release
 
 on:
@@ -15,18 +15,18 @@ permissions:
 
 jobs:
   build:
-    name: Build for ${{ matrix.processor }}
+    name: Build for ${{ matrix.arch }}
     runs-on: ubuntu-latest
     strategy:
       matrix:
-        processor: [x86_64, aarch64]
+        arch: [x86_64, aarch64]
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install stable --profile minimal --target ${{ matrix.processor }}-unknown-linux-gnu
-      - run: harness/packaging/build ${{ matrix.processor }}
+      - run: rustup toolchain install stable --profile minimal --target ${{ matrix.arch }}-unknown-linux-gnu
+      - run: harness/packaging/build ${{ matrix.arch }}
       - uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.processor }}
+          name: ${{ matrix.arch }}
           path: harness/packaging/dist
 
   release:
@@ -43,12 +43,12 @@ jobs:
         with:
           path: harness/packaging/dist
           merge-multiple: true
-      - name: Try the wheel
+      - name: Test the wheel
         run: |
           pip install --no-index --find-links harness/packaging/dist swelkie
           [ "v$(swelkie --version | cut -d ' ' -f 2)" = "$GITHUB_REF_NAME" ]
           swelkie test -w broadcast --builtin flood-retry --time-limit 2 --nemesis partition --seed 1
-      - name: The image, for both processors
+      - name: Publish the container image
         env:
           TOKEN: ${{ github.token }}
         run: |
@@ -58,13 +58,13 @@ jobs:
           docker buildx create --use
           docker buildx build --push --platform linux/amd64,linux/arm64 \
               --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" harness/packaging
-      - name: The programs
+      - name: Publish the binaries
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
           gh release create "$GITHUB_REF_NAME" --generate-notes harness/packaging/dist/*
           rm harness/packaging/dist/*.tgz
-      - name: The wheels
+      - name: Publish the wheels
         uses: pypa/gh-action-pypi-publish@release/v1
         with:
           packages-dir: harness/packaging/dist

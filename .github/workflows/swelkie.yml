@@ -1,4 +1,4 @@
-# Tests the nodes of another repository. To be called from one of its workflows:
+# A reusable workflow that tests the nodes in the calling repository:
 #
 #   jobs:
 #     swelkie:
@@ -13,18 +13,18 @@
 #         arguments: hunt -w broadcast --bin target/release/my-node --seed 1 --shard ${{ matrix.shard }}/4
 #         artifact: swelkie-${{ matrix.shard }}
 #
-# A run that is not valid fails the job, is annotated, and leaves its files as an artifact.
+# A run that is not valid fails the job, adds an annotation and uploads its files as an artifact.
 name: Swelkie
 
 on:
   workflow_call:
     inputs:
       repository:
-        description: The repository of Swelkie itself, OWNER/NAME
+        description: Swelkie's repository, as OWNER/NAME
         type: string
         required: true
       ref:
-        description: The branch, tag or commit of it
+        description: Branch, tag or commit of Swelkie
         type: string
         default: main
       build:
@@ -32,23 +32,23 @@ on:
         type: string
         default: ""
       arguments:
-        description: What swelkie is told, as in a shell (test -w echo --bin ./my-node)
+        description: Arguments for swelkie, in shell syntax (test -w echo --bin ./my-node)
         type: string
         required: true
       directory:
-        description: Where in the repository the commands are run
+        description: Working directory, relative to the repository root
         type: string
         default: .
       runs-on:
-        description: The runner, a Linux
+        description: Runner label; must be a Linux runner
         type: string
         default: ubuntu-latest
       timeout-minutes:
-        description: How long all of it may take
+        description: Timeout for the whole job
         type: number
         default: 30
       artifact:
-        description: The name of the artifact, for callers that call this twice
+        description: Artifact name; must differ between calls in one workflow
         type: string
         default: swelkie
 
@@ -64,10 +64,10 @@ jobs:
       run:
         shell: bash
     steps:
-      - name: Get the nodes
+      - name: Check out the nodes
         uses: actions/checkout@v5
 
-      - name: Get Swelkie
+      - name: Check out Swelkie
         uses: actions/checkout@v5
         with:
           repository: ${{ inputs.repository }}
@@ -75,13 +75,13 @@ jobs:
           path: .swelkie-source
           persist-credentials: false
 
-      - name: Move it out of the way
+      - name: Move Swelkie out of the workspace
         id: swelkie
         run: |
           mv .swelkie-source "$RUNNER_TEMP/swelkie-source"
           echo "commit=$(git -C "$RUNNER_TEMP/swelkie-source" rev-parse HEAD)" >> "$GITHUB_OUTPUT"
 
-      - name: Look for a binary of that commit
+      - name: Restore the cached binary
         id: cache
         uses: actions/cache@v5
         with:
@@ -108,19 +108,19 @@ jobs:
         env:
           ARGUMENTS: ${{ inputs.arguments }}
         run: |
-          # Words and quotes as in a shell; flags of ours stand before any `--`.
+          # Split the arguments like a shell. Our own flags must precede any `--`.
           eval "set -- $ARGUMENTS"
           command=$1
           shift
           "$HOME/.swelkie/bin/swelkie" "$command" \
               --store "$GITHUB_WORKSPACE/swelkie-store" --junit "$GITHUB_WORKSPACE/swelkie-junit.xml" "$@"
 
-      - name: Keep the files of runs
+      - name: Upload the stored runs
         if: failure()
         uses: actions/upload-artifact@v6
         with:
           name: ${{ inputs.artifact }}
-          # The links to the newest runs would be copies of them.
+          # Exclude the `latest` symlinks, which would be uploaded as copies.
           path: |
             swelkie-junit.xml
             swelkie-store

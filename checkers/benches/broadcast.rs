@@ -7,8 +7,8 @@ use std::fmt;
 use divan::{AllocProfiler, Bencher};
 use swelkie_checkers::set::{self, Rules};
 use swelkie_checkers::{
-    Cause, Element, Elements, History, NodeRecord, Operation, Outcome, Phase, Validity, Value,
-    View, availability, stats,
+    Cause, History, NodeRecord, Operation, Outcome, Phase, ReadDiff, Validity, Value, ValueId,
+    ValueTable, availability, stats,
 };
 
 #[global_allocator]
@@ -18,17 +18,17 @@ const OPERATIONS: usize = 1_000_000;
 const NODES: usize = 5;
 const MILLISECOND: u64 = 1_000_000;
 /// One operation every 10 µs.
-const PACE: u64 = 10_000;
+const OPERATION_INTERVAL: u64 = 10_000;
 
-/// What a history is made of.
+/// The parameters of a synthetic history.
 #[derive(Clone, Copy)]
 struct Shape {
     name: &'static str,
-    /// One operation in this many is a read.
-    reads: usize,
-    /// A node that never shows anything.
-    deaf: Option<usize>,
-    /// Every read of node 1 shows nothing but every second one, and then everything.
+    /// One in this many operations is a read. Zero means that 99% are reads.
+    read_period: usize,
+    /// A node whose reads are always empty.
+    empty_node: Option<usize>,
+    /// `true` if the reads of node 1 alternate between empty and complete.
     flapping: bool,
 }
 
@@ -41,32 +41,32 @@ impl fmt::Display for Shape {
 const SHAPES: [Shape; 5] = [
     Shape {
         name: "1 % reads",
-        reads: 100,
-        deaf: None,
+        read_period: 100,
+        empty_node: None,
         flapping: false,
     },
     Shape {
         name: "half reads",
-        reads: 2,
-        deaf: None,
+        read_period: 2,
+        empty_node: None,
         flapping: false,
     },
     Shape {
-        name: "half reads, n0 never shows anything",
-        reads: 2,
-        deaf: Some(0),
+        name: "half reads, n0 always empty",
+        read_period: 2,
+        empty_node: Some(0),
         flapping: false,
     },
     Shape {
         name: "99 % reads",
-        reads: 0,
-        deaf: None,
+        read_period: 0,
+        empty_node: None,
         flapping: false,
     },
     Shape {
-        name: "0.01 % reads, n1 shows all or nothing in turn",
-        reads: 10_000,
-        deaf: None,
+        name: "0.01 % reads, n1 alternately empty",
+        read_period: 10_000,
+        empty_node: None,
         flapping: true,
     },
 ];
@@ -85,88 +85,88 @@ fn build_history(shape: Shape) -> History {
 #[divan::bench(args = SHAPES, sample_count = 3, sample_size = 1)]
 fn check(bencher: Bencher, shape: Shape) {
     let history = history(&shape, OPERATIONS);
-    let is_broken = shape.deaf.is_some() || shape.flapping;
+    let is_broken = shape.empty_node.is_some() || shape.flapping;
     bencher.bench_local(|| {
         let verdict = set::check(&history, &Rules::BROADCAST);
         let verdict = verdict.merge(availability::check(&history, None));
         assert_eq!(verdict.validity == Validity::Invalid, is_broken);
-        stats::figures(&history)
+        stats::metrics(&history)
     });
 }
 
 /// Decides whether the final reads agree.
 #[divan::bench(args = SHAPES, sample_count = 3, sample_size = 1)]
-fn settled(bencher: Bencher, shape: Shape) {
+fn convergence(bencher: Bencher, shape: Shape) {
     let history = history(&shape, OPERATIONS);
     bencher.bench_local(|| {
         assert_eq!(
-            set::settled(&history, &Rules::BROADCAST),
-            shape.deaf.is_none()
+            set::has_converged(&history, &Rules::BROADCAST),
+            shape.empty_node.is_none()
         );
     });
 }
 
-/// Elements show on node k after k ms; reads take 1 ms.
+/// Builds a history in which values become visible on node k after k ms and reads take 1 ms.
 fn history(shape: &Shape, count: usize) -> History {
     let record = |node| NodeRecord {
         name: format!("n{node}"),
-        judged: true,
-        served: u64::MAX,
+        checked: true,
+        last_served: u64::MAX,
     };
     let mut history = History {
         nodes: (0..NODES).map(record).collect(),
         ..History::default()
     };
-    let mut elements = Elements::default();
-    // Per node: how many elements its last read listed; and when each was sent.
-    let mut listed = [0_usize; NODES];
-    let mut turns = [0_usize; NODES];
+    let mut values = ValueTable::default();
+    // The size of each node's last read, its number of reads, and the send time of each value.
+    let mut last_len = [0_usize; NODES];
+    let mut read_counts = [0_usize; NODES];
     let mut sent: Vec<u64> = Vec::new();
     let read = |sent: &[u64],
-                listed: &mut [usize; NODES],
-                turns: &mut [usize; NODES],
+                last_len: &mut [usize; NODES],
+                read_counts: &mut [usize; NODES],
                 node: usize,
-                at: u64| {
-        turns[node] += 1;
-        let hidden =
-            shape.deaf == Some(node) || (shape.flapping && node == 1 && turns[node] % 2 == 1);
-        let arrived = sent.partition_point(|&sent| sent + node as u64 * MILLISECOND <= at);
-        let now = if hidden { 0 } else { arrived };
-        let before = std::mem::replace(&mut listed[node], now);
-        View {
-            len: now as u32,
-            added: (before as Element..now as Element).collect(),
-            removed: (now as Element..before as Element).collect(),
+                time: u64| {
+        read_counts[node] += 1;
+        let hidden = shape.empty_node == Some(node)
+            || (shape.flapping && node == 1 && read_counts[node] % 2 == 1);
+        let arrived = sent.partition_point(|&sent| sent + node as u64 * MILLISECOND <= time);
+        let len = if hidden { 0 } else { arrived };
+        let previous_len = std::mem::replace(&mut last_len[node], len);
+        ReadDiff {
+            len: len as u32,
+            added: (previous_len as ValueId..len as ValueId).collect(),
+            removed: (len as ValueId..previous_len as ValueId).collect(),
             repeated: Vec::new(),
         }
     };
     for index in 0..count {
-        let at = index as u64 * PACE;
+        let time = index as u64 * OPERATION_INTERVAL;
         let node = index / 3 % NODES;
-        let reads = if shape.reads == 0 {
+        let is_read = if shape.read_period == 0 {
             index % 100 != 0
         } else {
-            index % shape.reads == 0
+            index % shape.read_period == 0
         };
-        let (f, input, output) = if reads {
-            let view = read(&sent, &mut listed, &mut turns, node, at);
-            ("read", Value::Nothing, Value::View(view.into()))
+        let (f, input, output) = if is_read {
+            let diff = read(&sent, &mut last_len, &mut read_counts, node, time);
+            ("read", Value::Nothing, Value::ReadDiff(diff.into()))
         } else {
-            sent.push(at);
+            sent.push(time);
             (
                 "broadcast",
-                Value::Element(elements.intern_int(sent.len() as u64 - 1)),
+                Value::Interned(values.intern_int(sent.len() as u64 - 1)),
                 Value::Nothing,
             )
         };
         history
             .operations
-            .push(operation(index, node, Phase::Main, f, input, at, output));
+            .push(operation(index, node, Phase::Main, f, input, time, output));
     }
-    let end = (count as u64 * PACE) + 1_000 * MILLISECOND;
+    let end = (count as u64 * OPERATION_INTERVAL) + 1_000 * MILLISECOND;
     for node in 0..NODES {
-        turns[node] = 1;
-        let view = read(&sent, &mut listed, &mut turns, node, end);
+        read_counts[node] = 1;
+        let diff = read(&sent, &mut last_len, &mut read_counts, node, end);
         let index = count + node;
         history.operations.push(operation(
             index,
@@ -175,11 +175,11 @@ fn history(shape: &Shape, count: usize) -> History {
             "read",
             Value::Nothing,
             end,
-            Value::View(view.into()),
+            Value::ReadDiff(diff.into()),
         ));
     }
     history.completions = (0..history.operations.len()).collect();
-    history.elements = elements;
+    history.values = values;
     history
 }
 
@@ -189,10 +189,10 @@ fn operation(
     phase: Phase,
     f: &'static str,
     input: Value,
-    at: u64,
+    time: u64,
     output: Value,
 ) -> Operation {
-    let refused = f == "broadcast" && index % 1_000 == 999;
+    let timed_out = f == "broadcast" && index % 1_000 == 999;
     Operation {
         process: (index % 100) as u64,
         client: (index % 100) as u32,
@@ -201,17 +201,21 @@ fn operation(
         phase,
         f,
         input,
-        invoked: at,
-        after: index,
-        completed: Some(at + MILLISECOND),
-        // Some are not answered; they arrive all the same.
-        outcome: if refused { Outcome::Info } else { Outcome::Ok },
+        invoked: time,
+        prior_completions: index,
+        completed: Some(time + MILLISECOND),
+        // Some broadcasts time out but still take effect.
+        outcome: if timed_out {
+            Outcome::Info
+        } else {
+            Outcome::Ok
+        },
         output,
-        cause: refused.then(|| {
+        cause: timed_out.then(|| {
             Box::new(Cause {
                 kind: "timeout".into(),
                 text: String::new(),
-                touched: false,
+                affected: false,
             })
         }),
     }

@@ -1,9 +1,9 @@
-//! Time and memory needed to check a map of registers for linearizability.
+//! Measures the time and memory needed to check a map of registers for linearizability.
 //!
 //!     cargo bench -p swelkie-checkers --bench registers
 //!
-//! The histories are those of a store that does each operation at one moment, while answers take
-//! their time and some get lost.
+//! The histories come from a simulated store that applies each operation atomically. Requests and
+//! replies are delayed, and some are lost.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,81 +15,81 @@ use swelkie_checkers::{Cause, History, NodeRecord, Operation, Outcome, Phase, Va
 #[global_allocator]
 static ALLOCATOR: AllocProfiler = AllocProfiler::system();
 
-/// What a history is made of.
+/// Parameters of a generated history.
 #[derive(Clone, Copy)]
-struct Shape {
+struct Scenario {
     name: &'static str,
     operations: usize,
     keys: usize,
-    /// Clients of each key.
+    /// Number of clients per key.
     clients: usize,
-    /// Values are drawn from so many; all are different if none.
+    /// Number of distinct values, or `None` if every write has a unique value.
     values: Option<u64>,
-    /// One operation in this many is never answered.
-    lost: u64,
-    /// One read in this many is answered with the value before.
-    stale: Option<u64>,
+    /// One in this many operations times out.
+    timeout_one_in: u64,
+    /// One in this many reads returns the previous value.
+    stale_one_in: Option<u64>,
 }
 
-impl fmt::Display for Shape {
+impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(self.name)
     }
 }
 
-const UNIQUE: Shape = Shape {
+const UNIQUE: Scenario = Scenario {
     name: "1,000,000 unique values, one key",
     operations: 1_000_000,
     keys: 1,
     clients: 10,
     values: None,
-    lost: 20,
-    stale: None,
+    timeout_one_in: 20,
+    stale_one_in: None,
 };
 
-const REPEATED: Shape = Shape {
+const REPEATED: Scenario = Scenario {
     name: "100,000 repeated values, 100 keys",
     operations: 100_000,
     keys: 100,
     clients: 10,
     values: Some(5),
-    lost: 100,
-    stale: None,
+    timeout_one_in: 100,
+    stale_one_in: None,
 };
 
-const SHAPES: [Shape; 8] = [
+const SCENARIOS: [Scenario; 8] = [
     UNIQUE,
-    Shape {
+    Scenario {
         name: "unique values, no timeouts",
-        lost: u64::MAX,
+        timeout_one_in: u64::MAX,
         ..UNIQUE
     },
-    Shape {
+    Scenario {
         name: "unique values, stale reads",
-        stale: Some(250_000),
+        stale_one_in: Some(250_000),
         ..UNIQUE
     },
     REPEATED,
-    Shape {
+    Scenario {
         name: "repeated values, stale reads",
-        stale: Some(1_000),
+        stale_one_in: Some(1_000),
         ..REPEATED
     },
-    Shape {
+    Scenario {
         name: "repeated values, 20 timeouts per key",
-        lost: 50,
+        timeout_one_in: 50,
         ..REPEATED
     },
-    Shape {
+    Scenario {
         name: "repeated values, 20 timeouts per key, stale reads",
-        lost: 50,
-        stale: Some(1_000),
+        timeout_one_in: 50,
+        stale_one_in: Some(1_000),
         ..REPEATED
     },
-    Shape {
+    Scenario {
         name: "repeated values, 50 timeouts per key, stale reads",
-        lost: 20,
-        stale: Some(1_000),
+        timeout_one_in: 20,
+        stale_one_in: Some(1_000),
         ..REPEATED
     },
 ];
@@ -98,10 +98,10 @@ fn main() {
     divan::main();
 }
 
-#[divan::bench(args = SHAPES, sample_count = 3, sample_size = 1)]
-fn check(bencher: Bencher, shape: Shape) {
-    let history = history(&shape);
-    let expected = match shape.stale {
+#[divan::bench(args = SCENARIOS, sample_count = 3, sample_size = 1)]
+fn check(bencher: Bencher, scenario: Scenario) {
+    let history = history(&scenario);
+    let expected = match scenario.stale_one_in {
         Some(_) => Validity::Invalid,
         None => Validity::Valid,
     };
@@ -110,20 +110,20 @@ fn check(bencher: Bencher, shape: Shape) {
         .bench_local(|| assert_eq!(keys::check(&history).validity, expected));
 }
 
-/// What happens next to a client: it asks, the store serves it, it hears the answer.
-enum Step {
-    Ask,
-    Serve(usize),
-    Hear(usize),
+/// The next event of a client. The payload is the index of the client's open operation.
+enum Event {
+    Invoke,
+    Apply(usize),
+    Complete(usize),
 }
 
-/// What was asked: a read has neither value, a write no first one.
+/// The arguments of an operation. A read has neither value, a write only `to`, and a cas both.
 struct Request {
     from: Option<u64>,
     to: Option<u64>,
 }
 
-/// A value as JSON; 0 is the one that nobody has written.
+/// Formats a value as JSON. 0 represents the initial value, null.
 fn json(value: u64) -> String {
     match value {
         0 => "null".to_owned(),
@@ -131,35 +131,35 @@ fn json(value: u64) -> String {
     }
 }
 
-fn history(shape: &Shape) -> History {
+fn history(scenario: &Scenario) -> History {
     let mut history = History::default();
     history.nodes.push(NodeRecord {
         name: "n0".to_owned(),
-        judged: true,
-        served: u64::MAX,
+        checked: true,
+        last_served: u64::MAX,
     });
-    let mut random = Random(1);
+    let mut rng = Xorshift(1);
     let mut written = 0;
-    // The value now and the one before.
-    let mut registers = vec![(0, 0); shape.keys];
-    let clients = shape.keys * shape.clients;
-    // What each client read last.
-    let mut seen = vec![0; clients];
+    // The current and the previous value of each register.
+    let mut registers = vec![(0, 0); scenario.keys];
+    let clients = scenario.keys * scenario.clients;
+    // The value that each client last read.
+    let mut last_read = vec![0; clients];
     let mut requests: Vec<Request> = Vec::new();
-    let first = |client| ((client as u64, client), Step::Ask);
-    let mut agenda: BTreeMap<(u64, usize), Step> = (0..clients).map(first).collect();
-    while let Some(((now, client), step)) = agenda.pop_first() {
-        let key = client % shape.keys;
-        let next = match step {
-            Step::Ask if requests.len() >= shape.operations => continue,
-            Step::Ask => {
-                let kind = random.below(6);
+    let first_event = |client| ((client as u64, client), Event::Invoke);
+    let mut queue: BTreeMap<(u64, usize), Event> = (0..clients).map(first_event).collect();
+    while let Some(((now, client), event)) = queue.pop_first() {
+        let key = client % scenario.keys;
+        let next = match event {
+            Event::Invoke if requests.len() >= scenario.operations => continue,
+            Event::Invoke => {
+                let kind = rng.below(6);
                 let mut value = || {
                     written += 1;
                     Some(
-                        shape
+                        scenario
                             .values
-                            .map_or(written, |values| 1 + random.below(values)),
+                            .map_or(written, |values| 1 + rng.below(values)),
                     )
                 };
                 let request = match kind {
@@ -172,7 +172,7 @@ fn history(shape: &Shape) -> History {
                         to: value(),
                     },
                     _ => Request {
-                        from: Some(seen[client]),
+                        from: Some(last_read[client]),
                         to: value(),
                     },
                 };
@@ -185,12 +185,12 @@ fn history(shape: &Shape) -> History {
                 history
                     .operations
                     .push(operation(&history, client, f, input, now));
-                Step::Serve(requests.len() - 1)
+                Event::Apply(requests.len() - 1)
             }
-            Step::Serve(index) => {
+            Event::Apply(index) => {
                 let operation = &mut history.operations[index];
-                let lost = random.below(shape.lost) == 0;
-                if lost {
+                let timed_out = rng.below(scenario.timeout_one_in) == 0;
+                if timed_out {
                     operation.outcome = if operation.f == "read" {
                         Outcome::Fail
                     } else {
@@ -198,20 +198,22 @@ fn history(shape: &Shape) -> History {
                     };
                     operation.cause = Some(cause("timeout"));
                 }
-                // Half of what is lost never came.
-                if !lost || random.below(2) == 0 {
-                    let (value, before) = registers[key];
+                // Half of the operations that time out never reach the store.
+                if !timed_out || rng.below(2) == 0 {
+                    let (value, previous) = registers[key];
                     let request = &requests[index];
                     match (request.from, request.to) {
                         (None, None) => {
-                            let stale = shape.stale.is_some_and(|stale| random.below(stale) == 0);
-                            let shown = if stale { before } else { value };
-                            seen[client] = shown;
+                            let stale = scenario
+                                .stale_one_in
+                                .is_some_and(|stale| rng.below(stale) == 0);
+                            let returned = if stale { previous } else { value };
+                            last_read[client] = returned;
                             operation.output =
-                                Value::Json(format!("[{key},{}]", json(shown)).into());
+                                Value::Json(format!("[{key},{}]", json(returned)).into());
                         }
                         (Some(from), _) if from != value => {
-                            if !lost {
+                            if !timed_out {
                                 operation.outcome = Outcome::Fail;
                                 operation.cause = Some(cause("precondition-failed"));
                             }
@@ -219,15 +221,15 @@ fn history(shape: &Shape) -> History {
                         (_, to) => registers[key] = (to.expect("a value"), value),
                     }
                 }
-                Step::Hear(index)
+                Event::Complete(index)
             }
-            Step::Hear(index) => {
+            Event::Complete(index) => {
                 history.operations[index].completed = Some(now);
                 history.completions.push(index);
-                Step::Ask
+                Event::Invoke
             }
         };
-        agenda.insert((now + 1 + random.below(1_000), client), next);
+        queue.insert((now + 1 + rng.below(1_000), client), next);
     }
     history
 }
@@ -237,7 +239,7 @@ fn operation(
     client: usize,
     f: &'static str,
     input: String,
-    at: u64,
+    time: u64,
 ) -> Operation {
     Operation {
         process: client as u64,
@@ -247,8 +249,8 @@ fn operation(
         phase: Phase::Main,
         f,
         input: Value::Json(input.into()),
-        invoked: at,
-        after: history.completions.len(),
+        invoked: time,
+        prior_completions: history.completions.len(),
         completed: None,
         outcome: Outcome::Ok,
         output: Value::Nothing,
@@ -260,14 +262,14 @@ fn cause(kind: &str) -> Box<Cause> {
     Box::new(Cause {
         kind: kind.to_owned(),
         text: String::new(),
-        touched: true,
+        affected: true,
     })
 }
 
-/// Numbers without a pattern that matters here (xorshift).
-struct Random(u64);
+/// A xorshift random number generator.
+struct Xorshift(u64);
 
-impl Random {
+impl Xorshift {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;

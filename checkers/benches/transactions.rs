@@ -1,25 +1,26 @@
-//! Time and memory needed to check transactions for strict serializability.
+//! Measures the time and memory needed to check transactions for strict serializability.
 //!
 //!     cargo bench -p swelkie-checkers --bench transactions
 //!
-//! Ten clients run transactions of up to 4 steps on 10 keys at a time, each written 16 times.
+//! Ten clients run transactions of up to 4 steps on 10 active keys. A key is retired after 16
+//! writes.
 
 use divan::{AllocProfiler, Bencher};
-use swelkie_checkers::transactions::{self, Data, Model};
+use swelkie_checkers::transactions::{self, DataType, Model};
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Validity, Value};
 
 #[global_allocator]
 static ALLOCATOR: AllocProfiler = AllocProfiler::system();
 
-/// What transactions see of each other.
+/// The isolation behavior of the simulated store.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Store {
     Serializable,
-    /// What was committed when they began; of two that write a key one fails.
+    /// Transactions read from a snapshot. Of two concurrent writers of a key, one aborts.
     Snapshot,
-    /// One read in a thousand lacks the last write.
+    /// One in a thousand reads misses the latest write.
     Stale,
-    /// Every second one does.
+    /// Half of the reads miss the latest write.
     Lagging,
 }
 
@@ -33,7 +34,7 @@ const COUNTS: [usize; 3] = [10_000, 100_000, 1_000_000];
 
 const CLIENTS: usize = 10;
 const KEYS: usize = 10;
-const WRITES: usize = 16;
+const WRITES_PER_KEY: usize = 16;
 
 fn main() {
     divan::main();
@@ -41,15 +42,15 @@ fn main() {
 
 #[divan::bench(consts = COUNTS, args = STORES, sample_count = 3, sample_size = 1)]
 fn lists<const COUNT: usize>(bencher: Bencher, store: Store) {
-    check(bencher, COUNT, Data::Lists, store);
+    check(bencher, COUNT, DataType::Lists, store);
 }
 
 #[divan::bench(consts = COUNTS, args = STORES, sample_count = 3, sample_size = 1)]
 fn registers<const COUNT: usize>(bencher: Bencher, store: Store) {
-    check(bencher, COUNT, Data::Registers, store);
+    check(bencher, COUNT, DataType::Registers, store);
 }
 
-fn check(bencher: Bencher, count: usize, data: Data, store: Store) {
+fn check(bencher: Bencher, count: usize, data: DataType, store: Store) {
     let history = history(count, data, store);
     bencher.counter(count).bench_local(|| {
         let verdict = transactions::check(&history, data, &[Model::STRICT_SERIALIZABLE]);
@@ -60,16 +61,16 @@ fn check(bencher: Bencher, count: usize, data: Data, store: Store) {
     });
 }
 
-struct Open {
+struct OpenTransaction {
     index: usize,
-    /// How many writes each key had: key and length.
-    began: Vec<(usize, usize)>,
+    /// The snapshot at invocation: each active key with its number of committed writes.
+    snapshot: Vec<(usize, usize)>,
     steps: Vec<(usize, bool)>,
 }
 
-fn history(count: usize, data: Data, store: Store) -> History {
+fn history(count: usize, data: DataType, store: Store) -> History {
     let mut state = 7_u64;
-    let mut dice = move |bound: usize| {
+    let mut random_below = move |bound: usize| {
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1);
@@ -77,28 +78,28 @@ fn history(count: usize, data: Data, store: Store) -> History {
     };
     let node = NodeRecord {
         name: "n0".to_owned(),
-        judged: true,
-        served: u64::MAX,
+        checked: true,
+        last_served: u64::MAX,
     };
     let mut history = History {
         nodes: vec![node],
         ..History::default()
     };
-    // Every value that was written to a key, in order.
+    // The committed values of each key, in order.
     let mut lists: Vec<Vec<usize>> = vec![Vec::new(); KEYS];
     let mut next_value = vec![0; KEYS];
     let mut keys: Vec<usize> = (0..KEYS).collect();
-    let mut open: Vec<Option<Open>> = (0..CLIENTS).map(|_| None).collect();
+    let mut open: Vec<Option<OpenTransaction>> = (0..CLIENTS).map(|_| None).collect();
     while history.completions.len() < count {
-        let client = dice(CLIENTS);
-        let at = (history.operations.len() + history.completions.len()) as u64 * 1_000;
+        let client = random_below(CLIENTS);
+        let time = (history.operations.len() + history.completions.len()) as u64 * 1_000;
         let Some(transaction) = open[client].take() else {
-            let steps = (0..1 + dice(4))
-                .map(|_| (keys[dice(KEYS)], dice(2) == 0))
+            let steps = (0..1 + random_below(4))
+                .map(|_| (keys[random_below(KEYS)], random_below(2) == 0))
                 .collect();
-            open[client] = Some(Open {
+            open[client] = Some(OpenTransaction {
                 index: history.operations.len(),
-                began: keys.iter().map(|&key| (key, lists[key].len())).collect(),
+                snapshot: keys.iter().map(|&key| (key, lists[key].len())).collect(),
                 steps,
             });
             history.operations.push(Operation {
@@ -109,8 +110,8 @@ fn history(count: usize, data: Data, store: Store) -> History {
                 phase: Phase::Main,
                 f: "txn",
                 input: Value::Nothing,
-                invoked: at,
-                after: history.completions.len(),
+                invoked: time,
+                prior_completions: history.completions.len(),
                 completed: None,
                 outcome: Outcome::Pending,
                 output: Value::Nothing,
@@ -119,22 +120,22 @@ fn history(count: usize, data: Data, store: Store) -> History {
             continue;
         };
         let length = |key: usize| {
-            let began = transaction.began.iter().find(|(one, _)| *one == key);
-            began.map_or(0, |&(_, length)| length)
+            let entry = transaction.snapshot.iter().find(|(other, _)| *other == key);
+            entry.map_or(0, |&(_, length)| length)
         };
         let mut writes = transaction.steps.iter().filter(|(_, writes)| *writes);
         let conflict = writes.any(|&(key, _)| length(key) != lists[key].len());
-        let fails = store == Store::Snapshot && conflict;
-        let mut own: Vec<(usize, usize)> = Vec::new();
+        let aborts = store == Store::Snapshot && conflict;
+        let mut own_writes: Vec<(usize, usize)> = Vec::new();
         let mut text = String::from("[");
         for &(key, writes) in &transaction.steps {
             if writes {
                 next_value[key] += 1;
-                own.push((key, next_value[key]));
-                text += &format!("[\"{}\",{key},{}],", data.write(), next_value[key]);
+                own_writes.push((key, next_value[key]));
+                text += &format!("[\"{}\",{key},{}],", data.write_name(), next_value[key]);
                 continue;
             }
-            let mut seen = match store {
+            let mut visible = match store {
                 Store::Snapshot => length(key),
                 _ => lists[key].len(),
             };
@@ -143,43 +144,43 @@ fn history(count: usize, data: Data, store: Store) -> History {
                 Store::Stale => 1_000,
                 Store::Lagging => 2,
             };
-            if dice(one_in) == 1 {
-                seen = seen.saturating_sub(1);
+            if random_below(one_in) == 1 {
+                visible = visible.saturating_sub(1);
             }
-            let own = own
+            let own_writes = own_writes
                 .iter()
-                .filter(|(one, _)| *one == key)
+                .filter(|(other, _)| *other == key)
                 .map(|(_, value)| value);
-            let all: Vec<String> = lists[key][..seen]
+            let values: Vec<String> = lists[key][..visible]
                 .iter()
-                .chain(own)
+                .chain(own_writes)
                 .map(usize::to_string)
                 .collect();
-            text += &match (data, all.last()) {
+            text += &match (data, values.last()) {
                 (_, None) => format!("[\"r\",{key},null],"),
-                (Data::Lists, _) => format!("[\"r\",{key},[{}]],", all.join(",")),
-                (Data::Registers, Some(last)) => format!("[\"r\",{key},{last}],"),
+                (DataType::Lists, _) => format!("[\"r\",{key},[{}]],", values.join(",")),
+                (DataType::Registers, Some(last)) => format!("[\"r\",{key},{last}],"),
             };
         }
         text.pop();
         text.push(']');
-        for (key, value) in own {
-            if !fails {
+        for (key, value) in own_writes {
+            if !aborts {
                 lists[key].push(value);
             }
-            if let Some(place) = keys.iter().position(|&one| one == key)
-                && next_value[key] >= WRITES
+            if let Some(slot) = keys.iter().position(|&other| other == key)
+                && next_value[key] >= WRITES_PER_KEY
             {
-                keys[place] = lists.len();
+                keys[slot] = lists.len();
                 lists.push(Vec::new());
                 next_value.push(0);
             }
         }
         let operation = &mut history.operations[transaction.index];
         operation.input = Value::Json(text.as_str().into());
-        operation.completed = Some(at);
-        operation.outcome = if fails { Outcome::Fail } else { Outcome::Ok };
-        if !fails {
+        operation.completed = Some(time);
+        operation.outcome = if aborts { Outcome::Fail } else { Outcome::Ok };
+        if !aborts {
             operation.output = Value::Json(text.into());
         }
         history.completions.push(transaction.index);

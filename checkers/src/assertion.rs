@@ -1,11 +1,10 @@
-//! What the user wants of a figure: `net.servers.msgs-per-op < 20`,
-//! `broadcast.stable-latency.p99 < 600ms`, `availability >= 99.9%`.
+//! User-defined conditions on metrics, such as `net.servers.msgs-per-op < 20`,
+//! `broadcast.stable-latency.p99 < 600ms` or `availability >= 99.9%`.
 //!
-//! An assertion is checked twice: against the [`Catalogue`] before the run starts
-//! ([`Assertion::verify`]: no such figure, wrong unit), and against the figures
-//! when it has ended ([`Assertion::evaluate`]). A figure that exists but has no
-//! value in this run (the latency of reads that never succeeded) fails the
-//! assertion: what was not measured was not shown to hold.
+//! An assertion is checked twice. Before the run, [`Assertion::verify`] uses the [`MetricCatalog`]
+//! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
+//! the measured value. A known metric that has no value in this run (such as the latency of reads
+//! that never succeeded) fails the assertion, because the condition was not shown to hold.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,12 +12,12 @@ use std::str::FromStr;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
 
-use crate::catalogue::{Catalogue, Quantity, nearest};
-use crate::verdict::{Anomaly, Figure, Figures};
+use crate::catalog::{MetricCatalog, MetricKind, nearest};
+use crate::verdict::{Anomaly, Metric, Metrics};
 
-/// How a figure is to compare with the value.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Relation {
+pub enum Comparison {
     /// `<`
     Less,
     /// `<=`
@@ -33,46 +32,46 @@ pub enum Relation {
     NotEqual,
 }
 
-impl Relation {
-    /// Longer spellings first.
-    const SPELLINGS: [(&str, Relation); 6] = [
-        ("<=", Relation::AtMost),
-        (">=", Relation::AtLeast),
-        ("==", Relation::Equal),
-        ("!=", Relation::NotEqual),
-        ("<", Relation::Less),
-        (">", Relation::Greater),
+impl Comparison {
+    /// Two-character operators come first, so that `<=` is not parsed as `<`.
+    const OPERATORS: [(&str, Comparison); 6] = [
+        ("<=", Comparison::AtMost),
+        (">=", Comparison::AtLeast),
+        ("==", Comparison::Equal),
+        ("!=", Comparison::NotEqual),
+        ("<", Comparison::Less),
+        (">", Comparison::Greater),
     ];
 
     fn holds(self, left: f64, right: f64) -> bool {
         match self {
-            Relation::Less => left < right,
-            Relation::AtMost => left <= right,
-            Relation::Greater => left > right,
-            Relation::AtLeast => left >= right,
-            Relation::Equal => left == right,
-            Relation::NotEqual => left != right,
+            Comparison::Less => left < right,
+            Comparison::AtMost => left <= right,
+            Comparison::Greater => left > right,
+            Comparison::AtLeast => left >= right,
+            Comparison::Equal => left == right,
+            Comparison::NotEqual => left != right,
         }
     }
 }
 
-/// What a figure is compared with.
+/// The right-hand side of an assertion.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Operand {
     Plain(f64),
-    /// A fraction: 99 % is 0.99.
+    /// A percentage, stored as a fraction: 99% is 0.99.
     Percent(f64),
-    /// In nanoseconds.
+    /// A duration in nanoseconds.
     Time(f64),
 }
 
-/// A condition on one figure.
+/// A condition on one metric, parsed from `<metric> <operator> <value>`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assertion {
     name: String,
-    comparison: Relation,
+    comparison: Comparison,
     operand: Operand,
-    /// As the user wrote it.
+    /// The original text.
     text: String,
 }
 
@@ -81,11 +80,37 @@ pub struct Assertion {
 #[error("`{}`: {reason}", short(.assertion))]
 pub struct AssertionError {
     assertion: String,
-    reason: String,
+    reason: Reason,
+}
+
+const EXPECTED: &str = "expected a metric, one of < <= > >= == != and a value, such as \
+                        `broadcast.stable-latency.p99 < 600ms`";
+
+/// The cause of an [`AssertionError`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+enum Reason {
+    #[error("{EXPECTED}")]
+    Syntax,
+    #[error("{EXPECTED}; use `==` to test for equality")]
+    SingleEquals,
+    #[error(transparent)]
+    Operand(OperandError),
+    #[error("unknown metric; did you mean `{0}`?")]
+    MisspelledMetric(String),
+    #[error("unknown metric; see `metrics` in the `results.json` of any run for valid names")]
+    UnknownMetric,
+    #[error("{name} is a duration; add a unit, such as `{number}ms` or `{number}s`")]
+    MissingUnit { name: String, number: String },
+    #[error("{0} is a duration; expected a value in ns, us, ms, s or m")]
+    ExpectedDuration(String),
+    #[error("{0} is not a duration; remove the time unit")]
+    UnexpectedDuration(String),
+    #[error("{0} is a count; remove the `%`")]
+    UnexpectedPercent(String),
 }
 
 /// An error from parsing the right-hand side of an assertion.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum OperandError {
     #[error(transparent)]
     Duration(#[from] UnitError),
@@ -97,31 +122,29 @@ impl FromStr for Assertion {
     type Err = AssertionError;
 
     fn from_str(text: &str) -> Result<Self, AssertionError> {
-        let example = "expected a figure, one of < <= > >= == != and a value, such as `broadcast.stable-latency.p99 < 600ms`";
-        let wrong = |reason| AssertionError {
+        let error_for = |reason| AssertionError {
             assertion: text.to_owned(),
             reason,
         };
-        let begin = text
+        let operator_start = text
             .find(['<', '>', '=', '!'])
-            .ok_or_else(|| wrong(example.to_owned()))?;
-        let (name, rest) = (text[..begin].trim(), &text[begin..]);
-        let spelled = Relation::SPELLINGS
+            .ok_or_else(|| error_for(Reason::Syntax))?;
+        let (name, rest) = (text[..operator_start].trim(), &text[operator_start..]);
+        let matched = Comparison::OPERATORS
             .iter()
-            .find(|(spelling, _)| rest.starts_with(spelling));
-        let Some(&(spelling, comparison)) = spelled else {
-            let hint = if rest.starts_with('=') {
-                "; for equality write =="
+            .find(|(operator, _)| rest.starts_with(operator));
+        let Some(&(operator, comparison)) = matched else {
+            return Err(error_for(if rest.starts_with('=') {
+                Reason::SingleEquals
             } else {
-                ""
-            };
-            return Err(wrong(format!("{example}{hint}")));
+                Reason::Syntax
+            }));
         };
         if name.is_empty() || name.contains(char::is_whitespace) {
-            return Err(wrong(example.to_owned()));
+            return Err(error_for(Reason::Syntax));
         }
-        let operand =
-            operand(rest[spelling.len()..].trim()).map_err(|error| wrong(error.to_string()))?;
+        let operand = parse_operand(rest[operator.len()..].trim())
+            .map_err(|error| error_for(Reason::Operand(error)))?;
         Ok(Assertion {
             name: name.to_owned(),
             comparison,
@@ -131,10 +154,10 @@ impl FromStr for Assertion {
     }
 }
 
-fn operand(value: &str) -> Result<Operand, OperandError> {
+fn parse_operand(value: &str) -> Result<Operand, OperandError> {
     match (value.parse::<f64>(), parse_percent(value)) {
         (Ok(number), _) if number.is_finite() => Ok(Operand::Plain(number)),
-        (_, Some(share)) => Ok(Operand::Percent(share)),
+        (_, Some(fraction)) => Ok(Operand::Percent(fraction)),
         (Err(_), _) if value.contains(char::is_numeric) && !value.ends_with('%') => {
             let time = parse_duration(value, None)?;
             Ok(Operand::Time(time.as_nanos() as f64))
@@ -144,26 +167,23 @@ fn operand(value: &str) -> Result<Operand, OperandError> {
 }
 
 impl Assertion {
-    /// The figure it is about.
+    /// Returns the name of the metric.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether there is such a figure and the value has a unit that fits it. To be
-    /// called before a run starts.
+    /// Checks that the metric exists and that the value's unit fits it. Call this before the run.
     ///
     /// # Errors
-    /// If not, with the name that was probably meant or the unit to write.
-    pub fn verify(&self, catalogue: &Catalogue) -> Result<(), AssertionError> {
-        let problem = match catalogue.find(&self.name) {
-            Some(quantity) => self.misfit(quantity),
-            None => Some(match catalogue.nearest(&self.name) {
-                Some(near) => format!("there is no such figure; did you mean `{near}`?"),
-                None => {
-                    "there is no such figure; `results.json` of any run lists them under `figures`"
-                        .to_owned()
-                }
+    /// Returns an error if the metric is unknown or the unit does not fit. The message suggests a
+    /// similar name or the unit to use.
+    pub fn verify(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
+        let problem = match catalog.find(&self.name) {
+            Some(kind) => self.unit_mismatch(kind),
+            None => Some(match catalog.nearest(&self.name) {
+                Some(suggestion) => Reason::MisspelledMetric(suggestion.to_owned()),
+                None => Reason::UnknownMetric,
             }),
         };
         problem.map_or(Ok(()), |reason| {
@@ -174,70 +194,70 @@ impl Assertion {
         })
     }
 
-    /// Why the value cannot be compared with a figure of this quantity.
-    fn misfit(&self, quantity: Quantity) -> Option<String> {
+    /// Returns the reason that the operand cannot be compared with a metric of this kind, if any.
+    fn unit_mismatch(&self, kind: MetricKind) -> Option<Reason> {
         let name = short(&self.name);
-        match (quantity, self.operand) {
-            (Quantity::Duration, Operand::Plain(number)) => Some(format!(
-                "{name} is a time; give the value a unit, such as `{number}ms` or `{number}s`"
-            )),
-            (Quantity::Duration, Operand::Percent(_)) => Some(format!(
-                "{name} is a time; write the value with ns, us, ms, s or m"
-            )),
-            (Quantity::Count | Quantity::Number, Operand::Time(_)) => Some(format!(
-                "{name} is not a time; write the value without a unit of time"
-            )),
-            (Quantity::Count, Operand::Percent(_)) => {
-                Some(format!("{name} is a count; write the value without %"))
+        match (kind, self.operand) {
+            (MetricKind::Duration, Operand::Plain(number)) => {
+                let number = number.to_string();
+                Some(Reason::MissingUnit { name, number })
             }
+            (MetricKind::Duration, Operand::Percent(_)) => Some(Reason::ExpectedDuration(name)),
+            (MetricKind::Count | MetricKind::Number, Operand::Time(_)) => {
+                Some(Reason::UnexpectedDuration(name))
+            }
+            (MetricKind::Count, Operand::Percent(_)) => Some(Reason::UnexpectedPercent(name)),
             _ => None,
         }
     }
 
-    /// Whether it holds for the figures of a run.
+    /// Evaluates the assertion against the metrics of a run.
     ///
     /// # Errors
-    /// An anomaly (`assertion`) that names the value found, or says that the run
-    /// has no value for the figure or that the value's unit does not fit.
+    /// Returns an `assertion` anomaly if the condition is false, if the run has no value for the
+    /// metric, or if the unit does not fit.
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
-    pub fn evaluate(&self, figures: &Figures) -> Result<(), Anomaly> {
-        let why = match figures.get(&self.name) {
-            Some(figure) => {
-                let misfit = self.misfit(figure.into());
-                match misfit.or_else(|| self.found_otherwise(figure)) {
-                    Some(why) => why,
+    pub fn evaluate(&self, metrics: &Metrics) -> Result<(), Anomaly> {
+        let reason = match metrics.get(&self.name) {
+            Some(metric) => {
+                let mismatch = self
+                    .unit_mismatch(metric.into())
+                    .map(|reason| reason.to_string());
+                match mismatch.or_else(|| self.describe_failure(metric)) {
+                    Some(reason) => reason,
                     None => return Ok(()),
                 }
             }
             None => {
-                let near = nearest(&self.name, figures.0.keys().map(String::as_str));
-                let hint =
-                    near.map_or(String::new(), |near| format!(" (it has `{}`)", short(near)));
+                let suggestion = nearest(&self.name, metrics.0.keys().map(String::as_str));
+                let hint = suggestion.map_or(String::new(), |suggestion| {
+                    format!(" (did you mean `{}`?)", short(suggestion))
+                });
                 format!("this run has no value for {}{hint}", short(&self.name))
             }
         };
-        let story = format!("`{}` does not hold: {why}", short(&self.text));
-        Err(Anomaly::new("assertion", story))
+        let text = format!("`{}` does not hold: {reason}", short(&self.text));
+        Err(Anomaly::new("assertion", text))
     }
 
-    /// The value, in words, if it is not as it should be.
-    fn found_otherwise(&self, figure: Figure) -> Option<String> {
-        let left = match figure {
-            Figure::Count(count) => count as f64,
-            Figure::Number(number) => number,
-            Figure::Duration(nanos) => nanos as f64,
+    /// Describes the measured value if it fails the comparison.
+    fn describe_failure(&self, metric: Metric) -> Option<String> {
+        let left = match metric {
+            Metric::Count(count) => count as f64,
+            Metric::Number(number) => number,
+            Metric::Duration(nanos) => nanos as f64,
         };
         let (Operand::Plain(right) | Operand::Percent(right) | Operand::Time(right)) = self.operand;
         if self.comparison.holds(left, right) {
             return None;
         }
-        Some(match (figure, self.operand) {
-            (Figure::Duration(_), _) => {
-                format!("it is {} ms", (figure.as_f64() * 1e3).round() / 1e3)
+        Some(match (metric, self.operand) {
+            (Metric::Duration(_), _) => {
+                format!("measured {} ms", (metric.as_f64() * 1e3).round() / 1e3)
             }
-            (_, Operand::Percent(_)) => format!("it is {}", exact_fraction(left)),
-            // Six digits tell any two figures apart that a person would.
-            _ => format!("it is {}", (left * 1e6).round() / 1e6),
+            (_, Operand::Percent(_)) => format!("measured {}", exact_fraction(left)),
+            // Six decimal places are enough to distinguish values that matter to a reader.
+            _ => format!("measured {}", (left * 1e6).round() / 1e6),
         })
     }
 }
@@ -252,37 +272,37 @@ impl fmt::Display for Assertion {
 mod tests {
     use super::*;
 
-    fn figures() -> Figures {
-        let mut figures = Figures::default();
-        figures.set("net.servers.msgs-per-op", Figure::Number(19.5));
-        figures.set(
+    fn metrics() -> Metrics {
+        let mut metrics = Metrics::default();
+        metrics.set("net.servers.msgs-per-op", Metric::Number(19.5));
+        metrics.set(
             "broadcast.stable-latency.p99",
-            Figure::Duration(600_000_000),
+            Metric::Duration(600_000_000),
         );
-        figures.set("availability", Figure::Number(0.99));
-        figures.count("broadcast.lost-count", 0);
-        figures
+        metrics.set("availability", Metric::Number(0.99));
+        metrics.count("broadcast.lost-count", 0);
+        metrics
     }
 
-    fn catalogue() -> Catalogue {
-        let mut catalogue = Catalogue::default();
-        for (name, &figure) in &figures().0 {
-            catalogue.add(figure.into(), name.as_str());
+    fn catalog() -> MetricCatalog {
+        let mut catalog = MetricCatalog::default();
+        for (name, &metric) in &metrics().0 {
+            catalog.add(metric.into(), name.as_str());
         }
-        catalogue.add_quantiles("ops.read.latency");
-        catalogue
+        catalog.add_quantiles("ops.read.latency");
+        catalog
     }
 
     fn holds(text: &str) -> bool {
         let assertion: Assertion = text.parse().unwrap();
-        assertion.verify(&catalogue()).unwrap();
-        assertion.evaluate(&figures()).is_ok()
+        assertion.verify(&catalog()).unwrap();
+        assertion.evaluate(&metrics()).is_ok()
     }
 
     #[test]
-    fn each_comparison_holds_on_its_side_of_the_value() {
+    fn evaluates_each_operator() {
         let name = "net.servers.msgs-per-op";
-        for (spelling, below, equal, above) in [
+        for (operator, below, equal, above) in [
             ("<", false, false, true),
             ("<=", false, true, true),
             (">", true, false, false),
@@ -291,25 +311,25 @@ mod tests {
             ("!=", true, false, true),
         ] {
             assert_eq!(
-                holds(&format!("{name} {spelling} 19")),
+                holds(&format!("{name} {operator} 19")),
                 below,
-                "19.5 {spelling} 19"
+                "19.5 {operator} 19"
             );
             assert_eq!(
-                holds(&format!("{name}{spelling}19.5")),
+                holds(&format!("{name}{operator}19.5")),
                 equal,
-                "19.5 {spelling} 19.5"
+                "19.5 {operator} 19.5"
             );
             assert_eq!(
-                holds(&format!(" {name}  {spelling}  2e1 ")),
+                holds(&format!(" {name}  {operator}  2e1 ")),
                 above,
-                "19.5 {spelling} 20"
+                "19.5 {operator} 20"
             );
         }
     }
 
     #[test]
-    fn times_compare_in_any_unit_and_shares_in_per_cent() {
+    fn accepts_duration_units_and_percentages() {
         for value in ["600ms", "0.6s", "600000us", "600000000 ns", "0.01m"] {
             assert!(
                 holds(&format!("broadcast.stable-latency.p99 == {value}")),
@@ -326,80 +346,71 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_that_is_just_what_was_asked_for_holds() {
-        for (figure, value) in [
-            (Figure::Number(999.0 / 1000.0), "99.9%"),
-            (Figure::Number(1.5), "150%"),
-            (Figure::Duration(4_100_000), "4.1ms"),
-            (Figure::Duration(90_000_000_000), "1m30s"),
+    fn equality_is_exact_after_unit_conversion() {
+        for (metric, value) in [
+            (Metric::Number(999.0 / 1000.0), "99.9%"),
+            (Metric::Number(1.5), "150%"),
+            (Metric::Duration(4_100_000), "4.1ms"),
+            (Metric::Duration(90_000_000_000), "1m30s"),
         ] {
-            let mut figures = Figures::default();
-            figures.set("a", figure);
+            let mut metrics = Metrics::default();
+            metrics.set("a", metric);
             let assertion: Assertion = format!("a == {value}").parse().unwrap();
-            assert!(assertion.evaluate(&figures).is_ok(), "{value}");
+            assert!(assertion.evaluate(&metrics).is_ok(), "{value}");
         }
     }
 
     #[test]
-    fn what_is_no_assertion_is_refused_with_what_was_expected() {
+    fn rejects_malformed_assertions() {
         for (text, expected) in [
-            ("availability", "expected a figure, one of"),
-            ("availability = 1", "for equality write =="),
-            ("< 3", "expected a figure"),
-            ("a b < 3", "expected a figure"),
+            ("availability", "expected a metric, one of"),
+            ("availability = 1", "use `==` to test for equality"),
+            ("< 3", "expected a metric"),
+            ("a b < 3", "expected a metric"),
             ("a < ", "is not a number"),
             ("a < fast", "is not a number"),
-            (
-                "a < 3 parsecs",
-                r#""parsecs" in "3 parsecs" is not a unit of time"#,
-            ),
+            ("a < 3 parsecs", "3 parsecs"),
             ("a < 1e999", "is not a number"),
         ] {
-            let mistake = text.parse::<Assertion>().unwrap_err().to_string();
-            assert!(mistake.contains(expected), "{mistake}");
+            let error = text.parse::<Assertion>().unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
-    fn a_figure_that_does_not_exist_is_a_mistake_with_a_suggestion() {
-        let verify = |text: &str| {
-            text.parse::<Assertion>()
-                .unwrap()
-                .verify(&catalogue())
-                .map_err(|mistake| mistake.to_string())
+    fn verify_rejects_unknown_metrics_and_wrong_units() {
+        let reason = |text: &str| {
+            let assertion: Assertion = text.parse().unwrap();
+            assertion.verify(&catalog()).unwrap_err().reason
         };
-        let mistake = verify("broadcast.stabel-latency.p99 < 1s").unwrap_err();
-        assert!(
-            mistake.contains("did you mean `broadcast.stable-latency.p99`?"),
-            "{mistake}"
+        let (latency, count) = ("broadcast.stable-latency.p99", "broadcast.lost-count");
+        assert_eq!(
+            reason("broadcast.stabel-latency.p99 < 1s"),
+            Reason::MisspelledMetric(latency.into())
         );
-        assert!(
-            verify("temperature < 30")
-                .unwrap_err()
-                .contains("there is no such figure")
+        assert_eq!(reason("temperature < 30"), Reason::UnknownMetric);
+        assert_eq!(
+            reason(&format!("{latency} < 600")),
+            Reason::MissingUnit {
+                name: latency.into(),
+                number: "600".into()
+            }
         );
-        let mistake = verify("broadcast.stable-latency.p99 < 600").unwrap_err();
-        assert!(
-            mistake.contains("give the value a unit, such as `600ms`"),
-            "{mistake}"
+        assert_eq!(
+            reason(&format!("{count} < 3s")),
+            Reason::UnexpectedDuration(count.into())
         );
-        assert!(
-            verify("broadcast.lost-count < 3s")
-                .unwrap_err()
-                .contains("is not a time")
-        );
-        assert!(
-            verify("broadcast.lost-count < 3%")
-                .unwrap_err()
-                .contains("is a count")
+        assert_eq!(
+            reason(&format!("{count} < 3%")),
+            Reason::UnexpectedPercent(count.into())
         );
     }
 
     #[test]
-    fn a_figure_without_a_value_in_this_run_fails_the_assertion_and_says_so() {
+    fn unmeasured_metric_fails_the_assertion() {
         let assertion: Assertion = "ops.read.latency.p99 < 1s".parse().unwrap();
-        assertion.verify(&catalogue()).unwrap();
-        let anomaly = assertion.evaluate(&figures()).unwrap_err();
+        assertion.verify(&catalog()).unwrap();
+        let anomaly = assertion.evaluate(&metrics()).unwrap_err();
         assert_eq!(anomaly.kind, "assertion");
         assert!(
             anomaly
@@ -411,19 +422,19 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_assertion_names_the_value_it_found() {
+    fn failure_reports_the_measured_value() {
         let evaluate = |text: &str| {
             text.parse::<Assertion>()
                 .unwrap()
-                .evaluate(&figures())
+                .evaluate(&metrics())
                 .unwrap_err()
                 .text
         };
         let text = evaluate("broadcast.stable-latency.p99 < 500ms");
         assert_eq!(
             text,
-            "`broadcast.stable-latency.p99 < 500ms` does not hold: it is 600 ms"
+            "`broadcast.stable-latency.p99 < 500ms` does not hold: measured 600 ms"
         );
-        assert!(evaluate("availability >= 99.9%").ends_with("it is 99%"));
+        assert!(evaluate("availability >= 99.9%").ends_with("measured 99%"));
     }
 }

@@ -1,41 +1,40 @@
-//! Enough operations succeed.
+//! Checks that enough operations succeed.
 //!
-//! The share of ok operations among those of the main phase that completed is
-//! the figure `availability`; what the user asks of it is an [`Availability`].
+//! The `availability` metric is the fraction of completed main-phase operations that were `ok`.
 
 use std::fmt;
 use std::str::FromStr;
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::{UnitError, moment, parse_fraction};
+use swelkie_protocol::units::{UnitError, parse_fraction, timestamp};
 
-use crate::catalogue::{Catalogue, Quantity};
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase};
-use crate::verdict::{Anomaly, Figure, Validity, Verdict};
+use crate::verdict::{Anomaly, Metric, Validity, Verdict};
 
-/// How many operations must succeed.
+/// The fraction of operations that must succeed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Availability {
-    /// Every one.
+    /// Every operation must succeed.
     Total,
-    /// At least this share, from 0 to 1.
+    /// At least this fraction, from 0 to 1, must succeed.
     AtLeast(f64),
 }
 
 impl FromStr for Availability {
     type Err = UnitError;
 
-    /// `total`, a fraction `0.999`, or a percentage `99.9%`.
+    /// Parses `total`, a fraction such as `0.999`, or a percentage such as `99.9%`.
     fn from_str(text: &str) -> Result<Self, UnitError> {
         if text == "total" {
             return Ok(Availability::Total);
         }
-        let share = parse_fraction(text, true).map_err(|mut error| {
+        let fraction = parse_fraction(text, true).map_err(|mut error| {
             error.expected =
                 "`total`, a fraction such as `0.999` or a percentage such as `99.9%`".to_owned();
             error
         });
-        share.map(Availability::AtLeast)
+        fraction.map(Availability::AtLeast)
     }
 }
 
@@ -43,15 +42,17 @@ impl fmt::Display for Availability {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {
             Availability::Total => f.write_str("total"),
-            Availability::AtLeast(share) => write!(f, "{share}"),
+            Availability::AtLeast(fraction) => write!(f, "{fraction}"),
         }
     }
 }
 
-/// Whether enough operations succeeded (`unavailable` if not), and the figure
-/// `availability` in any case. Without a completed operation the answer is unknown.
+/// Measures the `availability` metric and checks it against `required`, if given.
+///
+/// Reports `unavailable` (invalid) if too few operations succeeded, and `no-operations` (unknown)
+/// if there is a requirement but no operation completed.
 #[must_use]
-pub fn check(history: &History, wanted: Option<Availability>) -> Verdict {
+pub fn check(history: &History, required: Option<Availability>) -> Verdict {
     let main = || {
         history
             .operations
@@ -67,74 +68,77 @@ pub fn check(history: &History, wanted: Option<Availability>) -> Verdict {
         .count();
     let mut verdict = Verdict::valid();
     if completed == 0 {
-        if wanted.is_some() {
-            let story = "no operation completed, so availability cannot be judged";
-            let anomaly = Anomaly::new("nothing-tried", story).mendable();
-            verdict.blame(Validity::Unknown, anomaly);
+        if required.is_some() {
+            let text = "no operation completed, so availability cannot be checked";
+            let anomaly = Anomaly::new("no-operations", text).provisional();
+            verdict.add_anomaly(Validity::Unknown, anomaly);
         }
         return verdict;
     }
-    let share = ok as f64 / completed as f64;
-    verdict.figures.set("availability", Figure::Number(share));
-    let (enough, expected) = match wanted {
+    let fraction = ok as f64 / completed as f64;
+    verdict
+        .metrics
+        .set("availability", Metric::Number(fraction));
+    let (enough, expected) = match required {
         None => return verdict,
         Some(Availability::Total) => (ok == completed, "every operation".to_owned()),
-        Some(Availability::AtLeast(least)) => {
-            (share >= least, format!("at least {} %", rounded(least)))
-        }
+        Some(Availability::AtLeast(minimum)) => (
+            fraction >= minimum,
+            format!("at least {} %", percent(minimum)),
+        ),
     };
     if !enough {
         let failed = main()
             .filter(|(_, operation)| matches!(operation.outcome, Outcome::Fail | Outcome::Info));
         let failed: Vec<usize> = failed
             .map(|(index, _)| index)
-            .take(crate::EVIDENCE)
+            .take(crate::MAX_EXAMPLES)
             .collect();
         let first = &history.operations[failed[0]];
         let cause = first.cause.as_ref().map_or("", |cause| cause.kind.as_str());
-        let story = format!(
-            "{ok} of {completed} operations succeeded ({} %), expected {expected}; the first that did not was {} on {} at {} ({})",
-            rounded(share),
+        let text = format!(
+            "{ok} of {completed} operations succeeded ({} %), expected {expected}; the first failure was {} on {} at {} ({})",
+            percent(fraction),
             first.f,
             history.nodes[first.node].name,
-            moment(first.invoked),
+            timestamp(first.invoked),
             if cause.is_empty() {
                 "no cause given".to_owned()
             } else {
                 short(cause)
             },
         );
-        let anomaly = Anomaly::new("unavailable", story)
-            .mendable()
-            .when(first.invoked)
-            .shown_by(failed);
-        verdict.blame(Validity::Invalid, anomaly);
+        let anomaly = Anomaly::new("unavailable", text)
+            .provisional()
+            .with_time(first.invoked)
+            .with_operations(failed);
+        verdict.add_anomaly(Validity::Invalid, anomaly);
     }
     verdict
 }
 
-/// A share in per cent, with four digits after the point at most.
-fn rounded(share: f64) -> f64 {
-    (share * 1e6).floor() / 1e4
+/// Converts a fraction to a percentage, rounded down to four decimal places.
+fn percent(fraction: f64) -> f64 {
+    (fraction * 1e6).floor() / 1e4
 }
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue) {
-    catalogue.add(Quantity::Number, "availability");
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog) {
+    catalog.add(MetricKind::Number, "availability");
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{Story, fail, info, ok, pending};
+    use crate::testing::{HistoryBuilder, fail, info, ok, pending};
 
-    fn story(oks: u64, fails: u64) -> History {
-        let mut story = Story::new(1);
+    fn history(oks: u64, fails: u64) -> History {
+        let mut builder = HistoryBuilder::new(1);
         for index in 0..oks {
-            story.add(0, index as u32, ok(index * 10, index * 10 + 1));
+            builder.add(0, index as u32, ok(index * 10, index * 10 + 1));
         }
         for index in 0..fails {
-            story.add(
+            builder.add(
                 0,
                 1000 + index as u32,
                 if index % 2 == 0 {
@@ -144,37 +148,37 @@ mod tests {
                 },
             );
         }
-        story.add(0, 2000, pending(1));
-        story.read(0, Phase::Final, fail(6000, 6001), &[]);
-        story.history()
+        builder.add(0, 2000, pending(1));
+        builder.read(0, Phase::Final, fail(6000, 6001), &[]);
+        builder.build()
     }
 
     #[test]
-    fn the_share_counts_completed_main_operations_only() {
-        let verdict = check(&story(3, 1), None);
+    fn counts_only_completed_main_phase_operations() {
+        let verdict = check(&history(3, 1), None);
         assert_eq!(
-            verdict.figures.get("availability"),
-            Some(Figure::Number(0.75))
+            verdict.metrics.get("availability"),
+            Some(Metric::Number(0.75))
         );
         assert_eq!(verdict.validity, Validity::Valid);
     }
 
     #[test]
-    fn total_means_every_operation_and_a_fraction_at_least_that_many() {
-        let wanted = |text: &str| Some(text.parse().unwrap());
+    fn enforces_the_required_fraction() {
+        let required = |text: &str| Some(text.parse().unwrap());
         assert_eq!(
-            check(&story(3, 0), wanted("total")).validity,
+            check(&history(3, 0), required("total")).validity,
             Validity::Valid
         );
         assert_eq!(
-            check(&story(3, 1), wanted("total")).validity,
+            check(&history(3, 1), required("total")).validity,
             Validity::Invalid
         );
         assert_eq!(
-            check(&story(3, 1), wanted("0.75")).validity,
+            check(&history(3, 1), required("0.75")).validity,
             Validity::Valid
         );
-        let verdict = check(&story(3, 1), wanted("75.1%"));
+        let verdict = check(&history(3, 1), required("75.1%"));
         assert_eq!(verdict.validity, Validity::Invalid);
         assert!(
             verdict.anomalies[0]
@@ -183,19 +187,25 @@ mod tests {
             "{}",
             verdict.anomalies[0].text
         );
-        assert_eq!(check(&story(0, 0), wanted("0")).validity, Validity::Unknown);
-        assert_eq!(check(&story(0, 2), wanted("0")).validity, Validity::Valid);
+        assert_eq!(
+            check(&history(0, 0), required("0")).validity,
+            Validity::Unknown
+        );
+        assert_eq!(
+            check(&history(0, 2), required("0")).validity,
+            Validity::Valid
+        );
     }
 
     #[test]
-    fn a_percentage_is_the_same_share_as_its_fraction() {
+    fn percentage_equals_fraction() {
         for (percent, fraction) in [("99.9%", "0.999"), ("99.99%", "0.9999"), ("50%", "0.5")] {
             assert_eq!(percent.parse::<Availability>(), fraction.parse());
         }
     }
 
     #[test]
-    fn a_wrong_availability_is_refused_with_the_right_spelling() {
+    fn rejects_invalid_requirements() {
         assert!(
             "99.9"
                 .parse::<Availability>()

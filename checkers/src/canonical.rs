@@ -1,8 +1,8 @@
-//! One spelling for each JSON value, so that equal values are equal texts.
+//! Canonical JSON text, so that equal values are equal strings.
 //!
-//! Integers keep every digit: 128-bit ids are common, and a parser that turns
-//! them into floats would make different ids equal. An integer and a float are
-//! different values (`1` and `1.0`), as they are to the reference.
+//! Integers keep every digit: 128-bit ids are common, and parsing them as floats would make
+//! distinct ids equal. As in Maelstrom, an integer and a float (`1` and `1.0`) are different
+//! values.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,17 +10,19 @@ use std::collections::BTreeMap;
 use serde::de::Error;
 use serde_json::value::RawValue;
 
-/// As deep as `serde_json` itself parses.
+/// The nesting limit, which matches that of `serde_json`.
 const MAX_DEPTH: usize = 128;
 
-/// Digits a double can tell apart; a longer decimal fraction is kept as written.
+/// The significant digits of an `f64`. Longer decimals are kept as written.
 const EXACT_DIGITS: usize = 17;
 
-/// The canonical text of a JSON text: no spaces, keys sorted (the last of equal
-/// keys counts), strings and numbers spelled in one way.
+/// Returns the canonical form of a JSON text.
+///
+/// The canonical form has no whitespace, sorted keys, and a single representation of each string
+/// and number. If a key occurs more than once, its last value is used.
 ///
 /// # Errors
-/// If the text is not JSON, or nests more than 128 deep.
+/// Returns an error if `json` is not valid JSON or is nested more than 128 levels deep.
 pub fn canonical(json: &str) -> serde_json::Result<String> {
     let raw: &RawValue = serde_json::from_str(json)?;
     canonicalize(raw.get()).map(Cow::into_owned)
@@ -29,13 +31,13 @@ pub fn canonical(json: &str) -> serde_json::Result<String> {
 /// Like [`canonical`], but faster, for text that a JSON parser has already accepted.
 ///
 /// # Errors
-/// Returns an error if the value nests more than 128 deep or has an unpaired surrogate.
+/// Returns an error if the value is nested too deeply or has an unpaired surrogate.
 pub fn canonicalize(json: &str) -> serde_json::Result<Cow<'_, str>> {
     if let Some(text) = strip_spaces(json, 0) {
         return Ok(text);
     }
     let mut text = String::with_capacity(json.len());
-    write(json, 0, &mut text)?;
+    write_canonical(json, 0, &mut text)?;
     Ok(text.into())
 }
 
@@ -62,9 +64,9 @@ fn strip_spaces(json: &str, mut depth: usize) -> Option<Cow<'_, str>> {
     Some(text)
 }
 
-fn write(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
+fn write_canonical(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
     if depth > MAX_DEPTH {
-        return Err(Error::custom("nested more than 128 deep"));
+        return Err(Error::custom("nested more than 128 levels deep"));
     }
     if let Some(text) = strip_spaces(json, depth) {
         out.push_str(&text);
@@ -79,7 +81,7 @@ fn write(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
                 out.push(separator);
                 out.push_str(&serde_json::to_string(key)?);
                 out.push(':');
-                write(value.get(), depth + 1, out)?;
+                write_canonical(value.get(), depth + 1, out)?;
                 separator = ',';
             }
             out.push_str(if fields.is_empty() { "{}" } else { "}" });
@@ -89,7 +91,7 @@ fn write(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
             let mut separator = '[';
             for entry in &entries {
                 out.push(separator);
-                write(entry.get(), depth + 1, out)?;
+                write_canonical(entry.get(), depth + 1, out)?;
                 separator = ',';
             }
             out.push_str(if entries.is_empty() { "[]" } else { "]" });
@@ -98,13 +100,13 @@ fn write(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
             let string: String = serde_json::from_str(json)?;
             out.push_str(&serde_json::to_string(&string)?);
         }
-        b'-' | b'0'..=b'9' => out.push_str(&number(json)?),
+        b'-' | b'0'..=b'9' => out.push_str(&canonical_number(json)?),
         _ => out.push_str(json),
     }
     Ok(())
 }
 
-fn number(json: &str) -> serde_json::Result<String> {
+fn canonical_number(json: &str) -> serde_json::Result<String> {
     let mantissa = json.split(['e', 'E']).next().unwrap_or(json);
     if mantissa.len() == json.len() && !json.contains('.') {
         return Ok(if json == "-0" { "0" } else { json }.to_owned());
@@ -125,8 +127,8 @@ mod tests {
     use super::canonical;
 
     #[test]
-    fn equal_values_get_one_text_whatever_their_spelling() {
-        for (one, other) in [
+    fn equal_values_have_equal_text() {
+        for (left, right) in [
             (r#"{"a":1,"b":[2, {}]}"#, r#" { "b":[2,{ }],"a":1 }"#),
             (r#""A\u0042""#, r#""AB""#),
             ("1.50", "1.5"),
@@ -135,13 +137,13 @@ mod tests {
             ("-0.0", "0e5"),
             (r#"{"a":1,"a":2}"#, r#"{"a":2}"#),
         ] {
-            assert_eq!(canonical(one).unwrap(), canonical(other).unwrap());
+            assert_eq!(canonical(left).unwrap(), canonical(right).unwrap());
         }
     }
 
     #[test]
-    fn different_values_stay_different_beyond_the_precision_of_floats() {
-        for (one, other) in [
+    fn distinct_values_survive_beyond_float_precision() {
+        for (left, right) in [
             (
                 "340282366920938463463374607431768211455",
                 "340282366920938463463374607431768211454",
@@ -156,12 +158,12 @@ mod tests {
             ("1", "\"1\""),
             ("null", "\"null\""),
         ] {
-            assert_ne!(canonical(one).unwrap(), canonical(other).unwrap());
+            assert_ne!(canonical(left).unwrap(), canonical(right).unwrap());
         }
     }
 
     #[test]
-    fn what_is_not_json_is_an_error_and_depth_is_bounded() {
+    fn rejects_invalid_and_deeply_nested_json() {
         for text in ["", "{", "01", "nul", "\"\\ud800\"", "1 2", "[1,]"] {
             assert!(canonical(text).is_err(), "{text}");
         }

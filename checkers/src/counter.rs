@@ -1,38 +1,37 @@
-//! Counters: every final read is the sum of the acknowledged adds and of some of
-//! the indeterminate ones.
+//! Checks counters: each final read must equal the sum of all acknowledged adds and some subset of
+//! the indeterminate adds.
 //!
-//! The sums that some subset of the indeterminate deltas can make are kept as
-//! disjoint intervals, so the answer is exact for any number of them. A delta
-//! costs time in the number of intervals; small deltas coalesce into a few
-//! (for −5…4 into fewer than ten, however many there are), and there are never
-//! more than half the spread of the sums. Deltas that are large and all different
-//! double them each: 2^k intervals for k of those. Beyond a limit only the lowest and
-//! highest sums are kept, and a final read between them makes the verdict unknown.
+//! The possible sums are kept as disjoint intervals, so the result is exact for any number of
+//! indeterminate adds. Each add takes time linear in the number of intervals, which is at most half
+//! the range of the sums. Small deltas coalesce: any number of deltas from −5 to 4 yields fewer
+//! than ten intervals. In contrast, k large and distinct deltas yield 2^k intervals. Beyond a
+//! limit, only the lowest and highest sums are kept, and a final read between them makes the
+//! verdict unknown.
 //!
-//! Counters are eventually consistent: a read that is lower than one before it is
-//! no violation. The figure `<prefix>.backward-reads` counts those that were, on
-//! one node in one incarnation.
+//! Counters are eventually consistent, so a read may be lower than an earlier one. The metric
+//! `<prefix>.backward-reads` counts such reads within one incarnation of a node.
 
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
-use crate::catalogue::{Catalogue, Quantity};
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Operation, Outcome, Phase, Value};
-use crate::silence;
-use crate::verdict::{Anomaly, Figure, Findings, Validity, Verdict};
+use crate::liveness;
+use crate::verdict::{Anomaly, Findings, Metric, Validity, Verdict};
 
-/// The most intervals of possible sums that are tracked exactly.
+/// The maximum number of intervals of possible sums that are tracked exactly.
 const MAX_INTERVALS: usize = 1 << 20;
 
-/// Judges operations `add` (input [`Value::Int`]) and `read` (output
-/// [`Value::Int`]); figures are named `prefix.…`.
+/// Checks a history of `add` operations with [`Value::Int`] inputs and `read` operations with
+/// [`Value::Int`] outputs. Metric names start with `prefix`.
 ///
-/// Anomalies: `wrong-sum` (invalid); `unreadable`, and those of [`silence`].
+/// Reports `wrong-sum` (invalid), `too-many-sums` and `unreadable` (unknown), and the anomalies of
+/// [`liveness`].
 #[must_use]
 pub fn check(history: &History, prefix: &str) -> Verdict {
     let mut verdict = Verdict::valid();
     let mut unreadable = Findings::default();
-    let sums = Sums::of(history, &mut unreadable);
-    let mut wrong = Findings::default();
+    let sums = PossibleSums::new(history, &mut unreadable);
+    let mut wrong_sums = Findings::default();
     for (index, operation) in history
         .completed()
         .filter(|(_, operation)| is_read(operation))
@@ -41,68 +40,80 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
             unreadable.push(index);
             continue;
         };
-        let judged = operation.phase == Phase::Final && history.nodes[operation.node].judged;
-        if judged && !sums.contains(value) {
-            wrong.push((index, value));
+        let is_checked = operation.phase == Phase::Final && history.nodes[operation.node].checked;
+        if is_checked && !sums.contains(value) {
+            wrong_sums.push((index, value));
         }
     }
-    for &(index, value) in &wrong.first {
-        verdict.blame(Validity::Invalid, wrong_sum(history, &sums, index, value));
+    for &(index, value) in &wrong_sums.examples {
+        verdict.add_anomaly(Validity::Invalid, wrong_sum(history, &sums, index, value));
     }
-    let figure = format!("{prefix}.anomalies.wrong-sum");
-    verdict.blame_more(Validity::Invalid, "wrong-sum", wrong.more(), &figure);
-    verdict.figures.count(figure, wrong.count);
-    if !sums.exact && wrong.count == 0 {
+    let metric = format!("{prefix}.anomalies.wrong-sum");
+    verdict.add_omitted(
+        Validity::Invalid,
+        "wrong-sum",
+        wrong_sums.omitted(),
+        &metric,
+    );
+    verdict.metrics.count(metric, wrong_sums.count);
+    if !sums.exact && wrong_sums.count == 0 {
         let text = format!(
             "{} indeterminate adds have too many possible sums to check",
             sums.indeterminate
         );
-        verdict.blame(Validity::Unknown, Anomaly::new("too-many-sums", text));
+        verdict.add_anomaly(Validity::Unknown, Anomaly::new("too-many-sums", text));
     }
-    silence::blame(history, true, &mut verdict);
-    if let Some(&index) = unreadable.first.first() {
-        let story = format!("{} operations hold no integer to judge", unreadable.count);
-        verdict.blame(
+    liveness::check(history, true, &mut verdict);
+    if let Some(&index) = unreadable.examples.first() {
+        let text = format!(
+            "{} operations cannot be checked because their value is not an integer",
+            unreadable.count
+        );
+        verdict.add_anomaly(
             Validity::Unknown,
-            Anomaly::new("unreadable", story).shown_by([index]),
+            Anomaly::new("unreadable", text).with_operations([index]),
         );
     }
-    let figures = &mut verdict.figures;
-    figures.count(format!("{prefix}.acknowledged-count"), sums.acknowledged);
-    figures.count(format!("{prefix}.indeterminate-count"), sums.indeterminate);
-    figures.count(format!("{prefix}.backward-reads"), backward_reads(history));
+    let metrics = &mut verdict.metrics;
+    metrics.count(format!("{prefix}.acknowledged-count"), sums.acknowledged);
+    metrics.count(format!("{prefix}.indeterminate-count"), sums.indeterminate);
+    metrics.count(format!("{prefix}.backward-reads"), backward_reads(history));
     let (min, max) = sums.bounds();
-    figures.set(
+    metrics.set(
         format!("{prefix}.acceptable.min"),
-        Figure::Number(min as f64),
+        Metric::Number(min as f64),
     );
-    figures.set(
+    metrics.set(
         format!("{prefix}.acceptable.max"),
-        Figure::Number(max as f64),
+        Metric::Number(max as f64),
     );
     verdict
 }
 
-/// Whether every judged node's final reads are acceptable already.
+/// Returns `true` if every checked node has a final read, and all final reads are possible sums.
 #[must_use]
-pub fn settled(history: &History) -> bool {
+pub fn has_converged(history: &History) -> bool {
     let verdict = check(history, "");
-    let unsettled =
-        |anomaly: &Anomaly| matches!(&*anomaly.kind, "wrong-sum" | "no-final-read" | "silent");
-    !verdict.anomalies.iter().any(unsettled)
+    let is_pending = |anomaly: &Anomaly| {
+        matches!(
+            &*anomaly.kind,
+            "wrong-sum" | "no-final-read" | "unresponsive"
+        )
+    };
+    !verdict.anomalies.iter().any(is_pending)
 }
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue, prefix: &str) {
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     let counts = [
         "anomalies.wrong-sum",
         "acknowledged-count",
         "indeterminate-count",
         "backward-reads",
     ];
-    catalogue.add_all(Quantity::Count, prefix, &counts);
-    catalogue.add_all(
-        Quantity::Number,
+    catalog.add_all(MetricKind::Count, prefix, &counts);
+    catalog.add_all(
+        MetricKind::Number,
         prefix,
         &["acceptable.min", "acceptable.max"],
     );
@@ -112,26 +123,26 @@ fn is_read(operation: &Operation) -> bool {
     operation.f == "read" && operation.outcome == Outcome::Ok
 }
 
-fn wrong_sum(history: &History, sums: &Sums, index: usize, value: i64) -> Anomaly {
+fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -> Anomaly {
     let operation = &history.operations[index];
-    let at = operation.completed.unwrap_or(operation.invoked);
-    let story = format!(
-        "the final read of {} at {} shows {value}, expected {} ({} adds acknowledged, {} indeterminate)",
+    let time = operation.completed.unwrap_or(operation.invoked);
+    let text = format!(
+        "the final read of {} at {} returned {value}, expected {} ({} adds acknowledged, {} indeterminate)",
         history.nodes[operation.node].name,
-        moment(at),
-        sums.around(i128::from(value)),
+        timestamp(time),
+        sums.describe_near(i128::from(value)),
         sums.acknowledged,
         sums.indeterminate,
     );
-    Anomaly::new("wrong-sum", story)
-        .on(history, operation.node)
-        .when(at)
-        .shown_by([index])
-        .mendable()
+    Anomaly::new("wrong-sum", text)
+        .with_node(history, operation.node)
+        .with_time(time)
+        .with_operations([index])
+        .provisional()
 }
 
 fn backward_reads(history: &History) -> usize {
-    let mut before: Vec<Option<(u32, i64)>> = vec![None; history.nodes.len()];
+    let mut last_reads: Vec<Option<(u32, i64)>> = vec![None; history.nodes.len()];
     let mut backward = 0;
     for (_, operation) in history
         .completed()
@@ -140,30 +151,30 @@ fn backward_reads(history: &History) -> usize {
         let Value::Int(value) = operation.output else {
             continue;
         };
-        let now = (operation.incarnation, value);
-        if let Some((incarnation, earlier)) = before[operation.node].replace(now) {
+        let current = (operation.incarnation, value);
+        if let Some((incarnation, earlier)) = last_reads[operation.node].replace(current) {
             backward += usize::from(incarnation == operation.incarnation && value < earlier);
         }
     }
     backward
 }
 
-/// What a counter may show: the sum of what was acknowledged plus any subset of
-/// what may have happened. In 128 bits, so that no sum overflows.
-struct Sums {
-    /// Disjoint, ascending, not adjacent; both ends included.
+/// The possible values of a counter: the acknowledged sum plus any subset of the indeterminate
+/// deltas. Uses `i128` so that sums cannot overflow.
+struct PossibleSums {
+    /// Inclusive intervals in ascending order, neither overlapping nor adjacent.
     intervals: Vec<(i128, i128)>,
-    /// False if the intervals also cover impossible sums.
+    /// `false` if the intervals also cover impossible sums.
     exact: bool,
     acknowledged: usize,
     indeterminate: usize,
 }
 
-impl Sums {
-    fn of(history: &History, unreadable: &mut Findings<usize>) -> Sums {
+impl PossibleSums {
+    fn new(history: &History, unreadable: &mut Findings<usize>) -> PossibleSums {
         let mut base = 0;
         let mut acknowledged = 0;
-        let mut maybe = Vec::new();
+        let mut optional_deltas = Vec::new();
         for (index, operation) in history
             .operations
             .iter()
@@ -179,23 +190,23 @@ impl Sums {
                     base += i128::from(delta);
                     acknowledged += 1;
                 }
-                Outcome::Info | Outcome::Pending => maybe.push(i128::from(delta)),
+                Outcome::Info | Outcome::Pending => optional_deltas.push(i128::from(delta)),
                 Outcome::Fail => {}
             }
         }
-        let indeterminate = maybe.len();
-        // Small deltas first: what they fill stays one interval under larger ones.
-        maybe.sort_by_key(|delta| delta.abs());
+        let indeterminate = optional_deltas.len();
+        // Small deltas go first, because the contiguous range they fill keeps later unions small.
+        optional_deltas.sort_by_key(|delta| delta.abs());
         let mut intervals = vec![(base, base)];
         let mut exact = true;
-        for delta in maybe {
+        for delta in optional_deltas {
             intervals = union(&intervals, delta);
             if intervals.len() > MAX_INTERVALS {
                 intervals = vec![(intervals[0].0, intervals[intervals.len() - 1].1)];
                 exact = false;
             }
         }
-        Sums {
+        PossibleSums {
             intervals,
             exact,
             acknowledged,
@@ -215,16 +226,16 @@ impl Sums {
         (low, high)
     }
 
-    /// The acceptable values, in words; near `value` if there are many intervals.
-    fn around(&self, value: i128) -> String {
+    /// Formats up to four intervals, preferring those near `value`.
+    fn describe_near(&self, value: i128) -> String {
         let after = self.intervals.partition_point(|&(low, _)| low <= value);
         let from = if self.intervals.len() <= 4 {
             0
         } else {
             after.saturating_sub(2)
         };
-        let shown = self.intervals[from..].iter().take(4);
-        let shown: Vec<String> = shown
+        let listed = self.intervals[from..].iter().take(4);
+        let listed: Vec<String> = listed
             .map(|&(low, high)| {
                 if low == high {
                     low.to_string()
@@ -233,28 +244,28 @@ impl Sums {
                 }
             })
             .collect();
-        let hidden = if self.intervals.len() > shown.len() {
+        let suffix = if self.intervals.len() > listed.len() {
             " (among others)"
         } else {
             ""
         };
-        format!("{}{hidden}", shown.join(" or "))
+        format!("{}{suffix}", listed.join(" or "))
     }
 }
 
-/// The union of the intervals and of the same ones shifted by `delta`.
+/// Returns the union of `intervals` with a copy shifted by `delta`.
 fn union(intervals: &[(i128, i128)], delta: i128) -> Vec<(i128, i128)> {
     let mut merged: Vec<(i128, i128)> = Vec::with_capacity(intervals.len() + 1);
-    let mut stay = intervals.iter().copied().peekable();
+    let mut original = intervals.iter().copied().peekable();
     let mut shifted = intervals
         .iter()
         .map(|&(low, high)| (low + delta, high + delta))
         .peekable();
     loop {
-        let next = match (stay.peek(), shifted.peek()) {
-            (Some(one), Some(other)) if one <= other => stay.next(),
+        let next = match (original.peek(), shifted.peek()) {
+            (Some(left), Some(right)) if left <= right => original.next(),
             (_, Some(_)) => shifted.next(),
-            (_, None) => stay.next(),
+            (_, None) => original.next(),
         };
         let Some((low, high)) = next else {
             return merged;
@@ -269,26 +280,26 @@ fn union(intervals: &[(i128, i128)], delta: i128) -> Vec<(i128, i128)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{Span, Story, fail, info, ok, pending};
+    use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
     use proptest::prelude::*;
 
-    fn add(story: &mut Story, delta: i64, span: Span) {
-        story.operation(0, "add", Value::Int(delta), span, Value::Nothing);
+    fn add(builder: &mut HistoryBuilder, delta: i64, span: Span) {
+        builder.operation(0, "add", Value::Int(delta), span, Value::Nothing);
     }
 
-    fn verdict_of(adds: &[(i64, Span)], finals: &[i64]) -> Verdict {
-        let mut story = Story::new(finals.len());
+    fn check_counter(adds: &[(i64, Span)], finals: &[i64]) -> Verdict {
+        let mut builder = HistoryBuilder::new(finals.len());
         for &(delta, span) in adds {
-            add(&mut story, delta, span);
+            add(&mut builder, delta, span);
         }
         for (node, &value) in finals.iter().enumerate() {
-            story.count(node, Phase::Final, ok(1000, 1001), value);
+            builder.read_counter(node, Phase::Final, ok(1000, 1001), value);
         }
-        check(&story.history(), "pn-counter")
+        check(&builder.build(), "pn-counter")
     }
 
     #[test]
-    fn a_final_read_is_the_acknowledged_sum_and_any_subset_of_the_indeterminate() {
+    fn accepts_any_subset_of_indeterminate_adds() {
         let adds = [
             (3, ok(1, 2)),
             (4, ok(1, 2)),
@@ -297,14 +308,14 @@ mod tests {
         ];
         for value in [7, 2, 9, 4] {
             assert_eq!(
-                verdict_of(&adds, &[value]).validity,
+                check_counter(&adds, &[value]).validity,
                 Validity::Valid,
                 "{value}"
             );
         }
         for value in [6, 8, 3, 10, 0, 5] {
             assert_eq!(
-                verdict_of(&adds, &[value]).validity,
+                check_counter(&adds, &[value]).validity,
                 Validity::Invalid,
                 "{value}"
             );
@@ -312,77 +323,77 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_add_must_not_count() {
+    fn failed_add_must_not_count() {
         let adds = [(3, ok(1, 2)), (4, fail(1, 2))];
-        assert_eq!(verdict_of(&adds, &[3]).validity, Validity::Valid);
-        let verdict = verdict_of(&adds, &[3, 7]);
+        assert_eq!(check_counter(&adds, &[3]).validity, Validity::Valid);
+        let verdict = check_counter(&adds, &[3, 7]);
         assert_eq!(verdict.validity, Validity::Invalid);
         assert_eq!(verdict.anomalies[0].node, Some(1));
         assert!(
             verdict.anomalies[0]
                 .text
-                .contains("n1 at 1.001 s shows 7, expected 3 (1 adds"),
+                .contains("n1 at 1.001 s returned 7, expected 3 (1 adds"),
             "{}",
             verdict.anomalies[0].text
         );
     }
 
     #[test]
-    fn a_judged_node_without_a_final_read_is_unknown_and_one_killed_for_good_is_not_judged() {
-        let mut story = Story::new(2);
-        add(&mut story, 1, ok(1, 2));
-        story.count(0, Phase::Final, ok(10, 11), 1);
-        story.count(1, Phase::Final, fail(10, 11), 1);
-        let verdict = check(&story.history(), "g-counter");
+    fn only_checked_nodes_need_a_final_read() {
+        let mut builder = HistoryBuilder::new(2);
+        add(&mut builder, 1, ok(1, 2));
+        builder.read_counter(0, Phase::Final, ok(10, 11), 1);
+        builder.read_counter(1, Phase::Final, fail(10, 11), 1);
+        let verdict = check(&builder.build(), "g-counter");
         assert_eq!(
             (verdict.validity, &*verdict.anomalies[0].kind),
             (Validity::Unknown, "no-final-read")
         );
-        assert!(!settled(&story.history()));
-        story.nodes[1].judged = false;
+        assert!(!has_converged(&builder.build()));
+        builder.nodes[1].checked = false;
         assert_eq!(
-            check(&story.history(), "g-counter").validity,
+            check(&builder.build(), "g-counter").validity,
             Validity::Valid
         );
-        assert!(settled(&story.history()));
+        assert!(has_converged(&builder.build()));
     }
 
     #[test]
-    fn reads_may_go_back_before_the_final_ones_and_are_counted() {
-        let mut story = Story::new(1);
-        add(&mut story, 2, ok(1, 2));
-        story.count(0, Phase::Main, ok(3, 4), 5);
-        story.count(0, Phase::Main, ok(5, 6), 1);
-        story.incarnations[0] = 1;
-        story.count(0, Phase::Main, ok(7, 8), 0);
-        story.count(0, Phase::Final, ok(9, 10), 2);
-        let verdict = check(&story.history(), "g-counter");
+    fn backward_reads_are_counted_but_valid() {
+        let mut builder = HistoryBuilder::new(1);
+        add(&mut builder, 2, ok(1, 2));
+        builder.read_counter(0, Phase::Main, ok(3, 4), 5);
+        builder.read_counter(0, Phase::Main, ok(5, 6), 1);
+        builder.incarnations[0] = 1;
+        builder.read_counter(0, Phase::Main, ok(7, 8), 0);
+        builder.read_counter(0, Phase::Final, ok(9, 10), 2);
+        let verdict = check(&builder.build(), "g-counter");
         assert_eq!(verdict.validity, Validity::Valid, "{verdict:?}");
         assert_eq!(
-            verdict.figures.get("g-counter.backward-reads"),
-            Some(Figure::Count(1))
+            verdict.metrics.get("g-counter.backward-reads"),
+            Some(Metric::Count(1))
         );
-        let mut catalogue = Catalogue::default();
-        names(&mut catalogue, "g-counter");
-        for (name, &figure) in &verdict.figures.0 {
-            assert_eq!(catalogue.find(name), Some(figure.into()), "{name}");
+        let mut catalog = MetricCatalog::default();
+        register_metrics(&mut catalog, "g-counter");
+        for (name, &metric) in &verdict.metrics.0 {
+            assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
         }
     }
 
     #[test]
-    fn a_hundred_thousand_indeterminate_adds_stay_a_few_intervals() {
-        let mut story = Story::new(1);
+    fn many_small_deltas_coalesce() {
+        let mut builder = HistoryBuilder::new(1);
         for index in 0..100_000_i64 {
-            add(&mut story, index % 10 - 5, pending(1));
+            add(&mut builder, index % 10 - 5, pending(1));
         }
-        let sums = Sums::of(&story.history(), &mut Findings::default());
+        let sums = PossibleSums::new(&builder.build(), &mut Findings::default());
         assert_eq!(sums.intervals, [(-150_000, 100_000)]);
-        // A single odd parity class: multiples of four only.
-        let mut story = Story::new(1);
+        // With equal deltas, only multiples of that delta are possible.
+        let mut builder = HistoryBuilder::new(1);
         for _ in 0..3_000 {
-            add(&mut story, 4, pending(1));
+            add(&mut builder, 4, pending(1));
         }
-        let sums = Sums::of(&story.history(), &mut Findings::default());
+        let sums = PossibleSums::new(&builder.build(), &mut Findings::default());
         assert!(sums.contains(4 * 1_717) && !sums.contains(4 * 1_717 + 2));
     }
 
@@ -394,10 +405,10 @@ mod tests {
             (i64::MIN, info(1, 2)),
             (1, ok(1, 2)),
         ];
-        assert_eq!(verdict_of(&adds, &[0]).validity, Validity::Valid);
-        assert_eq!(verdict_of(&adds, &[1]).validity, Validity::Valid);
-        assert_eq!(verdict_of(&adds, &[i64::MAX]).validity, Validity::Valid);
-        assert_eq!(verdict_of(&adds, &[2]).validity, Validity::Invalid);
+        assert_eq!(check_counter(&adds, &[0]).validity, Validity::Valid);
+        assert_eq!(check_counter(&adds, &[1]).validity, Validity::Valid);
+        assert_eq!(check_counter(&adds, &[i64::MAX]).validity, Validity::Valid);
+        assert_eq!(check_counter(&adds, &[2]).validity, Validity::Invalid);
     }
 
     fn span() -> impl Strategy<Value = Span> {
@@ -406,22 +417,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn counters_agree_with_trying_every_subset(
+        fn matches_brute_force_subset_sum(
             adds in proptest::collection::vec((prop_oneof![-6..7_i64, Just(100), Just(-37)], span()), 0..9),
             value in prop_oneof![8 => -25..25_i64, 1 => 60..130_i64],
         ) {
-            let maybe: Vec<i64> = adds.iter()
+            let optional_deltas: Vec<i64> = adds.iter()
                 .filter(|(_, span)| matches!(span.outcome, Outcome::Info | Outcome::Pending))
                 .map(|&(delta, _)| delta)
                 .collect();
             let sum: i64 = adds.iter().filter(|(_, span)| span.outcome == Outcome::Ok).map(|&(delta, _)| delta).sum();
-            let reachable = (0_u32..1 << maybe.len()).any(|subset| {
-                let chosen = maybe.iter().enumerate().filter(|(bit, _)| subset >> bit & 1 == 1);
+            let reachable = (0_u32..1 << optional_deltas.len()).any(|subset| {
+                let chosen = optional_deltas.iter().enumerate().filter(|(bit, _)| subset >> bit & 1 == 1);
                 sum + chosen.map(|(_, delta)| delta).sum::<i64>() == value
             });
-            let verdict = verdict_of(&adds, &[value]);
-            let wrong = verdict.anomalies.iter().any(|anomaly| anomaly.kind == "wrong-sum");
-            prop_assert_eq!(wrong, !reachable, "{:?}", verdict);
+            let verdict = check_counter(&adds, &[value]);
+            let is_wrong = verdict.anomalies.iter().any(|anomaly| anomaly.kind == "wrong-sum");
+            prop_assert_eq!(is_wrong, !reachable, "{:?}", verdict);
         }
     }
 }

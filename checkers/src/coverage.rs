@@ -5,7 +5,7 @@
 //!
 //! | kind | condition | result |
 //! |---|---|---|
-//! | `nothing-tried` | nothing was written, or nothing was read | unknown |
+//! | `no-operations` | nothing was written, or nothing was read | unknown |
 //! | `never-succeeded` | a kind of operation never got a meaningful answer | unknown |
 //! | | and every reply to it was malformed or `not-supported` | invalid |
 //! | | but it is [auxiliary](Role::Auxiliary) | a warning |
@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use swelkie_protocol::text::{counted, short};
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
 use crate::history::{History, Operation, Outcome, Phase};
 use crate::verdict::{Anomaly, Validity, Verdict};
@@ -43,13 +43,13 @@ pub enum Role {
 }
 
 impl Role {
-    /// Returns whether the operation observes the state.
+    /// Returns `true` if the operation observes the state.
     #[must_use]
     pub fn reads(self) -> bool {
         matches!(self, Role::Read | Role::ReadWrite | Role::NegativeRead)
     }
 
-    /// Returns whether the operation changes the state if it succeeds.
+    /// Returns `true` if the operation changes the state when it succeeds.
     #[must_use]
     pub fn writes(self) -> bool {
         matches!(self, Role::Write | Role::ReadWrite)
@@ -92,7 +92,7 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
         let (validity, anomaly) = never_succeeded(history, &attempts.failed);
         match attempts.auxiliary {
             true => verdict.warn(NEVER_SUCCEEDED, anomaly.text),
-            false => verdict.blame(validity, anomaly),
+            false => verdict.add_anomaly(validity, anomaly),
         }
     }
     if verdict.validity == Validity::Valid && !(under_load && written && read) {
@@ -102,12 +102,12 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
             (true, true) => "nothing was read",
         };
         let advice = match kinds.values().map(|kind| kind.failed.len() as u64).sum() {
-            0 => "give the run more time or a higher rate".to_owned(),
+            0 => "increase the time limit or the rate".to_owned(),
             failed => counted(failed, "operation failed", "operations failed"),
         };
         let text = format!("{missing}, so the run tested nothing; {advice}");
-        let anomaly = Anomaly::new("nothing-tried", text).mendable();
-        verdict.blame(Validity::Unknown, anomaly);
+        let anomaly = Anomaly::new("no-operations", text).provisional();
+        verdict.add_anomaly(Validity::Unknown, anomaly);
     }
     verdict
 }
@@ -115,20 +115,21 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
 /// Describes a kind of operation whose attempts all `failed`.
 fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     let cause = |index: usize| history.operations[index].cause.as_deref();
-    let is = |index, kinds: [&str; 2]| cause(index).is_some_and(|one| kinds.contains(&&*one.kind));
+    let has_cause =
+        |index, kinds: [&str; 2]| cause(index).is_some_and(|cause| kinds.contains(&&*cause.kind));
     let mut replies = failed.to_vec();
-    replies.retain(|&index| !is(index, ["timeout", "node-down"]));
-    let unimplemented = |&index: &usize| is(index, ["malformed-reply", "not-supported"]);
-    let touched = |&index: &usize| cause(index).is_some_and(|cause| cause.touched);
+    replies.retain(|&index| !has_cause(index, ["timeout", "node-down"]));
+    let unimplemented = |&index: &usize| has_cause(index, ["malformed-reply", "not-supported"]);
+    let affected = |&index: &usize| cause(index).is_some_and(|cause| cause.affected);
     let (validity, detail) = if !replies.is_empty() && replies.iter().all(unimplemented) {
         (
             Validity::Invalid,
             ": every reply was malformed or not-supported",
         )
-    } else if failed.iter().all(touched) {
+    } else if failed.iter().all(affected) {
         (
             Validity::Unknown,
-            ", but a fault touched the node every time",
+            ", but a fault affected the node every time",
         )
     } else {
         (Validity::Unknown, "")
@@ -147,12 +148,12 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
         operation.f,
         counted(failed.len() as u64, "time", "times"),
         history.nodes[operation.node].name,
-        moment(operation.invoked),
+        timestamp(operation.invoked),
     );
     let anomaly = Anomaly::new(NEVER_SUCCEEDED, text)
-        .mendable()
-        .when(operation.invoked)
-        .shown_by(examples.iter().copied().take(EXAMPLES));
+        .provisional()
+        .with_time(operation.invoked)
+        .with_operations(examples.iter().copied().take(EXAMPLES));
     (validity, anomaly)
 }
 
@@ -160,20 +161,20 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
 mod tests {
     use super::*;
     use crate::Value;
-    use crate::testing::{Story, fail, ok, pending};
+    use crate::testing::{HistoryBuilder, fail, ok, pending};
 
     /// Checks a sequence of operations, each a name and `ok`, `pending` or an error kind.
     fn verdict(operations: &[(&'static str, &str)]) -> Verdict {
-        let mut story = Story::new(1);
+        let mut builder = HistoryBuilder::new(1);
         for (time, &(f, result)) in (0..).zip(operations) {
             let span = match result {
                 "ok" => ok(time, time),
                 "pending" => pending(time),
                 _ => fail(time, time),
             };
-            story.operation(0, f, Value::Nothing, span, Value::Nothing);
+            builder.operation(0, f, Value::Nothing, span, Value::Nothing);
         }
-        let mut history = story.history();
+        let mut history = builder.build();
         for (operation, &(_, result)) in history.operations.iter_mut().zip(operations) {
             if let Some(cause) = &mut operation.cause {
                 cause.kind = result.to_owned();
@@ -199,7 +200,7 @@ mod tests {
         ] {
             let verdict = verdict(operations);
             assert_eq!(verdict.validity, Validity::Unknown, "{operations:?}");
-            assert_eq!(verdict.anomalies[0].kind, "nothing-tried");
+            assert_eq!(verdict.anomalies[0].kind, "no-operations");
         }
         assert_eq!(
             verdict(&[put, ("put", "abort"), get, cas]),

@@ -1,157 +1,156 @@
-//! What happened, from the clients' point of view.
+//! The history of a run, as observed by the clients.
 //!
-//! One [`Operation`] per invocation, in the order of invocation; its completion
-//! is in the same record. Times are nanoseconds since the start of the run.
+//! Each [`Operation`] holds an invocation and its completion. Operations are stored in invocation
+//! order. Times are nanoseconds since the start of the run.
 //!
 //! ```text
 //!   process 0   |--broadcast 3--|ok        |--read--|ok [3]
-//!   process 1        |--broadcast 4 ······ info (timed out; process 6 goes on)
+//!   process 1        |--broadcast 4 ······ info (timed out; continues as process 6)
 //!               invoked         completed
 //! ```
 //!
-//! Reads that list a whole set are kept as a [`View`]: the difference to the
-//! node's read that completed before it. A history of n operations that adds m
-//! elements then takes O(n + m·nodes) memory however long the lists are.
+//! A read of a whole set is stored as a [`ReadDiff`] against the previous read of the same node. A
+//! history of n operations that adds m values therefore takes O(n + m·nodes) memory, regardless of
+//! the size of each read.
 
 use compact_str::CompactString;
 
-use crate::elements::{Element, Elements};
+use crate::value_table::{ValueId, ValueTable};
 
 /// Nanoseconds since the start of the run.
 pub type Nanos = u64;
 
-/// How an operation ended.
+/// The completion type of an operation, as in Jepsen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// It never completed.
+    /// The operation never completed.
     Pending,
-    /// It happened.
+    /// The operation took effect.
     Ok,
-    /// It did not and will not happen.
+    /// The operation did not take effect and never will.
     Fail,
-    /// It may have happened, may happen yet.
+    /// The operation is indeterminate: it may have taken effect, or may still do so.
     Info,
 }
 
-/// Which part of the run an operation belongs to.
+/// The part of the run in which an operation was invoked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Phase {
-    /// The time under load and faults.
+    /// The period with client load and faults.
     Main,
-    /// A round of final reads after the last heal that was superseded by a later
-    /// one: part of no statistics, but what it showed still counts as shown.
+    /// A round of final reads that a later round superseded. These reads are excluded from
+    /// statistics, but the values they returned still count as observed.
     Recovery,
-    /// The judged round of final reads.
+    /// The last round of final reads, which determines the final state of each node.
     Final,
 }
 
-/// Arguments and results.
+/// The argument or result of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// Nothing (a read's argument).
+    /// No value, such as the argument of a read.
     Nothing,
-    /// A number (a counter's delta or value).
+    /// An integer, such as a counter's delta or total.
     Int(i64),
-    /// A set element (the argument of broadcast or add; a unique id).
-    Element(Element),
-    /// What a read of a set showed; boxed, because every operation holds two values.
-    View(Box<View>),
-    /// Anything else, as [canonical](crate::canonical) JSON: equal values are equal strings.
+    /// An entry of [`History::values`], such as the argument of a broadcast or a generated id.
+    Interned(ValueId),
+    /// The result of reading a set. Boxed to keep [`Operation`] small.
+    ReadDiff(Box<ReadDiff>),
+    /// Any other value, as [canonical](crate::canonical()) JSON: equal values are equal strings.
     Json(CompactString),
 }
 
-/// What a read of a set showed, relative to the read of the same node that
-/// completed before it (in the order of completion, across incarnations).
+/// The result of reading a set, relative to the previous read of the same node.
+///
+/// "Previous" refers to completion order, and spans restarts of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct View {
-    /// How many entries the list had, repetitions included.
+pub struct ReadDiff {
+    /// Number of entries in the read, including duplicates.
     pub len: u32,
-    /// Elements shown that the previous read did not show, in order of appearance.
-    pub added: Vec<Element>,
-    /// Elements not shown that the previous read showed, ascending.
-    pub removed: Vec<Element>,
-    /// Elements listed more than once that no earlier read of the node listed more
-    /// than once, each once, in order of appearance. A node that lists everything
-    /// twice in every read thus costs no more than one that does it once.
-    pub repeated: Vec<Element>,
+    /// Values in this read but not in the previous one, in order of appearance.
+    pub added: Vec<ValueId>,
+    /// Values in the previous read but not in this one, in ascending order.
+    pub removed: Vec<ValueId>,
+    /// Values that this read lists more than once and that no earlier read of the node did, in
+    /// order of appearance. A node that duplicates every value in every read thus takes no extra
+    /// memory after the first read.
+    pub repeated: Vec<ValueId>,
 }
 
-/// Why an operation did not end with ok.
+/// The reason that an operation completed as `fail` or `info`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
-    /// `timeout`, `node-down`, `crash`, `malformed-reply`, `precondition-failed`, …
+    /// A stable identifier, such as `timeout`, `node-down`, `malformed-reply` or `crash`.
     pub kind: String,
-    /// The rest of the story; may be empty.
+    /// Details for the user. May be empty.
     pub text: String,
-    /// Whether a fault or the harness had a hand in it: the node was down or paused, a
-    /// fault acted on one of its links, the network lost or still had the request or its
-    /// answer, or the harness was away.
-    pub touched: bool,
+    /// `true` if a fault or the harness may be responsible: the node was down or paused, a fault
+    /// was active on one of its links, the request or reply was lost or still in flight, or the
+    /// harness was suspended.
+    pub affected: bool,
 }
 
-/// One invocation and its completion.
+/// An invocation and its completion.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operation {
-    /// The process that invoked it; one operation at a time each.
+    /// The logical process that invoked the operation. A process runs one operation at a time.
     pub process: u64,
-    /// The number in the client's address: `c4`.
+    /// The number in the client's id, such as 4 for `c4`.
     pub client: u32,
-    /// The node asked, as an index into [`History::nodes`].
+    /// The target node, as an index into [`History::nodes`].
     pub node: usize,
-    /// The node's incarnation at invocation, from 0; grows with every restart.
+    /// The node's incarnation at invocation. Starts at 0 and increases with each restart.
     pub incarnation: u32,
-    /// Which part of the run.
+    /// The part of the run in which the operation was invoked.
     pub phase: Phase,
-    /// What was asked: `broadcast`, `read`, …
+    /// The function name, such as `broadcast` or `read` (Jepsen's `:f`).
     pub f: &'static str,
-    /// With what.
+    /// The argument.
     pub input: Value,
-    /// When it was invoked.
+    /// The invocation time.
     pub invoked: Nanos,
-    /// How many operations had completed by then, the first so many of
-    /// [`History::completions`]: these happened before it. Times can be equal, this cannot.
-    pub after: usize,
-    /// When it completed; none while pending.
+    /// Number of operations that had completed when this one was invoked. That prefix of
+    /// [`History::completions`] precedes this operation in real time, even where timestamps tie.
+    pub prior_completions: usize,
+    /// The completion time, or `None` while the operation is pending.
     pub completed: Option<Nanos>,
-    /// How it ended.
+    /// The completion type.
     pub outcome: Outcome,
-    /// What an ok operation returned; [`Value::Nothing`] otherwise.
+    /// The result of an `ok` operation, and [`Value::Nothing`] otherwise.
     pub output: Value,
-    /// Why it did not end ok.
+    /// The error, if the operation or its follow-up request did not succeed.
     pub cause: Option<Box<Cause>>,
 }
 
-/// What the checkers know of a node.
+/// The facts about a node that checkers need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeRecord {
-    /// `n0`, …
+    /// The node's id, such as `n0`.
     pub name: String,
-    /// False if it was killed for good (by a schedule, or by itself): its final
-    /// state is then not judged here.
-    pub judged: bool,
-    /// When the last request was invoked that it answered; if it answered one that was
-    /// given up, just before it did; if it has answered none, when it came up.
-    pub served: Nanos,
+    /// `false` if the node crashed or was killed permanently. Its final state is then not checked.
+    pub checked: bool,
+    /// The invocation time of the latest request that the node replied to. After a late reply, this
+    /// is the instant just before the reply. Before any reply, it is the time the node came up.
+    pub last_served: Nanos,
 }
 
-/// Everything the clients saw. `operations` is in the order of invocation.
+/// All client operations of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct History {
-    /// The nodes.
+    /// The nodes under test.
     pub nodes: Vec<NodeRecord>,
     /// The nodes that stopped answering clients but still responded to other nodes.
     pub responsive_to_peers: Vec<usize>,
-    /// One per invocation.
+    /// The operations, in invocation order.
     pub operations: Vec<Operation>,
-    /// Indices into `operations` in the order of completion. Views are relative
-    /// in this order.
+    /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.
     pub completions: Vec<usize>,
-    /// The elements that [`Value::Element`] and [`Value::View`] speak of.
-    pub elements: Elements,
+    /// The values that [`Value::Interned`] and [`Value::ReadDiff`] refer to.
+    pub values: ValueTable,
 }
 
 impl History {
-    /// The operations that ended, in the order of completion.
+    /// Returns the completed operations with their indices, in completion order.
     pub fn completed(&self) -> impl Iterator<Item = (usize, &Operation)> {
         self.completions
             .iter()
@@ -159,43 +158,45 @@ impl History {
     }
 }
 
-/// Turns the lists that reads of each node show into [`View`]s.
+/// An encoder that turns each node's successive set reads into [`ReadDiff`]s.
 #[derive(Clone, Debug, Default)]
-pub struct Views {
-    nodes: Vec<Shown>,
+pub struct ReadTracker {
+    nodes: Vec<NodeReads>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Shown {
-    /// Per element: the number of the last read of this node that showed it, 0 for never.
+struct NodeReads {
+    /// For each value, the 1-based number of the last read that contained it, or 0 if none did.
     last: Vec<u32>,
-    /// Per element: whether some read of this node listed it more than once.
+    /// For each value, `true` if some read listed it more than once.
     repeated: Vec<bool>,
-    /// What the last read showed, each element once.
-    current: Vec<Element>,
+    /// The distinct values of the last read.
+    current: Vec<ValueId>,
     reads: u32,
 }
 
-impl Views {
-    /// The view of a read that completed on `node` (an index) just now.
-    pub fn observe(&mut self, node: usize, list: &[Element]) -> Box<View> {
+impl ReadTracker {
+    /// Records that a read of `node` returned `list`, and returns the change since its last read.
+    ///
+    /// Reads must be passed in completion order.
+    pub fn observe(&mut self, node: usize, list: &[ValueId]) -> Box<ReadDiff> {
         if self.nodes.len() <= node {
-            self.nodes.resize_with(node + 1, Shown::default);
+            self.nodes.resize_with(node + 1, NodeReads::default);
         }
         Box::new(self.nodes[node].observe(list))
     }
 }
 
-impl Shown {
-    fn observe(&mut self, list: &[Element]) -> View {
+impl NodeReads {
+    fn observe(&mut self, list: &[ValueId]) -> ReadDiff {
         self.reads += 1;
-        let mut view = View {
-            len: u32::try_from(list.len()).expect("a list of fewer than 2^32 entries"),
-            ..View::default()
+        let mut diff = ReadDiff {
+            len: u32::try_from(list.len()).expect("a read should have fewer than 2^32 entries"),
+            ..ReadDiff::default()
         };
         let mut repetitions = 0;
-        for &element in list {
-            let index = element as usize;
+        for &value in list {
+            let index = value as usize;
             if self.last.len() <= index {
                 self.last.resize(index + 1, 0);
                 self.repeated.resize(index + 1, false);
@@ -204,24 +205,24 @@ impl Shown {
             if last == self.reads {
                 repetitions += 1;
                 if !std::mem::replace(&mut self.repeated[index], true) {
-                    view.repeated.push(element);
+                    diff.repeated.push(value);
                 }
             } else if last == 0 || last + 1 != self.reads {
-                view.added.push(element);
+                diff.added.push(value);
             }
         }
-        // Every entry is new, repeated or was shown before; only when fewer were
-        // shown again than the last read showed is something gone.
-        let shown_again = list.len() - repetitions - view.added.len();
-        if shown_again < self.current.len() {
+        // Each entry is new, a duplicate, or retained from the last read. A value was removed only
+        // if fewer entries were retained than the last read had.
+        let retained = list.len() - repetitions - diff.added.len();
+        if retained < self.current.len() {
             let (last, reads) = (&self.last, self.reads);
-            let gone = |element: &Element| last[*element as usize] != reads;
-            view.removed = self.current.iter().copied().filter(gone).collect();
-            view.removed.sort_unstable();
-            self.current.retain(|element| !gone(element));
+            let is_removed = |value: &ValueId| last[*value as usize] != reads;
+            diff.removed = self.current.iter().copied().filter(is_removed).collect();
+            diff.removed.sort_unstable();
+            self.current.retain(|value| !is_removed(value));
         }
-        self.current.extend_from_slice(&view.added);
-        view
+        self.current.extend_from_slice(&diff.added);
+        diff
     }
 }
 
@@ -231,54 +232,54 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_node_that_lists_everything_twice_in_every_read_costs_no_more_than_one_that_does_it_once() {
-        let list: Vec<Element> = (0..1_000).chain(0..1_000).collect();
-        let mut views = Views::default();
-        let first = views.observe(0, &list);
+    fn repeated_values_are_recorded_once() {
+        let list: Vec<ValueId> = (0..1_000).chain(0..1_000).collect();
+        let mut tracker = ReadTracker::default();
+        let first = tracker.observe(0, &list);
         assert_eq!(
             (first.len, first.added.len(), first.repeated.len()),
             (2_000, 1_000, 1_000)
         );
         assert_eq!(
-            *views.observe(0, &list),
-            View {
+            *tracker.observe(0, &list),
+            ReadDiff {
                 len: 2_000,
-                ..View::default()
+                ..ReadDiff::default()
             }
         );
     }
 
     proptest! {
         #[test]
-        fn views_agree_with_comparing_whole_lists(
+        fn diffs_match_naive_list_comparison(
             reads in proptest::collection::vec((0..3_usize, proptest::collection::vec(0..8_u32, 0..10)), 0..20),
         ) {
-            let mut views = Views::default();
-            let mut before: Vec<Vec<Element>> = vec![Vec::new(); 3];
-            let mut doubled: Vec<Vec<Element>> = vec![Vec::new(); 3];
+            let mut tracker = ReadTracker::default();
+            let mut previous: Vec<Vec<ValueId>> = vec![Vec::new(); 3];
+            let mut duplicated: Vec<Vec<ValueId>> = vec![Vec::new(); 3];
             for (node, list) in reads {
-                let view = views.observe(node, &list);
+                let diff = tracker.observe(node, &list);
                 let mut added = Vec::new();
-                for (index, element) in list.iter().enumerate() {
-                    let again = list[..index].contains(element);
-                    if !again && !before[node].contains(element) {
-                        added.push(*element);
+                for (index, value) in list.iter().enumerate() {
+                    let is_duplicate = list[..index].contains(value);
+                    if !is_duplicate && !previous[node].contains(value) {
+                        added.push(*value);
                     }
-                    if again && !doubled[node].contains(element) {
-                        doubled[node].push(*element);
-                        prop_assert!(view.repeated.contains(element));
+                    if is_duplicate && !duplicated[node].contains(value) {
+                        duplicated[node].push(*value);
+                        prop_assert!(diff.repeated.contains(value));
                     }
                 }
-                let mut removed = before[node].clone();
+                let mut removed = previous[node].clone();
                 removed.sort_unstable();
                 removed.dedup();
-                removed.retain(|element| !list.contains(element));
-                prop_assert_eq!(view.len as usize, list.len());
-                prop_assert_eq!(view.added, added);
-                prop_assert_eq!(view.removed, removed);
-                let new = doubled[node].len().saturating_sub(view.repeated.len());
-                prop_assert_eq!(&doubled[node][new..], &view.repeated[..]);
-                before[node] = list;
+                removed.retain(|value| !list.contains(value));
+                prop_assert_eq!(diff.len as usize, list.len());
+                prop_assert_eq!(diff.added, added);
+                prop_assert_eq!(diff.removed, removed);
+                let new = duplicated[node].len().saturating_sub(diff.repeated.len());
+                prop_assert_eq!(&duplicated[node][new..], &diff.repeated[..]);
+                previous[node] = list;
             }
         }
     }

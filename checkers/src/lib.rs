@@ -1,58 +1,90 @@
-//! History in, verdict out.
+//! Checkers that decide whether a history satisfies the properties of a workload.
 //!
-//! A checker is a function from a [`History`] to a [`Verdict`]. It does no IO,
-//! reads no clock and skips nothing: what it cannot judge is
-//! [`Validity::Unknown`], with why. A false "valid" is the worst bug it can
-//! have, a false "invalid" the second.
-
+//! A checker is a pure function from a [`History`] to a [`Verdict`]. It performs no I/O and reads
+//! no clock. It never skips an operation that it cannot interpret: the verdict is then
+//! [`Validity::Unknown`], with an explanation. A false "valid" is the worst bug that a checker can
+//! have, followed by a false "invalid".
 //!
-//! One property per module; a workload calls those that apply and merges their
-//! verdicts. The figures each of them sets are listed by its `names`, so that an
-//! [`Assertion`](assertion::Assertion) on a figure that does not exist is refused
-//! before a node starts.
+//! Each module checks one property. A workload calls the checkers that apply to it and merges their
+//! verdicts. Each checker also registers its metric names in a
+//! [`MetricCatalog`](catalog::MetricCatalog), so that an [`Assertion`](assertion::Assertion) on an
+//! unknown metric is rejected before any node starts.
 //!
-//! | module | property |
+//! | module | property or measurement |
 //! |---|---|
-//! | [`set`] | broadcast and g-set: every known element on every node, for ever, once |
-//! | [`set_full`] | the same history by the reference's rule, for comparison |
-//! | [`seen`] | how long elements take to show on every node |
-//! | [`unique_ids`] | no id twice |
-//! | [`logs`] | logs keep what was sent, once and in order |
-//! | [`counter`] | final reads are sums of what was added |
-//! | [`transactions`] | transactions are isolated as promised |
-//! | [`linearizable`] | every operation seems to happen at one moment |
+//! | [`set`] | broadcast and g-set: every known value is on every node, permanently and once |
+//! | [`set_full`] | Jepsen's `set-full` analysis as used by Maelstrom, for comparison |
+//! | [`visibility`] | the time until a value is visible on every node |
+//! | [`unique_ids`] | generated ids are unique |
+//! | [`logs`] | logs retain every acknowledged record, once and in order |
+//! | [`counter`] | final reads equal a possible sum of the adds |
+//! | [`transactions`] | transactions satisfy an isolation level |
+//! | [`linearizable`] | register operations are linearizable |
 //! | [`echo`] | replies equal requests |
-//! | [`silence`] | every node answers up to the end |
+//! | [`liveness`] | every node responds to clients until the end of the run |
 //! | [`availability`] | enough operations succeed |
 //! | [`coverage`] | the run exercised its workload |
-//! | [`stats`] | how operations ended and how long they took |
-//! | [`assertion`] | what the user wants of any figure |
+//! | [`stats`] | operation counts and latencies |
+//! | [`assertion`] | user-defined conditions on metrics |
+//!
+//! # Examples
+//! ```
+//! use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Validity, Value, echo};
+//!
+//! let operation = Operation {
+//!     process: 0,
+//!     client: 1,
+//!     node: 0,
+//!     incarnation: 0,
+//!     phase: Phase::Main,
+//!     f: "echo",
+//!     input: Value::Json(r#""ping""#.into()),
+//!     invoked: 0,
+//!     prior_completions: 0,
+//!     completed: Some(1_000_000),
+//!     outcome: Outcome::Ok,
+//!     output: Value::Json(r#""pong""#.into()),
+//!     cause: None,
+//! };
+//! let history = History {
+//!     nodes: vec![NodeRecord { name: "n0".into(), checked: true, last_served: 0 }],
+//!     operations: vec![operation],
+//!     completions: vec![0],
+//!     ..History::default()
+//! };
+//!
+//! let verdict = echo::check(&history);
+//! assert_eq!(verdict.validity, Validity::Invalid);
+//! assert_eq!(verdict.anomalies[0].kind, "mismatch");
+//! ```
 
 pub mod assertion;
 pub mod availability;
 mod canonical;
-pub mod catalogue;
+pub mod catalog;
 pub mod counter;
 pub mod coverage;
 pub mod echo;
-mod elements;
 mod history;
 pub mod linearizable;
+pub mod liveness;
 pub mod logs;
-pub mod seen;
 pub mod set;
-pub mod set_full;
-pub mod silence;
+pub(crate) mod set_full;
 pub mod stats;
 #[cfg(test)]
 mod testing;
 pub mod transactions;
 pub mod unique_ids;
+mod value_table;
 mod verdict;
+pub(crate) mod visibility;
 
 pub use canonical::{canonical, canonicalize};
-pub use elements::{Element, Elements};
 pub use history::{
-    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, View, Views,
+    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
 };
-pub use verdict::{Anomaly, EVIDENCE, Figure, Figures, Missing, Validity, Verdict, Warning};
+pub use value_table::{ValueId, ValueTable};
+pub use verdict::{
+    Anomaly, MAX_EXAMPLES, Metric, Metrics, MissingValue, Validity, Verdict, Warning,
+};

@@ -1,29 +1,30 @@
-//! `kafka`: what was sent to a log stands in it, once, and consumers see it in order.
+//! Checks the `kafka` workload: each acknowledged value is in its log exactly once, and consumers
+//! read the log in order.
 //!
 //! ```text
-//!   key 9, offset     0    1    2    3          gaps between offsets are normal
-//!   messages          a    b    c    d
-//!   a poll shows      a    b         d          int-poll-skip; if nobody ever sees c: lost-write
+//!   key 9, offset     0    1    2    3          gaps between offsets are allowed
+//!   values            a    b    c    d
+//!   a poll returns    a    b         d          int-poll-skip; lost-write if c is never polled
 //!   the next poll          b                    nonmonotonic-poll
 //! ```
 //!
-//! | anomaly | a message that |
+//! | anomaly | meaning |
 //! |---|---|
-//! | `lost-write` | was acknowledged and never shown, though a later one was |
-//! | `unseen` | was acknowledged and is not shown to one who polls for it |
-//! | `duplicate` | stands at several offsets |
-//! | `inconsistent-offsets` | shares its offset with another |
-//! | `G1a` | was shown though its send definitely failed |
-//! | `phantom` | was shown though nobody sent it |
-//! | `nonmonotonic-send` | stands before one that its process sent earlier |
-//! | `int-nonmonotonic-poll`, `int-poll-skip` | comes too early, or too late, within one poll |
-//! | `nonmonotonic-poll`, `poll-skip` | the same between two polls of one process |
+//! | `lost-write` | an acknowledged value was never polled, although a later one was |
+//! | `unseen` | an acknowledged value is not returned to consumers that poll for it |
+//! | `duplicate` | a value appears at several offsets |
+//! | `inconsistent-offsets` | several values share an offset |
+//! | `G1a` | a value was polled although its send definitely failed |
+//! | `unexpected` | a value was polled but never sent |
+//! | `nonmonotonic-send` | a value precedes one that the same process sent earlier |
+//! | `int-nonmonotonic-poll`, `int-poll-skip` | a single poll goes backward, or skips values |
+//! | `nonmonotonic-poll`, `poll-skip` | the same, between consecutive polls of one process |
 //!
-//! Figures: `kafka.sent` (acknowledged), `kafka.unseen` (of these, by anyone), `kafka.lag.*`
-//! (from the acknowledgement until a poll has shown it) and `kafka.anomalies.<anomaly>`.
+//! The metrics are `kafka.sent` (acknowledged sends), `kafka.unseen` (those never polled),
+//! `kafka.lag.*` (from acknowledgment to first poll) and `kafka.anomalies.<anomaly>`.
 
 mod order;
-mod reading;
+mod parse;
 #[cfg(test)]
 mod tests;
 
@@ -31,26 +32,26 @@ use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
-use crate::catalogue::{Catalogue, Quantity};
-use crate::elements::Element;
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Operation, Outcome};
-use crate::silence;
+use crate::liveness;
+use crate::value_table::ValueId;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
-use order::Order;
+use order::LogOrder;
 
-pub use reading::Shown;
-use reading::{Key, LogEntry, PollReader, ReadError};
+pub use parse::PollResult;
+use parse::{Key, LogEntry, LogParser, ParseError};
 
-/// Most telling first.
+/// The anomaly kinds, most significant first.
 const KINDS: [&str; 11] = [
     "lost-write",
     "unseen",
     "duplicate",
     "inconsistent-offsets",
     "G1a",
-    "phantom",
+    "unexpected",
     "nonmonotonic-send",
     "int-nonmonotonic-poll",
     "int-poll-skip",
@@ -58,83 +59,90 @@ const KINDS: [&str; 11] = [
     "poll-skip",
 ];
 
-/// Judges the operations `send`, `poll` and `assign`, whose values are
-/// [`Value::Json`](crate::Value::Json) in the words of the workload's page.
+/// Checks a history of `send`, `poll` and `assign` operations.
+///
+/// Their inputs and outputs are [`Value::Json`](crate::Value::Json):
+///
+/// ```text
+/// send    [["send","9",4]]     -> [["send","9",[17,4]]]             value 4 is at offset 17
+/// poll    [["poll",{"9":12}]]  -> [["poll",{"9":[[12,1],[13,2]]}]]  [offset, value] by key
+/// assign  ["9","8"]            -> {"9":12,"8":0}                    the offsets to resume from
+/// ```
 #[must_use]
 pub fn check(history: &History) -> Verdict {
-    let mut verdict = Check::of(history).verdict();
-    silence::blame(history, false, &mut verdict);
+    let mut verdict = LogChecker::analyze(history).into_verdict();
+    liveness::check(history, false, &mut verdict);
     verdict
 }
 
-/// Each acknowledged send, as an index into the operations, and how much later a poll had shown its
-/// message, if one did.
+/// Returns the operation index of each acknowledged send, with the time from its acknowledgment to
+/// the first poll that returned its value, or `None` if no poll did.
 #[must_use]
 pub fn lags(history: &History) -> Vec<(usize, Option<Nanos>)> {
-    let mut lags: Vec<_> = Check::of(history).lags().collect();
+    let mut lags: Vec<_> = LogChecker::analyze(history).lags().collect();
     lags.sort_by(Ord::cmp);
     lags
 }
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue) {
-    catalogue.add_all(Quantity::Count, "kafka", &["sent", "unseen"]);
-    catalogue.add_quantiles("kafka.lag");
-    catalogue.add_all(Quantity::Count, "kafka.anomalies", &KINDS);
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog) {
+    catalog.add_all(MetricKind::Count, "kafka", &["sent", "unseen"]);
+    catalog.add_quantiles("kafka.lag");
+    catalog.add_all(MetricKind::Count, "kafka.anomalies", &KINDS);
 }
 
-/// A message of a key.
-type Message = (Key, Element);
+/// A value in the log of a key.
+type Record = (Key, ValueId);
 
-/// Who sent a message, and what became of it.
+/// The send of a record, and its fate.
 struct SendRecord {
     operation: usize,
     outcome: Outcome,
-    /// Its place among the completions.
-    ended: usize,
+    /// The send's index in [`History::completions`].
+    completion_index: usize,
     offset: i64,
-    /// When a poll that showed it had completed first.
-    seen: Option<Nanos>,
+    /// The earliest completion time of a poll that returned the record.
+    first_polled: Option<Nanos>,
 }
 
-/// How far a process has read.
+/// The read position of a process.
 #[derive(Default)]
 struct Consumer {
-    /// By key it has assigned to itself: the offset it reads next.
+    /// The next offset to read, for each assigned key.
     next: BTreeMap<Key, i64>,
-    /// By key: the message it saw last, and the operation that showed it.
-    last: FxHashMap<Key, (Element, usize)>,
+    /// The last value read from each key, and the poll that returned it.
+    last: FxHashMap<Key, (ValueId, usize)>,
 }
 
-struct Check<'a> {
+struct LogChecker<'a> {
     history: &'a History,
-    reader: PollReader,
-    sends: BTreeMap<Message, SendRecord>,
-    /// By key and offset: how many operations had completed when the last poll from there
-    /// began that showed nothing of the key.
-    empty: BTreeMap<(Key, i64), usize>,
-    /// Messages of a key that were shown one after the other and are no neighbours.
-    pairs: FxHashSet<(&'static str, Key, Element, Element)>,
+    reader: LogParser,
+    sends: BTreeMap<Record, SendRecord>,
+    /// For each key and offset, the `prior_completions` of the last poll from that offset that
+    /// returned nothing for the key.
+    empty_polls: BTreeMap<(Key, i64), usize>,
+    /// The out-of-order pairs already reported, by anomaly kind and key.
+    reported_pairs: FxHashSet<(&'static str, Key, ValueId, ValueId)>,
     findings: BTreeMap<&'static str, Findings<Anomaly>>,
-    unreadable: Findings<(usize, ReadError)>,
+    unreadable: Findings<(usize, ParseError)>,
 }
 
-impl<'a> Check<'a> {
-    fn of(history: &'a History) -> Check<'a> {
-        let mut check = Check {
+impl<'a> LogChecker<'a> {
+    fn analyze(history: &'a History) -> LogChecker<'a> {
+        let mut check = LogChecker {
             history,
-            reader: PollReader::default(),
+            reader: LogParser::default(),
             sends: BTreeMap::new(),
-            empty: BTreeMap::new(),
-            pairs: FxHashSet::default(),
+            empty_polls: BTreeMap::new(),
+            reported_pairs: FxHashSet::default(),
             findings: BTreeMap::new(),
             unreadable: Findings::default(),
         };
-        check.read();
-        let order = Order::new(&check.reader.entries);
-        check.placed(&order);
-        check.consumed(&order);
-        check.shown(&order);
+        check.collect_entries();
+        let order = LogOrder::new(&check.reader.entries);
+        check.check_offsets(&order);
+        check.check_consumers(&order);
+        check.check_polled_values(&order);
         check
     }
 
@@ -144,101 +152,101 @@ impl<'a> Check<'a> {
             .values()
             .filter(|send| send.outcome == Outcome::Ok);
         acknowledged.filter_map(|send| {
-            let at = self.history.operations[send.operation].completed?;
+            let time = self.history.operations[send.operation].completed?;
             Some((
                 send.operation,
-                send.seen.map(|seen| seen.saturating_sub(at)),
+                send.first_polled.map(|seen| seen.saturating_sub(time)),
             ))
         })
     }
 
-    /// Every send, and every entry of a log that a client got to know.
-    fn read(&mut self) {
-        let mut ended = vec![usize::MAX; self.history.operations.len()];
-        for (place, &index) in self.history.completions.iter().enumerate() {
-            ended[index] = place;
+    /// Collects all sends, and all log entries that clients observed.
+    fn collect_entries(&mut self) {
+        let mut completion_indices = vec![usize::MAX; self.history.operations.len()];
+        for (position, &index) in self.history.completions.iter().enumerate() {
+            completion_indices[index] = position;
         }
         for (index, operation) in self.history.operations.iter().enumerate() {
-            let read = match operation.f {
-                "send" => self.read_send(index, operation, ended[index]),
+            let result = match operation.f {
+                "send" => self.collect_send(index, operation, completion_indices[index]),
                 "poll" if operation.outcome == Outcome::Ok => {
-                    let read = self.reader.poll(index, &operation.output);
-                    read.map(|_| ())
+                    let result = self.reader.parse_poll(index, &operation.output);
+                    result.map(|_| ())
                 }
                 _ => Ok(()),
             };
-            if let Err(why) = read {
-                self.unreadable.push((index, why));
+            if let Err(error) = result {
+                self.unreadable.push((index, error));
             }
         }
     }
 
-    fn read_send(
+    fn collect_send(
         &mut self,
         index: usize,
         operation: &Operation,
-        ended: usize,
-    ) -> Result<(), ReadError> {
-        let (key, message) = self.reader.sent(&operation.input)?;
+        completion_index: usize,
+    ) -> Result<(), ParseError> {
+        let (key, value) = self.reader.parse_send(&operation.input)?;
         let mut offset = i64::MAX;
         if operation.outcome == Outcome::Ok {
-            let entry = self.reader.acknowledged(index, &operation.output)?;
-            if (entry.key, entry.message) != (key, message) {
-                return Err(ReadError::OtherMessage);
+            let entry = self.reader.parse_send_result(index, &operation.output)?;
+            if (entry.key, entry.value) != (key, value) {
+                return Err(ParseError::MismatchedResult);
             }
             offset = entry.offset;
         }
         let send = SendRecord {
             operation: index,
             outcome: operation.outcome,
-            ended,
+            completion_index,
             offset,
-            seen: None,
+            first_polled: None,
         };
-        match self.sends.insert((key, message), send) {
+        match self.sends.insert((key, value), send) {
             None => Ok(()),
-            Some(_) => Err(ReadError::DuplicateSend {
-                message: self.message((key, message)),
+            Some(_) => Err(ParseError::DuplicateSend {
+                record: self.describe_record((key, value)),
             }),
         }
     }
 
-    /// What is wrong with the logs themselves.
-    fn placed(&mut self, order: &Order) {
+    /// Finds offsets with several values, and values with several offsets.
+    fn check_offsets(&mut self, order: &LogOrder) {
         for (first, second) in order.conflicts() {
-            let story = format!(
-                "offset {} of key {} holds {} for {}, but {} for {}; an offset has one message",
+            let text = format!(
+                "offset {} of key {} holds {} according to {}, but {} according to {}; expected one value per offset",
                 first.offset,
-                self.reader.key(first.key),
-                self.text(first.message),
-                self.operation(first.operation as usize),
-                self.text(second.message),
-                self.operation(second.operation as usize),
+                self.reader.key_name(first.key),
+                self.value_text(first.value),
+                self.describe_operation(first.operation as usize),
+                self.value_text(second.value),
+                self.describe_operation(second.operation as usize),
             );
-            self.find(
+            self.report(
                 "inconsistent-offsets",
-                story,
+                text,
                 &[first.operation, second.operation],
             );
         }
         for (first, second) in order.duplicates() {
-            let story = format!(
-                "{} stands at offset {} for {} and at offset {} for {}; it was sent once",
-                self.message((first.key, first.message)),
+            let text = format!(
+                "{} is at offset {} according to {} and at offset {} according to {}, but was sent only once",
+                self.describe_record((first.key, first.value)),
                 first.offset,
-                self.operation(first.operation as usize),
+                self.describe_operation(first.operation as usize),
                 second.offset,
-                self.operation(second.operation as usize),
+                self.describe_operation(second.operation as usize),
             );
-            self.find("duplicate", story, &[first.operation, second.operation]);
+            self.report("duplicate", text, &[first.operation, second.operation]);
         }
     }
 
-    /// What each process saw, and in what order its messages stand.
-    fn consumed(&mut self, order: &Order) {
+    /// Checks the order of each process's sends and polls.
+    fn check_consumers(&mut self, order: &LogOrder) {
         let history = self.history;
         let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
-        let mut sent: FxHashMap<(u64, Key), (Element, usize)> = FxHashMap::default();
+        let mut sent: FxHashMap<(u64, Key), (ValueId, usize)> = FxHashMap::default();
         for (index, operation) in history.completed() {
             // Another tool's history may reuse a process whose position is no longer known.
             if operation.f == "crash" || operation.outcome == Outcome::Info {
@@ -249,117 +257,119 @@ impl<'a> Check<'a> {
             }
             let consumer = consumers.entry(operation.process).or_default();
             match operation.f {
-                "assign" => match self.reader.assigned(&operation.input, &operation.output) {
+                "assign" => match self
+                    .reader
+                    .parse_assign(&operation.input, &operation.output)
+                {
                     Ok(assignment) => assignment.apply(&mut consumer.next, &mut consumer.last),
-                    Err(why) => self.unreadable.push((index, why)),
+                    Err(error) => self.unreadable.push((index, error)),
                 },
                 "send" => {
-                    let Ok((key, message)) = self.reader.sent(&operation.input) else {
+                    let Ok((key, value)) = self.reader.parse_send(&operation.input) else {
                         continue;
                     };
-                    let place = (operation.process, key);
-                    if let Some((before, earlier)) = sent.insert(place, (message, index))
+                    let producer = (operation.process, key);
+                    if let Some((previous, earlier)) = sent.insert(producer, (value, index))
                         && order
-                            .distance(key, before, message)
-                            .is_some_and(|steps| steps < 1)
+                            .distance(key, previous, value)
+                            .is_some_and(|distance| distance < 1)
                     {
-                        let story = format!(
-                            "c{} sent {} by {} after {} by {}, but it stands before it in key {}",
+                        let text = format!(
+                            "c{} sent {} in {} after sending {} in {}, but the later value comes first in the log of key {}",
                             operation.client,
-                            self.text(message),
-                            self.operation(index),
-                            self.text(before),
-                            self.operation(earlier),
-                            self.reader.key(key),
+                            self.value_text(value),
+                            self.describe_operation(index),
+                            self.value_text(previous),
+                            self.describe_operation(earlier),
+                            self.reader.key_name(key),
                         );
-                        self.find("nonmonotonic-send", story, &[earlier as u32, index as u32]);
+                        self.report("nonmonotonic-send", text, &[earlier as u32, index as u32]);
                     }
                 }
-                "poll" => self.polled(order, consumer, index),
+                "poll" => self.check_poll(order, consumer, index),
                 _ => {}
             }
         }
     }
 
-    fn polled(&mut self, order: &Order, consumer: &mut Consumer, index: usize) {
+    fn check_poll(&mut self, order: &LogOrder, consumer: &mut Consumer, index: usize) {
         let operation = &self.history.operations[index];
         let entries = self.reader.entries_of(index);
-        let mut shown: FxHashSet<Key> = FxHashSet::default();
-        for place in entries.clone() {
+        let mut polled_keys: FxHashSet<Key> = FxHashSet::default();
+        for position in entries.clone() {
             let LogEntry {
-                key,
-                offset,
-                message,
-                ..
-            } = self.reader.entries[place];
-            let (before, earlier, kinds) = if !shown.insert(key) {
-                let before = self.reader.entries[place - 1].message;
+                key, offset, value, ..
+            } = self.reader.entries[position];
+            let (previous, earlier, kinds) = if !polled_keys.insert(key) {
+                let previous = self.reader.entries[position - 1].value;
                 (
-                    Some(before),
+                    Some(previous),
                     index,
                     ["int-nonmonotonic-poll", "int-poll-skip"],
                 )
             } else {
                 let last = consumer.last.get(&key);
-                let (before, earlier) = last.map_or((None, index), |last| (Some(last.0), last.1));
-                (before, earlier, ["nonmonotonic-poll", "poll-skip"])
+                let (previous, earlier) = last.map_or((None, index), |last| (Some(last.0), last.1));
+                (previous, earlier, ["nonmonotonic-poll", "poll-skip"])
             };
-            if let Some(before) = before
-                && let Some(steps) = order.distance(key, before, message)
-                && steps != 1
+            if let Some(previous) = previous
+                && let Some(distance) = order.distance(key, previous, value)
+                && distance != 1
             {
-                let kind = kinds[usize::from(steps > 1)];
-                // The same pair again shows nothing new.
-                if self.pairs.insert((kind, key, before, message)) {
-                    let pair = (key, before, message);
-                    let story = self.out_of_order(order, pair, (earlier, index));
-                    self.find(kind, story, &[earlier as u32, index as u32]);
+                let kind = kinds[usize::from(distance > 1)];
+                // Report each pair only once.
+                if self.reported_pairs.insert((kind, key, previous, value)) {
+                    let pair = (key, previous, value);
+                    let text = self.describe_out_of_order(order, pair, (earlier, index));
+                    self.report(kind, text, &[earlier as u32, index as u32]);
                 }
             }
-            consumer.last.insert(key, (message, index));
+            consumer.last.insert(key, (value, index));
             if let Some(next) = consumer.next.get_mut(&key) {
                 *next = (*next).max(offset.saturating_add(1));
             }
         }
         for (&key, &next) in &consumer.next {
-            if !shown.contains(&key) {
-                let after = self.empty.entry((key, next)).or_default();
-                *after = (*after).max(operation.after);
+            if !polled_keys.contains(&key) {
+                let after = self.empty_polls.entry((key, next)).or_default();
+                *after = (*after).max(operation.prior_completions);
             }
         }
     }
 
-    /// One message after another that is not its neighbour in the log.
-    fn out_of_order(
+    /// Describes two values that were polled consecutively but are not consecutive in the log.
+    fn describe_out_of_order(
         &self,
-        order: &Order,
-        (key, before, message): (Key, Element, Element),
+        order: &LogOrder,
+        (key, previous, value): (Key, ValueId, ValueId),
         (earlier, index): (usize, usize),
     ) -> String {
-        let shown = self.message((key, message));
-        let (here, before_text) = (self.operation(index), self.text(before));
-        let then = match order.between(key, before, message) {
+        let record = self.describe_record((key, value));
+        let (poll, previous_text) = (self.describe_operation(index), self.value_text(previous));
+        let detail = match order.between(key, previous, value) {
             Some(skipped) => format!(
-                "and skipped {}, which stands between them at offset {}",
-                self.text(skipped.message),
+                "and skipped {}, which is between them at offset {}",
+                self.value_text(skipped.value),
                 skipped.offset
             ),
-            None => "which does not stand before it in the log".to_owned(),
+            None => "which does not precede it in the log".to_owned(),
         };
         match earlier == index {
-            true => format!("{here} showed {shown} right after {before_text}, {then}"),
+            true => format!("{poll} returned {record} right after {previous_text}, {detail}"),
             false => {
-                let earlier = self.operation(earlier);
-                format!("{here} showed {shown} next after {before_text}, seen by {earlier}, {then}")
+                let earlier = self.describe_operation(earlier);
+                format!(
+                    "{poll} returned {record} next after {previous_text} (returned by {earlier}), {detail}"
+                )
             }
         }
     }
 
-    /// What was shown of what was sent.
-    fn shown(&mut self, order: &Order) {
+    /// Compares the polled values with the sent values.
+    fn check_polled_values(&mut self, order: &LogOrder) {
         let mut highest: BTreeMap<Key, LogEntry> = BTreeMap::new();
-        for place in 0..self.reader.entries.len() {
-            let entry = self.reader.entries[place];
+        for position in 0..self.reader.entries.len() {
+            let entry = self.reader.entries[position];
             let operation = &self.history.operations[entry.operation as usize];
             if operation.f != "poll" {
                 continue;
@@ -369,143 +379,149 @@ impl<'a> Check<'a> {
                 *highest = entry;
             }
             let completed = operation.completed.unwrap_or(operation.invoked);
-            match self.sends.get_mut(&(entry.key, entry.message)) {
+            match self.sends.get_mut(&(entry.key, entry.value)) {
                 Some(send) => {
-                    let first = send.seen.is_none();
-                    send.seen = Some(send.seen.map_or(completed, |seen| seen.min(completed)));
+                    let first = send.first_polled.is_none();
+                    send.first_polled = Some(
+                        send.first_polled
+                            .map_or(completed, |seen| seen.min(completed)),
+                    );
                     if first && send.outcome == Outcome::Fail {
-                        let (sent, shown) = (send.operation, entry.operation as usize);
-                        let story = format!(
-                            "{} was shown by {}, though {} had definitely failed",
-                            self.message((entry.key, entry.message)),
-                            self.operation(shown),
-                            self.operation(sent),
+                        let (sent, poll) = (send.operation, entry.operation as usize);
+                        let text = format!(
+                            "{} was returned by {}, although {} definitely failed",
+                            self.describe_record((entry.key, entry.value)),
+                            self.describe_operation(poll),
+                            self.describe_operation(sent),
                         );
-                        self.find("G1a", story, &[sent as u32, entry.operation]);
+                        self.report("G1a", text, &[sent as u32, entry.operation]);
                     }
                 }
                 None if order.is_first(&entry) => {
-                    let story = format!(
-                        "{} showed {}, which nobody sent",
-                        self.operation(entry.operation as usize),
-                        self.message((entry.key, entry.message)),
+                    let text = format!(
+                        "{} returned {}, which was never sent",
+                        self.describe_operation(entry.operation as usize),
+                        self.describe_record((entry.key, entry.value)),
                     );
-                    self.find("phantom", story, &[entry.operation]);
+                    self.report("unexpected", text, &[entry.operation]);
                 }
                 None => {}
             }
         }
         let sends = std::mem::take(&mut self.sends);
-        let never =
-            (sends.iter()).filter(|(_, send)| send.outcome == Outcome::Ok && send.seen.is_none());
-        for (&message, send) in never {
-            self.never_shown(message, send, highest.get(&message.0));
+        let unpolled = (sends.iter())
+            .filter(|(_, send)| send.outcome == Outcome::Ok && send.first_polled.is_none());
+        for (&record, send) in unpolled {
+            self.report_unpolled(record, send, highest.get(&record.0));
         }
         self.sends = sends;
     }
 
-    fn never_shown(&mut self, message: Message, send: &SendRecord, highest: Option<&LogEntry>) {
+    fn report_unpolled(&mut self, record: Record, send: &SendRecord, highest: Option<&LogEntry>) {
         let acknowledged = format!(
             "{} was acknowledged at offset {} by {}",
-            self.message(message),
+            self.describe_record(record),
             send.offset,
-            self.operation(send.operation)
+            self.describe_operation(send.operation)
         );
         if let Some(later) = highest.filter(|later| later.offset >= send.offset) {
-            let story = format!(
-                "{acknowledged}, but no poll ever showed it, though offset {} was shown by {}",
+            let text = format!(
+                "{acknowledged}, but no poll ever returned it, although offset {} was returned by {}",
                 later.offset,
-                self.operation(later.operation as usize),
+                self.describe_operation(later.operation as usize),
             );
-            self.find(
+            self.report(
                 "lost-write",
-                story,
+                text,
                 &[send.operation as u32, later.operation],
             );
             return;
         }
         let mut polls = self
-            .empty
-            .range((message.0, i64::MIN)..=(message.0, send.offset));
-        let asked = polls.any(|(_, &after)| after > send.ended);
-        let story = match asked {
-            true => format!("{acknowledged}, but those who polled for it later were shown nothing"),
-            false => format!("{acknowledged}, and nobody polled for it later"),
+            .empty_polls
+            .range((record.0, i64::MIN)..=(record.0, send.offset));
+        let was_polled = polls.any(|(_, &after)| after > send.completion_index);
+        let text = match was_polled {
+            true => format!("{acknowledged}, but later polls for it returned nothing"),
+            false => format!("{acknowledged}, and no client polled for it afterward"),
         };
-        let kind = if asked { "unseen" } else { "not-polled" };
-        self.find(kind, story, &[send.operation as u32]);
+        let kind = if was_polled { "unseen" } else { "not-polled" };
+        self.report(kind, text, &[send.operation as u32]);
     }
 
-    fn find(&mut self, kind: &'static str, story: String, operations: &[u32]) {
+    fn report(&mut self, kind: &'static str, text: String, operations: &[u32]) {
         let mut operations: Vec<usize> = operations.iter().map(|&index| index as usize).collect();
         operations.dedup();
         let last = &self.history.operations[*operations.last().expect("an operation")];
-        let anomaly = Anomaly::new(kind, story)
-            .on(self.history, last.node)
-            .when(last.completed.unwrap_or(last.invoked))
-            .shown_by(operations);
+        let anomaly = Anomaly::new(kind, text)
+            .with_node(self.history, last.node)
+            .with_time(last.completed.unwrap_or(last.invoked))
+            .with_operations(operations);
         self.findings.entry(kind).or_default().push(anomaly);
     }
 
-    fn verdict(mut self) -> Verdict {
+    fn into_verdict(mut self) -> Verdict {
         let mut verdict = Verdict::valid();
         for kind in KINDS {
             let findings = self.findings.remove(kind).unwrap_or_default();
             let name = format!("kafka.anomalies.{kind}");
-            let more = findings.more();
-            verdict.figures.count(name.as_str(), findings.count);
-            for anomaly in findings.first {
-                // More polls may show it yet.
+            let omitted = findings.omitted();
+            verdict.metrics.count(name.as_str(), findings.count);
+            for anomaly in findings.examples {
+                // A later poll might still return the value.
                 let anomaly = if kind == "unseen" {
-                    anomaly.mendable()
+                    anomaly.provisional()
                 } else {
                     anomaly
                 };
-                verdict.blame(Validity::Invalid, anomaly);
+                verdict.add_anomaly(Validity::Invalid, anomaly);
             }
-            verdict.blame_more(Validity::Invalid, kind, more, &name);
+            verdict.add_omitted(Validity::Invalid, kind, omitted, &name);
         }
         let not_polled = self.findings.remove("not-polled").unwrap_or_default();
-        let omitted = not_polled.more();
-        for anomaly in not_polled.first {
-            verdict.blame(Validity::Unknown, anomaly.mendable());
+        let omitted = not_polled.omitted();
+        for anomaly in not_polled.examples {
+            verdict.add_anomaly(Validity::Unknown, anomaly.provisional());
         }
-        verdict.count_omitted(omitted);
-        for (index, why) in &self.unreadable.first {
-            let story = format!("{} cannot be judged: {why}", self.operation(*index));
-            let anomaly = Anomaly::new("unreadable", story).shown_by([*index]);
-            verdict.blame(Validity::Unknown, anomaly);
+        verdict.add_omitted_without_metric(omitted);
+        for (index, error) in &self.unreadable.examples {
+            let text = format!(
+                "{} cannot be checked: {error}",
+                self.describe_operation(*index)
+            );
+            let anomaly = Anomaly::new("unreadable", text).with_operations([*index]);
+            verdict.add_anomaly(Validity::Unknown, anomaly);
         }
-        verdict.count_omitted(self.unreadable.more());
+        verdict.add_omitted_without_metric(self.unreadable.omitted());
         let lags: Vec<Nanos> = self.lags().filter_map(|(_, lag)| lag).collect();
         let sent = self.lags().count();
-        verdict.figures.count("kafka.sent", sent);
-        verdict.figures.count("kafka.unseen", sent - lags.len());
-        verdict.figures.quantiles("kafka.lag", lags);
+        verdict.metrics.count("kafka.sent", sent);
+        verdict.metrics.count("kafka.unseen", sent - lags.len());
+        verdict.metrics.quantiles("kafka.lag", lags);
         verdict
     }
 
-    fn text(&self, message: Element) -> String {
-        short(self.reader.messages.text(message))
+    fn value_text(&self, value: ValueId) -> String {
+        short(self.reader.values.text(value))
     }
 
-    fn message(&self, (key, message): Message) -> String {
+    fn describe_record(&self, (key, describe_record): Record) -> String {
         format!(
-            "message {} of key {}",
-            self.text(message),
-            self.reader.key(key)
+            "value {} of key {}",
+            self.value_text(describe_record),
+            self.reader.key_name(key)
         )
     }
 
-    /// `the poll of n1 at 3.2 s (operation 12)`
-    fn operation(&self, index: usize) -> String {
+    /// Describes an operation, for example `the poll of n1 at 3.200 s (operation 12)`.
+    fn describe_operation(&self, index: usize) -> String {
         let operation = &self.history.operations[index];
-        let at = operation.completed.unwrap_or(operation.invoked);
+        let time = operation.completed.unwrap_or(operation.invoked);
         let node = &self.history.nodes[operation.node].name;
         format!(
             "the {} of {node} at {} (operation {index})",
             operation.f,
-            moment(at)
+            timestamp(time)
         )
     }
 }

@@ -1,193 +1,194 @@
-//! Broadcast and g-set: what was acknowledged or shown once is on every node in the end.
+//! Checks broadcast and g-set: every known value must end up on every node.
 //!
-//! The verdict is per node. An element is *known* once its add was acknowledged or
-//! any ok read showed it.
+//! A value is *known* once its add was acknowledged or any successful read returned it. Unlike
+//! Maelstrom's rule ([`set_full`]), this checker examines each node separately.
 //!
-//! | anomaly | the promise that was broken |
+//! | anomaly | violated property |
 //! |---|---|
-//! | `lost` | every known element is in every final read of every judged node |
-//! | `partial` | an add that was never answered shows on every judged node or on none |
-//! | `vanished` | what a node showed it keeps showing, within one incarnation |
-//! | `phantom` | no read shows what nobody sent, or sent only later |
-//! | `failed-but-shown` | an add that definitely failed never shows |
-//! | `duplicate` | no read lists an element twice (unless allowed) |
-//! | `leaked` | no node shows what is not meant for it |
-//! | `silent` | every node answers up to the end ([`silence`]) |
-//! | `no-final-read`, `unreadable` | unknown: there is nothing to judge by |
+//! | `lost` | every known value is in every final read of every checked node |
+//! | `partial` | an indeterminate add is visible on every checked node or on none |
+//! | `vanished` | the reads of a node are monotonic within one incarnation |
+//! | `unexpected` | a read returns only values that have already been sent |
+//! | `failed-but-visible` | an add that definitely failed is never visible |
+//! | `duplicate` | no read lists a value twice (unless allowed) |
+//! | `leaked` | no node returns a value whose audience excludes the node |
+//! | `unresponsive` | every node responds until the end of the run (see [`liveness`]) |
+//! | `no-final-read`, `unreadable` | none: the verdict is unknown for lack of information |
 //!
-//! `lost` is about an element that was acknowledged, or shown once and is in no
-//! final read any more; an unanswered one that is in some final reads is `partial`.
+//! A missing value is `lost` if it was acknowledged, or if it was read earlier but is in no final
+//! read. An unacknowledged value that is in some final reads is `partial`.
 //!
-//! Elements are for every node unless [`Audiences`] say otherwise. For one that is not,
-//! "every judged node" and "every final read" above mean those of its audience.
+//! By default, every node must receive every value. If [`Audiences`] restricts a value, then "every
+//! checked node" and "every final read" refer to the value's audience.
 //!
-//! "Keeps showing" compares a read that completed with one invoked strictly later.
-//! Reads of one node may run at the same time and complete in any order:
+//! Monotonicity compares a completed read only with reads that were invoked strictly later, because
+//! concurrent reads of one node may complete in any order:
 //!
 //! ```text
-//!   client 1   |------ read A ------------|ok [1]       B showed 2 first, but A was invoked
+//!   client 1   |------ read A ------------|ok [1]       B returned 2 first, but A was invoked
 //!   client 2      |--- read B --|ok [1 2]               before B completed: no violation
 //!   client 3                        |- read C -|ok [1]  invoked after B completed: 2 vanished
 //! ```
 //!
-//! Cost: one pass over the views' differences, linear in the history; memory is
-//! linear in the number of elements.
+//! The checker makes one pass over the read diffs. Time is linear in the length of the history, and
+//! memory in the number of values.
 
 mod audience;
 mod evidence;
 mod ledger;
 mod pooled;
-mod walk;
+mod scan;
 
 use std::collections::BTreeMap;
 
-use crate::catalogue::{Catalogue, Quantity};
-use crate::elements::Element;
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::History;
+use crate::value_table::ValueId;
 use crate::verdict::{Findings, Verdict};
-use crate::{seen, set_full, silence};
+use crate::{liveness, set_full, visibility};
 use rustc_hash::FxHashSet;
-use walk::Walk;
+use scan::ReadScan;
 
 pub use audience::Audiences;
 pub(crate) use ledger::{Ledger, NONE, Read, Reads};
 pub use pooled::check_pooled;
 
-/// Whether a read may list an element more than once.
+/// The policy for reads that list a value more than once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Duplicates {
-    /// Each element once.
+    /// A repeated value is a `duplicate` anomaly.
     #[default]
     Forbid,
-    /// Any number of times.
+    /// Repeated values are accepted.
     Allow,
 }
 
-/// Which operations and figures a set workload has.
+/// The checker's configuration for one set workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// What figures begin with: `broadcast`.
+    /// The prefix of metric names, such as `broadcast`.
     pub prefix: &'static str,
-    /// What an element is called in evidence: `message`.
-    pub noun: &'static str,
-    /// The operation that adds one.
+    /// The name of the operation that adds a value.
     pub add: &'static str,
-    /// The operation that lists them.
+    /// The name of the operation that reads the set.
     pub read: &'static str,
-    /// Whether a read may list an element twice.
+    /// The policy for duplicate values in a read.
     pub duplicates: Duplicates,
 }
 
 impl Rules {
-    /// The broadcast workload: `broadcast` and `read` of messages.
+    /// The rules of the broadcast workload.
     pub const BROADCAST: Rules = Rules {
         prefix: "broadcast",
-        noun: "message",
         add: "broadcast",
         read: "read",
         duplicates: Duplicates::Forbid,
     };
-    /// The g-set workload: `add` and `read` of elements.
+    /// The rules of the g-set workload.
     pub const G_SET: Rules = Rules {
         prefix: "g-set",
-        noun: "element",
         add: "add",
         read: "read",
         duplicates: Duplicates::Forbid,
     };
 
-    /// The same rules with another answer to listing an element twice.
+    /// Sets the policy for duplicate values.
     #[must_use]
-    pub fn duplicates(self, duplicates: Duplicates) -> Rules {
+    pub fn with_duplicates(self, duplicates: Duplicates) -> Rules {
         Rules { duplicates, ..self }
     }
 }
 
-/// Everything that is wrong, by kind.
+/// The anomalies of a history, grouped by kind.
 #[derive(Default)]
-struct Violations {
-    lost: Findings<Element>,
-    partial: Findings<Element>,
-    /// The first [`MISSING`] of both, with their kind.
-    missing: Vec<(&'static str, Element)>,
+struct SetFindings {
+    lost: Findings<ValueId>,
+    partial: Findings<ValueId>,
+    /// The first [`MAX_MISSING`] lost or partial values, each with its kind.
+    missing: Vec<(&'static str, ValueId)>,
     vanished: Findings<Vanished>,
-    phantom: Findings<Element>,
-    failed: Findings<Element>,
-    /// An element and the read that listed it more than once.
-    duplicate: Findings<(Element, u32)>,
-    /// An element and the first read that showed it on a node that it is not meant for.
-    leaked: Findings<(Element, u32)>,
+    unexpected: Findings<ValueId>,
+    failed: Findings<ValueId>,
+    /// Each value with the read that listed it more than once.
+    duplicate: Findings<(ValueId, u32)>,
+    /// Each value with the first read that returned it on a node outside its audience.
+    leaked: Findings<(ValueId, u32)>,
 }
 
-/// So many missing elements are looked into: which nodes lack them, and why.
-const MISSING: usize = 1000;
+/// The maximum number of missing values for which the affected nodes are recorded.
+const MAX_MISSING: usize = 1000;
 
-/// A node stopped showing an element.
+/// A value that a node returned and later omitted.
 #[derive(Clone, Copy)]
 struct Vanished {
-    element: Element,
-    /// The first read of the incarnation that showed it.
-    shown: u32,
-    /// A read, invoked after that one completed, that did not.
-    missing: u32,
+    value: ValueId,
+    /// The first read of the incarnation that returned the value.
+    present_in: u32,
+    /// A read that was invoked after that one completed, and omitted the value.
+    absent_from: u32,
 }
 
-/// The verdict, with the figures of [`set_full`] and
-/// [`seen`] and the number of anomalies of each kind
-/// (`<prefix>.anomalies.<kind>`: elements, or for `vanished`, `duplicate` and `leaked`
-/// elements per node).
+/// Checks a set history in which every node must receive every value.
 ///
-/// Ok reads are expected to hold [`Value::View`](crate::Value::View), adds
-/// [`Value::Element`](crate::Value::Element); others make it unknown.
+/// The verdict includes the metrics of [`set_full`] and [`visibility`], and
+/// `<prefix>.anomalies.<kind>`. The latter counts values, or pairs of value and node for
+/// `vanished`, `duplicate` and `leaked`.
+///
+/// Adds must have [`Value::Interned`](crate::Value::Interned) inputs, and successful reads
+/// [`Value::ReadDiff`](crate::Value::ReadDiff) outputs. Otherwise the verdict is unknown.
 #[must_use]
 pub fn check(history: &History, rules: &Rules) -> Verdict {
-    check_meant(history, rules, &Audiences::default())
+    check_with_audiences(history, rules, &Audiences::default())
 }
 
-/// As [`check`], for elements that are not all meant for every node. Latencies are
-/// figures by class too.
+/// Like [`check`], but for values with restricted audiences. Also reports latencies per class.
 #[must_use]
-pub fn check_meant(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
-    let reads = Reads::of(history, rules);
-    let ledger = Ledger::of(history, rules, audiences);
-    let wrong = find(history, rules, &ledger, &reads);
+pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
+    let reads = Reads::new(history, rules);
+    let ledger = Ledger::new(history, rules, audiences);
+    let found = find_anomalies(history, rules, &ledger, &reads);
     let mut verdict = Verdict::valid();
-    evidence::blame(history, rules, &ledger, &reads, &wrong, &mut verdict);
-    silence::blame(history, true, &mut verdict);
-    let (prefix, figures) = (rules.prefix, &mut verdict.figures);
-    set_full::judge(history, rules, &reads, audiences).figures(prefix, figures);
-    seen::measure(history, rules, &ledger, &reads, figures);
+    evidence::add_anomalies(history, rules, &ledger, &reads, &found, &mut verdict);
+    liveness::check(history, true, &mut verdict);
+    let (prefix, metrics) = (rules.prefix, &mut verdict.metrics);
+    set_full::analyze(history, rules, &reads, audiences).write_metrics(prefix, metrics);
+    visibility::measure(history, rules, &ledger, &reads, metrics);
     verdict
 }
 
-/// Whether the final reads agree already, so that waiting longer changes
-/// nothing: every judged node has an ok final read, all of them show every known
-/// element, and none shows something that another lacks. One pass over the views.
+/// Returns `true` if the final reads already agree, so that waiting longer would change nothing.
+///
+/// That is the case if every checked node has a successful final read, and all final reads contain
+/// every known value and are equal. Takes one pass over the read diffs.
 #[must_use]
-pub fn settled(history: &History, rules: &Rules) -> bool {
-    settled_meant(history, rules, &Audiences::default())
+pub fn has_converged(history: &History, rules: &Rules) -> bool {
+    has_converged_with_audiences(history, rules, &Audiences::default())
 }
 
-/// As [`settled`], for elements that are not all meant for every node.
+/// Like [`has_converged`], but for values with restricted audiences.
 #[must_use]
-pub fn settled_meant(history: &History, rules: &Rules, audiences: &Audiences) -> bool {
-    let reads = Reads::of(history, rules);
-    let ledger = Ledger::of(history, rules, audiences);
-    // How many final reads there are of each node, and how many show what is not owed.
+pub fn has_converged_with_audiences(
+    history: &History,
+    rules: &Rules,
+    audiences: &Audiences,
+) -> bool {
+    let reads = Reads::new(history, rules);
+    let ledger = Ledger::new(history, rules, audiences);
+    // The number of final reads per node, and of final reads containing each non-required value.
     let mut finals = vec![0; history.nodes.len()];
-    let mut foreign: BTreeMap<Element, usize> = BTreeMap::new();
-    let mut walk = Walk::new(&ledger);
-    for node in (0..history.nodes.len()).filter(|&node| history.nodes[node].judged) {
-        walk.begin(node);
-        for read in reads.of_node(history, node) {
-            walk.show(&read);
+    let mut extra: BTreeMap<ValueId, usize> = BTreeMap::new();
+    let mut scan = ReadScan::new(&ledger);
+    for node in (0..history.nodes.len()).filter(|&node| history.nodes[node].checked) {
+        scan.start_node(node);
+        for read in reads.for_node(history, node) {
+            scan.apply(&read);
             if read.is_final() {
                 finals[node] += 1;
-                if walk.owed_shown < walk.owed_total {
+                if scan.required_present < scan.required_total {
                     return false;
                 }
-                for &element in &walk.foreign {
-                    *foreign.entry(element).or_default() += 1;
+                for &value in &scan.extra {
+                    *extra.entry(value).or_default() += 1;
                 }
             }
         }
@@ -195,84 +196,84 @@ pub fn settled_meant(history: &History, rules: &Rules, audiences: &Audiences) ->
             return false;
         }
     }
-    let everywhere = |(element, count)| count == finals_meant(&finals, audiences, element);
-    foreign.into_iter().all(everywhere)
+    let in_all_reads = |(value, count)| count == audience_final_reads(&finals, audiences, value);
+    extra.into_iter().all(in_all_reads)
 }
 
-/// How many of the final reads, given by node, are of nodes that an element is meant for.
-fn finals_meant(finals: &[usize], audiences: &Audiences, element: Element) -> usize {
-    match audiences.of(element) {
+/// Sums the per-node counts in `finals` over the audience of `value`.
+fn audience_final_reads(finals: &[usize], audiences: &Audiences, value: ValueId) -> usize {
+    match audiences.get(value) {
         None => finals.iter().sum(),
         Some(nodes) => nodes.iter().map(|&node| finals[node]).sum(),
     }
 }
 
-fn find(history: &History, rules: &Rules, ledger: &Ledger, reads: &Reads) -> Violations {
-    let mut wrong = Violations::default();
-    // Per element: how many final reads of judged nodes lack it.
-    let mut lacking = vec![0_u32; ledger.len()];
+fn find_anomalies(history: &History, rules: &Rules, ledger: &Ledger, reads: &Reads) -> SetFindings {
+    let mut found = SetFindings::default();
+    // For each value, the number of final reads of checked nodes that omit it.
+    let mut absent = vec![0_u32; ledger.len()];
     let mut finals = vec![0; history.nodes.len()];
-    let mut walk = Walk::new(ledger);
+    let mut scan = ReadScan::new(ledger);
     for (node, finals) in finals.iter_mut().enumerate() {
-        walk.begin(node);
-        for read in reads.of_node(history, node) {
-            walk.show(&read);
-            walk.keep(history, &read, |vanished| wrong.vanished.push(vanished));
+        scan.start_node(node);
+        for read in reads.for_node(history, node) {
+            scan.apply(&read);
+            scan.check_monotonic(history, &read, |vanished| found.vanished.push(vanished));
             if rules.duplicates == Duplicates::Forbid {
-                for &element in &read.view.repeated {
-                    wrong.duplicate.push((element, read.index));
+                for &value in &read.diff.repeated {
+                    found.duplicate.push((value, read.index));
                 }
             }
-            if read.is_final() && history.nodes[node].judged {
+            if read.is_final() && history.nodes[node].checked {
                 *finals += 1;
-                if walk.owed_shown < walk.owed_total {
-                    walk.missing_owed(|element| lacking[element as usize] += 1);
+                if scan.required_present < scan.required_total {
+                    scan.for_each_missing(|value| absent[value as usize] += 1);
                 }
             }
         }
     }
-    for element in 0..ledger.len() as Element {
-        let entry = ledger.entry(element);
-        let lacking = lacking[element as usize];
-        if lacking > 0 {
-            let finals = finals_meant(&finals, ledger.audiences, element);
-            let partial = entry.acked == NONE && (lacking as usize) < finals;
+    for value in 0..ledger.len() as ValueId {
+        let entry = ledger.entry(value);
+        let absent = absent[value as usize];
+        if absent > 0 {
+            let finals = audience_final_reads(&finals, ledger.audiences, value);
+            let partial = entry.acked == NONE && (absent as usize) < finals;
             let (kind, findings) = if partial {
-                ("partial", &mut wrong.partial)
+                ("partial", &mut found.partial)
             } else {
-                ("lost", &mut wrong.lost)
+                ("lost", &mut found.lost)
             };
-            findings.push(element);
-            if wrong.missing.len() < MISSING {
-                wrong.missing.push((kind, element));
+            findings.push(value);
+            if found.missing.len() < MAX_MISSING {
+                found.missing.push((kind, value));
             }
         }
-        if ledger.is_phantom(history, element) {
-            wrong.phantom.push(element);
-        } else if entry.has_only_failed() && entry.shown != NONE {
-            wrong.failed.push(element);
+        if ledger.is_unexpected(history, value) {
+            found.unexpected.push(value);
+        } else if entry.has_only_failed() && entry.first_read != NONE {
+            found.failed.push(value);
         }
     }
-    if ledger.audiences.are_limited() {
-        find_leaks(history, ledger, reads, &mut wrong.leaked);
+    if ledger.audiences.any_restricted() {
+        find_leaks(history, ledger, reads, &mut found.leaked);
     }
-    wrong
+    found
 }
 
-/// Once per element and node that it is not meant for.
+/// Records one leak for each value and each node outside its audience that returned it.
 fn find_leaks(
     history: &History,
     ledger: &Ledger,
     reads: &Reads,
-    leaked: &mut Findings<(Element, u32)>,
+    leaked: &mut Findings<(ValueId, u32)>,
 ) {
     let mut found = FxHashSet::default();
     for node in 0..history.nodes.len() {
         found.clear();
-        for read in reads.of_node(history, node) {
-            for &element in &read.view.added {
-                if !ledger.audiences.include(element, node) && found.insert(element) {
-                    leaked.push((element, read.index));
+        for read in reads.for_node(history, node) {
+            for &value in &read.diff.added {
+                if !ledger.audiences.includes(value, node) && found.insert(value) {
+                    leaked.push((value, read.index));
                 }
             }
         }
@@ -283,33 +284,36 @@ const KINDS: [&str; 6] = [
     "lost",
     "partial",
     "vanished",
-    "phantom",
-    "failed-but-shown",
+    "unexpected",
+    "failed-but-visible",
     "duplicate",
 ];
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue, rules: &Rules) {
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
     for kind in KINDS {
-        catalogue.add(
-            Quantity::Count,
+        catalog.add(
+            MetricKind::Count,
             format!("{}.anomalies.{kind}", rules.prefix),
         );
     }
-    set_full::names(catalogue, rules.prefix);
-    seen::names(catalogue, rules.prefix);
+    set_full::register_metrics(catalog, rules.prefix);
+    visibility::register_metrics(catalog, rules.prefix);
 }
 
-/// The figures that [`check_meant`] sets beside those of [`check`] where there are
-/// elements of these classes.
-pub fn names_meant(catalogue: &mut Catalogue, rules: &Rules, classes: &[&'static str]) {
+/// Registers the metrics that [`check_with_audiences`] sets in addition to those of [`check`].
+pub fn register_audience_metrics(
+    catalog: &mut MetricCatalog,
+    rules: &Rules,
+    classes: &[&'static str],
+) {
     let name = format!("{}.anomalies.{LEAKED}", rules.prefix);
-    catalogue.add(Quantity::Count, name);
-    set_full::names_of_classes(catalogue, rules.prefix, classes);
-    seen::names_of_classes(catalogue, rules.prefix, classes);
+    catalog.add(MetricKind::Count, name);
+    set_full::register_class_metrics(catalog, rules.prefix, classes);
+    visibility::register_class_metrics(catalog, rules.prefix, classes);
 }
 
-/// The kind that only elements with an audience can have.
+/// The anomaly kind that applies only to values with a restricted audience.
 const LEAKED: &str = "leaked";
 
 #[cfg(test)]

@@ -1,43 +1,46 @@
-//! Broadcast and g-set by the reference's rule (`set-full`), for comparison.
+//! Jepsen's `set-full` analysis, which Maelstrom uses for broadcast and g-set. Reported for
+//! comparison with [`set`](crate::set).
 //!
-//! All reads of all nodes are pooled and ordered by invocation. Of the reads that
-//! completed after an element's add was invoked, look at the last-invoked one that
-//! shows it and the last-invoked one that misses it:
+//! The reads of all nodes are pooled and ordered by invocation. Among the reads that completed
+//! after a value's add was invoked, the analysis considers the last one that contains the value and
+//! the last one that omits it:
 //!
 //! ```text
-//!   add e  |---|ok                          known: e was acknowledged, or a read showed it
-//!   n0        |- read -| misses             missed: last invocation of a read that missed it
-//!   n4             |- read -| shows         stable: shown later than missed
-//!             known ──► missed              stable latency: from known to missed, 0 if earlier
+//!   add v  |---|ok                          known: v was acknowledged, or a read returned it
+//!   n0        |- read -| omits v            absent: invocation of the last read that omits v
+//!   n4             |- read -| has v         stable: a read with v was invoked after that
+//!             known ──► absent              stable latency: absent − known, or 0 if negative
 //! ```
 //!
-//! *stable*: the last one that shows it was invoked after the last one that misses
-//! it. *lost*: the other way round, and the one that misses it was invoked after
-//! the element became known. *never-read*: neither. *stale*: stable with a latency
-//! of at least a millisecond (the reference counts whole ones). Quantile q of n
-//! latencies is the one at index ⌊q·n⌋, as there. Where events share an instant,
-//! completions count as earlier than invocations.
+//! - A value is *stable* if the last read that contains it follows the last read that omits it.
+//! - It is *lost* if the order is reversed, and the omitting read was invoked after the value
+//!   became known.
+//! - It is *never-read* otherwise.
+//! - A stable value is *stale* if its latency is at least 1 ms (Maelstrom counts whole
+//!   milliseconds).
 //!
-//! Valid for the reference means nothing lost and something stable. That has two
-//! holes: an element that n0 never got is stable if another node is read later, and
-//! its test for duplicates compares with the wrong sign and never fires. Here
-//! `duplicated-count` is what that test meant to count: elements that some read
-//! lists more than once; `reference.valid` ignores it as the reference does.
+//! As in Maelstrom, quantile `q` of `n` latencies is the one at index `⌊q·n⌋`. On equal timestamps,
+//! completions precede invocations.
 //!
-//! Figures, under `<prefix>`: `attempt-count`, `acknowledged-count`,
-//! `stable-count`, `lost-count`, `never-read-count`, `stale-count`,
-//! `duplicated-count`, `stable-latency.*`, `lost-latency.*`, and
-//! `reference.valid`: 1 for valid, 0 for invalid, missing for unknown; where elements
-//! have classes, `stable-latency.<class>.*` too. Of an element that is not meant for
-//! every node only the reads of those that it is meant for count.
+//! Maelstrom calls a history valid if no value is lost and at least one is stable. This misses two
+//! bugs. First, a value that one node never received is stable if another node is read later.
+//! Second, Maelstrom's duplicate test has an inverted comparison and never fires. Here,
+//! `duplicated-count` is what that test was meant to count: the values that some read lists more
+//! than once. Like Maelstrom, `maelstrom.valid` ignores them.
+//!
+//! The metrics, under `<prefix>`, are `attempt-count`, `acknowledged-count`, `stable-count`,
+//! `lost-count`, `never-read-count`, `stale-count`, `duplicated-count`, `stable-latency.*`,
+//! `lost-latency.*` and `maelstrom.valid` (1 if valid, 0 if invalid, unset if unknown). If values
+//! have classes, there is also `stable-latency.<class>.*`. For a value with a restricted audience,
+//! only the reads of that audience count.
 
 use std::collections::BTreeMap;
 
-use crate::catalogue::{Catalogue, Quantity};
-use crate::elements::Element;
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Outcome, Phase, Value};
 use crate::set::{Audiences, Read, Reads, Rules};
-use crate::verdict::{Figure, Figures, Validity};
+use crate::value_table::ValueId;
+use crate::verdict::{Metric, Metrics, Validity};
 
 const MILLISECOND: Nanos = 1_000_000;
 const QUANTILES: [(&str, f64); 5] = [
@@ -57,45 +60,45 @@ const COUNTS: [&str; 7] = [
     "duplicated-count",
 ];
 
-/// What the reference would have said.
+/// The result of the `set-full` analysis.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SetFull {
-    /// Its verdict.
+pub(crate) struct SetFull {
+    /// The verdict that Maelstrom would give.
     pub validity: Validity,
-    /// Elements that were tried to be added.
+    /// Number of values for which an add was invoked.
     pub attempt_count: usize,
-    /// Of those, acknowledged.
+    /// Number of values whose add was acknowledged.
     pub acknowledged_count: usize,
-    /// Elements the last-invoked read that could see them did.
+    /// Number of stable values.
     pub stable_count: usize,
-    /// Known elements the last-invoked read did not show.
+    /// Number of lost values.
     pub lost_count: usize,
-    /// The others.
+    /// Number of attempted values that are neither stable nor lost.
     pub never_read_count: usize,
-    /// Stable ones that a read missed a millisecond or more after they were known.
+    /// Number of stable values that a read omitted at least 1 ms after they became known.
     pub stale_count: usize,
-    /// Elements some read listed more than once.
+    /// Number of values that some read listed more than once.
     pub duplicated_count: usize,
-    /// Of stable elements, from known to the last read that missed them.
+    /// For each stable value, the time from becoming known to the last read that omitted it.
     pub stable_latencies: Vec<Nanos>,
-    /// The same of the elements of each class.
+    /// The stable latencies, grouped by class.
     pub stable_latencies_by_class: BTreeMap<&'static str, Vec<Nanos>>,
-    /// Of lost elements, from known to the last read that showed them.
+    /// For each lost value, the time from becoming known to the last read that returned it.
     pub lost_latencies: Vec<Nanos>,
 }
 
-/// Judges the main phase and the judged round of final reads.
-#[must_use]
-pub fn set_full(history: &History, rules: &Rules) -> SetFull {
-    let everybody = Audiences::default();
-    judge(history, rules, &Reads::of(history, rules), &everybody)
+/// Runs the `set-full` analysis on the main phase and the last round of final reads.
+#[cfg(test)]
+pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
+    let unrestricted = Audiences::default();
+    analyze(history, rules, &Reads::new(history, rules), &unrestricted)
 }
 
-/// Per element, over all nodes. Operations are given as index + 1; 0 is none.
+/// The state of one value across all nodes. Reads are operation indices plus 1, or 0 for none.
 #[derive(Clone, Copy, Default)]
-struct ElementState {
-    /// When its add was invoked first.
-    tracked: Option<Nanos>,
+struct ValueState {
+    /// The invocation time of the value's first add.
+    first_invoked: Option<Nanos>,
     acknowledged: bool,
     known: Option<Nanos>,
     last_present: u32,
@@ -103,77 +106,78 @@ struct ElementState {
     duplicated: bool,
 }
 
-/// Reads of nodes that an element is not meant for say nothing of it.
-pub(crate) fn judge(
+/// Runs the analysis, ignoring the reads of nodes outside each value's audience.
+pub(crate) fn analyze(
     history: &History,
     rules: &Rules,
     reads: &Reads,
     audiences: &Audiences,
 ) -> SetFull {
-    let mut states = vec![ElementState::default(); history.elements.len()];
+    let mut states = vec![ValueState::default(); history.values.len()];
     for operation in history
         .operations
         .iter()
         .filter(|operation| operation.f == rules.add)
     {
-        let Value::Element(element) = operation.input else {
+        let Value::Interned(value) = operation.input else {
             continue;
         };
-        let state = &mut states[element as usize];
-        state.tracked = state.tracked.or(Some(operation.invoked));
+        let state = &mut states[value as usize];
+        state.first_invoked = state.first_invoked.or(Some(operation.invoked));
         if operation.outcome == Outcome::Ok {
             state.acknowledged = true;
-            state.know(operation.completed.unwrap_or(operation.invoked));
+            state.mark_known(operation.completed.unwrap_or(operation.invoked));
         }
     }
-    let mut pool = Pool::default();
+    let mut scan = NodeScan::default();
     for node in 0..history.nodes.len() {
-        let meant = |element| audiences.include(element, node);
-        pool.node(reads.of_node(history, node), meant, &mut states);
+        let in_audience = |value| audiences.includes(value, node);
+        scan.scan_node(reads.for_node(history, node), in_audience, &mut states);
     }
-    summary(history, &states, audiences)
+    summarize(history, &states, audiences)
 }
 
-impl ElementState {
-    fn know(&mut self, at: Nanos) {
-        self.known = Some(self.known.map_or(at, |known| known.min(at)));
+impl ValueState {
+    fn mark_known(&mut self, time: Nanos) {
+        self.known = Some(self.known.map_or(time, |known| known.min(time)));
     }
 }
 
-/// Follows the reads of one node. Only reads that count (not the rounds of
-/// recovery) have a position; an element is on show or not over a range of them.
+/// A scan over the reads of one node. Each read outside [`Phase::Recovery`] has a *position*,
+/// and a value is present or absent over contiguous ranges of positions.
 #[derive(Default)]
-struct Pool {
-    /// Per position: when the read completed.
+struct NodeScan {
+    /// The completion time of the read at each position.
     completed: Vec<Nanos>,
-    /// Positions and operations of the reads invoked later than all that completed
-    /// after them: the last-invoked one since a position is the first from there on.
+    /// The position and operation of each read that was invoked after all reads that completed
+    /// later. The first entry at or after a position is thus the last-invoked read from that
+    /// position on.
     latest: Vec<(u32, u32)>,
-    /// Per element: whether it is on show, and from which position on that holds.
-    shown: Vec<bool>,
+    /// For each value, `true` if it is currently present. `since` is where that range started.
+    present: Vec<bool>,
     since: Vec<u32>,
 }
 
-impl Pool {
-    fn node<'a>(
+impl NodeScan {
+    fn scan_node<'a>(
         &mut self,
         reads: impl Iterator<Item = Read<'a>>,
-        meant: impl Fn(Element) -> bool,
-        states: &mut [ElementState],
+        in_audience: impl Fn(ValueId) -> bool,
+        states: &mut [ValueState],
     ) {
         self.completed.clear();
         self.latest.clear();
-        self.shown.clear();
-        self.shown.resize(states.len(), false);
+        self.present.clear();
+        self.present.resize(states.len(), false);
         self.since.clear();
         self.since.resize(states.len(), 0);
         for read in reads {
-            let turned = read.view.removed.iter().chain(&read.view.added);
-            for &element in turned.filter(|&&element| meant(element)) {
-                self.turn(element, &mut states[element as usize]);
+            let changed = read.diff.removed.iter().chain(&read.diff.added);
+            for &value in changed.filter(|&&value| in_audience(value)) {
+                self.toggle(value, &mut states[value as usize]);
             }
-            for &element in &read.view.repeated {
-                states[element as usize].duplicated = true;
+            for &value in &read.diff.repeated {
+                states[value as usize].duplicated = true;
             }
             if read.operation.phase == Phase::Recovery {
                 continue;
@@ -190,49 +194,53 @@ impl Pool {
             }
             self.latest.push((position, read.index));
         }
-        for (element, state) in (0..).zip(states).filter(|&(element, _)| meant(element)) {
-            self.turn(element, state);
+        for (value, state) in (0..).zip(states).filter(|&(value, _)| in_audience(value)) {
+            self.toggle(value, state);
         }
     }
 
-    /// Ends the range in which an element was on show, or was not.
-    fn turn(&mut self, element: Element, state: &mut ElementState) {
-        let index = element as usize;
-        let shown = self.shown[index];
-        self.shown[index] = !shown;
+    /// Ends the value's current range of presence or absence, and starts the opposite one.
+    fn toggle(&mut self, value: ValueId, state: &mut ValueState) {
+        let index = value as usize;
+        let was_present = self.present[index];
+        self.present[index] = !was_present;
         let since = std::mem::replace(&mut self.since[index], self.completed.len() as u32);
-        let Some(tracked) = state.tracked else { return };
-        // Reads that completed before the add was invoked say nothing of the element.
-        let begin = self.first_from(since, tracked + Nanos::from(!shown));
-        let Some(&first) = self.completed.get(begin as usize) else {
+        let Some(first_invoked) = state.first_invoked else {
+            return;
+        };
+        // Reads that completed before the add was invoked do not count for this value.
+        let start = self.first_from(since, first_invoked + Nanos::from(!was_present));
+        let Some(&first) = self.completed.get(start as usize) else {
             return;
         };
         let latest = self
             .latest
-            .partition_point(|&(position, _)| position < begin);
+            .partition_point(|&(position, _)| position < start);
         let operation = self.latest[latest].1 + 1;
-        if shown {
-            state.know(first);
+        if was_present {
+            state.mark_known(first);
             state.last_present = state.last_present.max(operation);
         } else {
             state.last_absent = state.last_absent.max(operation);
         }
     }
 
-    /// The first position from `since` on whose read completed at `at` or later.
-    fn first_from(&self, since: u32, at: Nanos) -> u32 {
+    /// Returns the first position at or after `since` whose read completed at or after `time`.
+    fn first_from(&self, since: u32, time: Nanos) -> u32 {
         match self.completed[since as usize..] {
-            [first, ..] if first >= at => since,
-            [.., last] if last >= at => {
-                since + self.completed[since as usize..].partition_point(|&done| done < at) as u32
+            [first, ..] if first >= time => since,
+            [.., last] if last >= time => {
+                since
+                    + self.completed[since as usize..]
+                        .partition_point(|&completed| completed < time) as u32
             }
             _ => self.completed.len() as u32,
         }
     }
 }
 
-fn summary(history: &History, states: &[ElementState], audiences: &Audiences) -> SetFull {
-    let mut sum = SetFull {
+fn summarize(history: &History, states: &[ValueState], audiences: &Audiences) -> SetFull {
+    let mut summary = SetFull {
         validity: Validity::Valid,
         attempt_count: 0,
         acknowledged_count: 0,
@@ -250,44 +258,45 @@ fn summary(history: &History, states: &[ElementState], audiences: &Audiences) ->
             .checked_sub(1)
             .map(|index| history.operations[index as usize].invoked)
     };
-    let tracked = (0..).zip(states);
-    for (element, state) in tracked.filter(|(_, state)| state.tracked.is_some()) {
-        sum.attempt_count += 1;
-        sum.acknowledged_count += usize::from(state.acknowledged);
+    let first_invoked = (0..).zip(states);
+    for (value, state) in first_invoked.filter(|(_, state)| state.first_invoked.is_some()) {
+        summary.attempt_count += 1;
+        summary.acknowledged_count += usize::from(state.acknowledged);
         let (present, absent) = (invoked(state.last_present), invoked(state.last_absent));
         match (state.known, absent) {
             (Some(known), absent) if state.last_present > state.last_absent => {
                 let latency = absent.map_or(0, |missed| missed.saturating_sub(known));
-                sum.stable_count += 1;
-                // The reference adds a nanosecond before it counts milliseconds.
+                summary.stable_count += 1;
+                // Maelstrom adds one nanosecond before truncating to milliseconds.
                 let stale =
                     absent.is_some_and(|missed| (missed + 1).saturating_sub(known) >= MILLISECOND);
-                sum.stale_count += usize::from(stale);
-                sum.stable_latencies.push(latency);
-                if let Some(class) = audiences.class(element) {
-                    let of_class = sum.stable_latencies_by_class.entry(class);
-                    of_class.or_default().push(latency);
+                summary.stale_count += usize::from(stale);
+                summary.stable_latencies.push(latency);
+                if let Some(class) = audiences.class(value) {
+                    let class_latencies = summary.stable_latencies_by_class.entry(class);
+                    class_latencies.or_default().push(latency);
                 }
             }
             (Some(known), Some(missed)) if known <= missed => {
-                sum.lost_count += 1;
-                sum.lost_latencies
-                    .push(present.map_or(0, |shown| shown.saturating_sub(known)));
+                summary.lost_count += 1;
+                summary
+                    .lost_latencies
+                    .push(present.map_or(0, |present| present.saturating_sub(known)));
             }
-            _ => sum.never_read_count += 1,
+            _ => summary.never_read_count += 1,
         }
     }
-    sum.validity = match (sum.lost_count, sum.stable_count) {
+    summary.validity = match (summary.lost_count, summary.stable_count) {
         (1.., _) => Validity::Invalid,
         (0, 0) => Validity::Unknown,
         (0, _) => Validity::Valid,
     };
-    sum
+    summary
 }
 
 impl SetFull {
-    /// Sets the figures under `prefix`.
-    pub fn figures(self, prefix: &str, figures: &mut Figures) {
+    /// Adds the results to `metrics`, under `prefix`.
+    pub(crate) fn write_metrics(self, prefix: &str, metrics: &mut Metrics) {
         let counts = [
             self.attempt_count,
             self.acknowledged_count,
@@ -298,7 +307,7 @@ impl SetFull {
             self.duplicated_count,
         ];
         for (name, count) in COUNTS.iter().zip(counts) {
-            figures.count(format!("{prefix}.{name}"), count);
+            metrics.count(format!("{prefix}.{name}"), count);
         }
         let mut latencies = vec![
             ("stable-latency".to_owned(), self.stable_latencies),
@@ -312,41 +321,45 @@ impl SetFull {
             for (quantile, q) in QUANTILES {
                 let index = (sample.len() as f64 * q) as usize;
                 if let Some(&latency) = sample.get(index.min(sample.len().saturating_sub(1))) {
-                    figures.set(
+                    metrics.set(
                         format!("{prefix}.{name}.{quantile}"),
-                        Figure::Duration(latency),
+                        Metric::Duration(latency),
                     );
                 }
             }
         }
-        let name = format!("{prefix}.reference.valid");
+        let name = format!("{prefix}.maelstrom.valid");
         match self.validity {
-            Validity::Valid => figures.count(name, 1),
-            Validity::Invalid => figures.count(name, 0),
+            Validity::Valid => metrics.count(name, 1),
+            Validity::Invalid => metrics.count(name, 0),
             Validity::Unknown => {}
         }
     }
 }
 
-/// The figures that [`SetFull::figures`] sets.
-pub fn names(catalogue: &mut Catalogue, prefix: &str) {
-    catalogue.add_all(Quantity::Count, prefix, &COUNTS);
-    catalogue.add(Quantity::Count, format!("{prefix}.reference.valid"));
+/// Registers the metrics that [`SetFull::write_metrics`] sets.
+pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
+    catalog.add_all(MetricKind::Count, prefix, &COUNTS);
+    catalog.add(MetricKind::Count, format!("{prefix}.maelstrom.valid"));
     for name in ["stable-latency", "lost-latency"] {
-        add_quantiles(catalogue, &format!("{prefix}.{name}"));
+        add_quantiles(catalog, &format!("{prefix}.{name}"));
     }
 }
 
-/// The figures that [`SetFull::figures`] sets for the elements of classes.
-pub fn names_of_classes(catalogue: &mut Catalogue, prefix: &str, classes: &[&'static str]) {
+/// Registers the additional metrics for values of the given classes.
+pub(crate) fn register_class_metrics(
+    catalog: &mut MetricCatalog,
+    prefix: &str,
+    classes: &[&'static str],
+) {
     for class in classes {
-        add_quantiles(catalogue, &format!("{prefix}.stable-latency.{class}"));
+        add_quantiles(catalog, &format!("{prefix}.stable-latency.{class}"));
     }
 }
 
-fn add_quantiles(catalogue: &mut Catalogue, name: &str) {
+fn add_quantiles(catalog: &mut MetricCatalog, name: &str) {
     for (quantile, _) in QUANTILES {
-        catalogue.add(Quantity::Duration, format!("{name}.{quantile}"));
+        catalog.add(MetricKind::Duration, format!("{name}.{quantile}"));
     }
 }
 

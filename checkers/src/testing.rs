@@ -1,22 +1,25 @@
-//! Histories by hand: operations in any order, sorted and made into views by
-//! [`Story::history`]. Times are milliseconds; elements are small integers.
+//! A builder for handwritten test histories.
+//!
+//! Operations can be added in any order. Times are in milliseconds, and values are small integers.
 
-use crate::elements::{Element, Elements};
-use crate::history::{Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, Views};
+use crate::history::{
+    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadTracker, Value,
+};
+use crate::value_table::{ValueId, ValueTable};
 
-pub fn ms(milliseconds: u64) -> Nanos {
+pub(crate) fn ms(milliseconds: u64) -> Nanos {
     milliseconds * 1_000_000
 }
 
-/// When an operation was invoked and completed, and how.
+/// The invocation time, completion time and outcome of an operation.
 #[derive(Clone, Copy, Debug)]
-pub struct Span {
+pub(crate) struct Span {
     pub invoked: u64,
     pub completed: Option<u64>,
     pub outcome: Outcome,
 }
 
-pub fn ok(invoked: u64, completed: u64) -> Span {
+pub(crate) fn ok(invoked: u64, completed: u64) -> Span {
     Span {
         invoked,
         completed: Some(completed),
@@ -24,7 +27,7 @@ pub fn ok(invoked: u64, completed: u64) -> Span {
     }
 }
 
-pub fn fail(invoked: u64, completed: u64) -> Span {
+pub(crate) fn fail(invoked: u64, completed: u64) -> Span {
     Span {
         invoked,
         completed: Some(completed),
@@ -32,7 +35,7 @@ pub fn fail(invoked: u64, completed: u64) -> Span {
     }
 }
 
-pub fn info(invoked: u64, completed: u64) -> Span {
+pub(crate) fn info(invoked: u64, completed: u64) -> Span {
     Span {
         invoked,
         completed: Some(completed),
@@ -40,7 +43,7 @@ pub fn info(invoked: u64, completed: u64) -> Span {
     }
 }
 
-pub fn pending(invoked: u64) -> Span {
+pub(crate) fn pending(invoked: u64) -> Span {
     Span {
         invoked,
         completed: None,
@@ -49,35 +52,35 @@ pub fn pending(invoked: u64) -> Span {
 }
 
 #[derive(Clone, Debug)]
-pub struct Story {
+pub(crate) struct HistoryBuilder {
     pub nodes: Vec<NodeRecord>,
-    pub elements: Elements,
-    /// Operations, and the full list of an ok set read.
-    pub operations: Vec<(Operation, Option<Vec<Element>>)>,
-    /// The incarnation of operations added from now on, per node.
+    pub values: ValueTable,
+    /// Each operation, with the full result if it is a successful set read.
+    pub operations: Vec<(Operation, Option<Vec<ValueId>>)>,
+    /// For each node, the incarnation to assign to operations that are added next.
     pub incarnations: Vec<u32>,
 }
 
-impl Story {
-    pub fn new(nodes: usize) -> Story {
-        let mut elements = Elements::default();
-        for element in 0..64 {
-            elements.intern_int(element);
+impl HistoryBuilder {
+    pub(crate) fn new(nodes: usize) -> HistoryBuilder {
+        let mut values = ValueTable::default();
+        for value in 0..64 {
+            values.intern_int(value);
         }
         let record = |index| NodeRecord {
             name: format!("n{index}"),
-            judged: true,
-            served: 0,
+            checked: true,
+            last_served: 0,
         };
-        Story {
+        HistoryBuilder {
             nodes: (0..nodes).map(record).collect(),
-            elements,
+            values,
             operations: Vec::new(),
             incarnations: vec![0; nodes],
         }
     }
 
-    pub fn operation(
+    pub(crate) fn operation(
         &mut self,
         node: usize,
         f: &'static str,
@@ -88,22 +91,22 @@ impl Story {
         self.push(node, f, Phase::Main, input, span, output, None);
     }
 
-    pub fn add(&mut self, node: usize, element: Element, span: Span) {
-        while self.elements.len() <= element as usize {
-            self.elements.intern_int(self.elements.len() as u64);
+    pub(crate) fn add(&mut self, node: usize, value: ValueId, span: Span) {
+        while self.values.len() <= value as usize {
+            self.values.intern_int(self.values.len() as u64);
         }
         self.push(
             node,
             "add",
             Phase::Main,
-            Value::Element(element),
+            Value::Interned(value),
             span,
             Value::Nothing,
             None,
         );
     }
 
-    pub fn read(&mut self, node: usize, phase: Phase, span: Span, list: &[Element]) {
+    pub(crate) fn read(&mut self, node: usize, phase: Phase, span: Span, list: &[ValueId]) {
         self.push(
             node,
             "read",
@@ -115,7 +118,7 @@ impl Story {
         );
     }
 
-    pub fn count(&mut self, node: usize, phase: Phase, span: Span, value: i64) {
+    pub(crate) fn read_counter(&mut self, node: usize, phase: Phase, span: Span, value: i64) {
         self.push(
             node,
             "read",
@@ -136,7 +139,7 @@ impl Story {
         input: Value,
         span: Span,
         output: Value,
-        list: Option<Vec<Element>>,
+        list: Option<Vec<ValueId>>,
     ) {
         let cause = match span.outcome {
             Outcome::Fail => Some("abort"),
@@ -152,7 +155,7 @@ impl Story {
             f,
             input,
             invoked: ms(span.invoked),
-            after: 0,
+            prior_completions: 0,
             completed: span.completed.map(ms),
             outcome: span.outcome,
             output: if span.outcome == Outcome::Ok {
@@ -164,7 +167,7 @@ impl Story {
                 Box::new(Cause {
                     kind: kind.into(),
                     text: String::new(),
-                    touched: false,
+                    affected: false,
                 })
             }),
         };
@@ -172,33 +175,36 @@ impl Story {
         self.operations.push((operation, list));
     }
 
-    /// The operations in the order of invocation and their completions in order.
-    /// Where times are equal the order of addition decides.
-    pub fn history(&self) -> History {
+    /// Builds the history. Operations with equal times keep the order in which they were added.
+    pub(crate) fn build(&self) -> History {
         let mut operations = self.operations.clone();
         operations.sort_by_key(|(operation, _)| operation.invoked);
-        let ended = |&index: &usize| operations[index].0.completed.is_some();
-        let mut completions: Vec<usize> = (0..operations.len()).filter(ended).collect();
+        let is_completed = |&index: &usize| operations[index].0.completed.is_some();
+        let mut completions: Vec<usize> = (0..operations.len()).filter(is_completed).collect();
         completions.sort_by_key(|&index| operations[index].0.completed);
         for index in 0..operations.len() {
             let invoked = operations[index].0.invoked;
-            let ended = |&one: &usize| operations[one].0.completed < Some(invoked);
-            operations[index].0.after = completions.partition_point(ended);
+            let precedes = |&other: &usize| operations[other].0.completed < Some(invoked);
+            operations[index].0.prior_completions = completions.partition_point(precedes);
         }
-        let mut views = Views::default();
+        let mut tracker = ReadTracker::default();
         for &index in &completions {
             let (operation, list) = &mut operations[index];
             if let Some(list) = list {
-                operation.output = Value::View(views.observe(operation.node, list));
+                operation.output = Value::ReadDiff(tracker.observe(operation.node, list));
             }
         }
         let mut nodes = self.nodes.clone();
-        let answered = |operation: &&Operation| {
+        let has_reply = |operation: &&Operation| {
             let cause = operation.cause.as_ref();
             operation.completed.is_some() && cause.is_none_or(|cause| cause.kind != "timeout")
         };
-        for operation in operations.iter().map(|(one, _)| one).filter(answered) {
-            nodes[operation.node].served = operation.invoked;
+        for operation in operations
+            .iter()
+            .map(|(operation, _)| operation)
+            .filter(has_reply)
+        {
+            nodes[operation.node].last_served = operation.invoked;
         }
         History {
             nodes,
@@ -207,13 +213,13 @@ impl Story {
                 .map(|(operation, _)| operation)
                 .collect(),
             completions,
-            elements: self.elements.clone(),
+            values: self.values.clone(),
             ..History::default()
         }
     }
 
-    /// The lists of ok reads, in the order of [`History::operations`].
-    pub fn lists(&self) -> Vec<Option<Vec<Element>>> {
+    /// Returns the full result of each successful set read, indexed like [`History::operations`].
+    pub(crate) fn lists(&self) -> Vec<Option<Vec<ValueId>>> {
         let mut operations: Vec<_> = self.operations.iter().collect();
         operations.sort_by_key(|(operation, _)| operation.invoked);
         operations

@@ -18,19 +18,19 @@ mod dag;
 mod decide;
 mod dependencies;
 mod evidence;
+mod explain;
 mod graph;
 mod inferred;
 mod lists;
 mod log;
 mod models;
+mod parse;
 mod polygraph;
 mod proof;
 mod reachability;
-mod reading;
 mod registers;
 mod saturation;
 mod search;
-mod tell;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -38,11 +38,11 @@ mod visibility;
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, excerpt};
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
-use crate::catalogue::{Catalogue, Quantity};
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Value};
-use crate::silence;
+use crate::liveness;
 use crate::verdict::{Anomaly, Validity, Verdict};
 use decide::{Decider, Status};
 use evidence::{Anomalies, Evidence};
@@ -51,32 +51,32 @@ use log::TransactionLog;
 use models::Method;
 use versions::Versions;
 
-pub use log::Data;
-pub use models::{Model, Unknown};
+pub use log::DataType;
+pub use models::{Model, UnknownModel};
 
 /// The dependencies of a log, and the anomalies found so far.
 struct Analysis<'a> {
     log: &'a TransactionLog,
     versions: Versions,
     graph: Graph,
-    found: Anomalies,
+    anomalies: Anomalies,
 }
 
 impl Analysis<'_> {
     /// Runs the first stage.
     fn new(log: &TransactionLog) -> Analysis<'_> {
-        let mut found = Anomalies::default();
-        let mut versions = Versions::written(log);
+        let mut anomalies = Anomalies::default();
+        let mut versions = Versions::from_writes(log);
         match log.data {
-            Data::Lists => lists::order(log, &mut versions, &mut found),
-            Data::Registers => registers::order(log, &mut versions, &mut found),
+            DataType::Lists => lists::infer_order(log, &mut versions, &mut anomalies),
+            DataType::Registers => registers::infer_order(log, &mut versions, &mut anomalies),
         }
-        visibility::check(log, &versions, &mut found);
-        let graph = dependencies::graph(log, &versions);
+        visibility::check(log, &versions, &mut anomalies);
+        let graph = dependencies::build_graph(log, &versions);
         for kind in cycles::find(&graph) {
-            let findings = found.0.entry(kind.name).or_default();
-            findings.first = (kind.examples.iter())
-                .map(|cycle| tell::cycle(log, &versions, cycle))
+            let findings = anomalies.0.entry(kind.name).or_default();
+            findings.examples = (kind.examples.iter())
+                .map(|cycle| explain::cycle(log, &versions, cycle))
                 .collect();
             findings.count = kind.count;
         }
@@ -84,16 +84,16 @@ impl Analysis<'_> {
             log,
             versions,
             graph,
-            found,
+            anomalies,
         }
     }
 
-    /// Returns whether the anomalies found so far violate `model`.
+    /// Returns `true` if the anomalies found so far violate `model`.
     fn rules_out(&self, model: Model) -> bool {
-        models::ruled_out(self.found.0.keys().copied()).contains(&model)
+        models::ruled_out(self.anomalies.0.keys().copied()).contains(&model)
     }
 
-    /// Returns whether any transaction read a value that another transaction wrote.
+    /// Returns `true` if any transaction read a value that another transaction wrote.
     fn has_foreign_read(&self) -> bool {
         let (log, versions) = (self.log, &self.versions);
         (0..log.steps.len()).any(|step| {
@@ -102,7 +102,7 @@ impl Analysis<'_> {
                 Some(version) => versions.writer(version) != reader,
                 None => versions.is_ambiguous(key),
             };
-            !log.steps[step].writes && log.values(step).iter().any(is_foreign)
+            !log.steps[step].is_write && log.values(step).iter().any(is_foreign)
         })
     }
 }
@@ -121,12 +121,17 @@ impl Analysis<'_> {
 /// - `txn.complete`: 1 if every model was decided, otherwise 0.
 /// - `txn.anomalies.<kind>`: the number of anomalies. For cycles it is a lower bound.
 #[must_use]
-pub fn check(history: &History, data: Data, models: &[Model]) -> Verdict {
-    check_within(history, data, models, decide::BUDGET)
+pub fn check(history: &History, data: DataType, models: &[Model]) -> Verdict {
+    check_with_budget(history, data, models, decide::BUDGET)
 }
 
-fn check_within(history: &History, data: Data, models: &[Model], budget: usize) -> Verdict {
-    let (log, unreadable) = reading::read(history, data);
+fn check_with_budget(
+    history: &History,
+    data: DataType,
+    models: &[Model],
+    budget: usize,
+) -> Verdict {
+    let (log, malformed) = parse::parse_history(history, data);
     let mut analysis = Analysis::new(&log);
     let mut decider = Decider::new(&mut analysis);
     let checks = models
@@ -151,9 +156,9 @@ fn check_within(history: &History, data: Data, models: &[Model], budget: usize) 
     report_anomalies(history, &analysis, models, &mut verdict);
     let violated = verdict.validity == Validity::Invalid;
     for anomaly in
-        unchecked(&analysis, unreadable).chain(with_status(Status::Undecided).map(undecided))
+        unchecked(&analysis, malformed).chain(with_status(Status::Undecided).map(undecided))
     {
-        verdict.blame(Validity::Unknown, anomaly);
+        verdict.add_anomaly(Validity::Unknown, anomaly);
     }
     let incomplete = with_status(Status::Incomplete).map(Model::name).join(", ");
     let complete = violated || (incomplete.is_empty() && verdict.validity == Validity::Valid);
@@ -165,19 +170,20 @@ fn check_within(history: &History, data: Data, models: &[Model], budget: usize) 
         );
         verdict.warn("incomplete-check", text);
     }
-    let committed = (log.transactions.iter()).filter(|one| one.outcome == Outcome::Ok);
+    let committed =
+        (log.transactions.iter()).filter(|transaction| transaction.outcome == Outcome::Ok);
     let committed = committed.count();
     if !violated && committed > 0 && !analysis.has_foreign_read() {
         let text = "no transaction read another transaction's write, so isolation was not tested; \
                     a node that stores nothing behaves the same way";
         verdict.warn("no-read-dependencies", text);
     }
-    verdict.figures.count("txn.committed", committed);
-    verdict.figures.count("txn.complete", complete.into());
+    verdict.metrics.count("txn.committed", committed);
+    verdict.metrics.count("txn.complete", complete.into());
     verdict.remark = (committed > 0)
         .then(|| summary(&analysis, models, &verdict, complete))
         .flatten();
-    silence::blame(history, false, &mut verdict);
+    liveness::check(history, false, &mut verdict);
     verdict
 }
 
@@ -188,27 +194,27 @@ fn report_anomalies(
     verdict: &mut Verdict,
 ) {
     // The anomalies of single reads are easier to follow than cycles.
-    let mut found: Vec<_> = analysis.found.0.iter().collect();
-    found.sort_by_key(|(kind, _)| cycles::rank(kind));
-    for (&kind, findings) in found {
-        let figure = format!("txn.anomalies.{kind}");
-        verdict.figures.count(&figure, findings.count);
-        if forbidden(models, kind) {
-            for evidence in &findings.first {
-                verdict.blame(
+    let mut anomalies: Vec<_> = analysis.anomalies.0.iter().collect();
+    anomalies.sort_by_key(|(kind, _)| cycles::rank(kind));
+    for (&kind, findings) in anomalies {
+        let metric = format!("txn.anomalies.{kind}");
+        verdict.metrics.count(&metric, findings.count);
+        if is_forbidden(models, kind) {
+            for evidence in &findings.examples {
+                verdict.add_anomaly(
                     Validity::Invalid,
                     anomaly(history, analysis.log, kind, evidence),
                 );
             }
-            match findings.more() {
+            match findings.omitted() {
                 0 => {}
                 more if cycles::rank(kind).is_some() => {
                     let text = format!("and at least {more} more of this kind");
                     let mut rest = Anomaly::new(kind, text);
                     rest.omitted = Some(more as u64);
-                    verdict.blame(Validity::Invalid, rest);
+                    verdict.add_anomaly(Validity::Invalid, rest);
                 }
-                more => verdict.blame_more(Validity::Invalid, kind, more, &figure),
+                more => verdict.add_omitted(Validity::Invalid, kind, more, &metric),
             }
         }
     }
@@ -221,20 +227,21 @@ fn summary(
     verdict: &Verdict,
     complete: bool,
 ) -> Option<String> {
-    let names = |models: &[Model]| models.iter().map(|model| model.name()).unique().join(", ");
+    let model_names =
+        |models: &[Model]| models.iter().map(|model| model.name()).unique().join(", ");
     match (verdict.validity, complete) {
         (Validity::Valid, true) => Some(format!(
             "the history satisfies {} (complete check)",
-            names(models)
+            model_names(models)
         )),
         (Validity::Valid, false) => Some(format!(
             "found no violation of {} (incomplete check)",
-            names(models)
+            model_names(models)
         )),
         (Validity::Invalid, _) => {
-            let kinds = analysis.found.0.keys().copied();
-            let reported = kinds.filter(|kind| forbidden(models, kind));
-            let weakest = names(&models::weakest(&models::ruled_out(reported)));
+            let kinds = analysis.anomalies.0.keys().copied();
+            let reported = kinds.filter(|kind| is_forbidden(models, kind));
+            let weakest = model_names(&models::weakest(&models::ruled_out(reported)));
             Some(format!(
                 "the history violates {weakest} and every stronger model"
             ))
@@ -243,8 +250,8 @@ fn summary(
     }
 }
 
-/// Whether one of these models does not hold if there is an anomaly of this kind.
-fn forbidden(models: &[Model], kind: &str) -> bool {
+/// Returns `true` if one of `models` forbids anomalies of this kind.
+fn is_forbidden(models: &[Model], kind: &str) -> bool {
     let ruled_out = models::ruled_out([kind]);
     models.iter().any(|model| ruled_out.contains(model))
 }
@@ -252,12 +259,12 @@ fn forbidden(models: &[Model], kind: &str) -> bool {
 /// Describes the parts of the history that could not be checked.
 fn unchecked(
     analysis: &Analysis,
-    unreadable: Option<(usize, reading::ReadError)>,
+    malformed: Option<(usize, parse::ParseError)>,
 ) -> impl Iterator<Item = Anomaly> {
     let (log, ambiguous) = (analysis.log, &analysis.versions.ambiguous);
-    let unreadable = unreadable.map(|(operation, why)| {
-        let text = format!("T{operation} cannot be read as a transaction: {why}");
-        Anomaly::new("unreadable", text).shown_by([operation])
+    let malformed = malformed.map(|(operation, error)| {
+        let text = format!("T{operation} could not be parsed as a transaction: {error}");
+        Anomaly::new("unreadable", text).with_operations([operation])
     });
     let ambiguous = ambiguous.first().map(|&key| {
         let text = format!(
@@ -265,9 +272,9 @@ fn unchecked(
             counted(ambiguous.len() as u64, "key was", "keys were"),
             log.text(key)
         );
-        Anomaly::new("ambiguous-write", text).of(log.elements.text(key))
+        Anomaly::new("ambiguous-write", text).with_value(log.interned.text(key))
     });
-    unreadable.into_iter().chain(ambiguous)
+    malformed.into_iter().chain(ambiguous)
 }
 
 fn undecided(model: Model) -> Anomaly {
@@ -285,43 +292,43 @@ fn anomaly(
     kind: &'static str,
     evidence: &Evidence,
 ) -> Anomaly {
-    let operation = |&one: &u32| log.transactions[one as usize].operation;
+    let operation = |&transaction: &u32| log.transactions[transaction as usize].operation;
     let operations: Vec<usize> = evidence.transactions.iter().map(operation).collect();
     let last = operations.iter().map(|&index| &history.operations[index]);
     let last = last.max_by_key(|operation| operation.completed.unwrap_or(operation.invoked));
     let mut text = evidence.text.clone();
-    for &index in operations.iter().take(TOLD) {
+    for &index in operations.iter().take(MAX_LISTED_TRANSACTIONS) {
         text.push('\n');
-        text.push_str(&told(history, index));
+        text.push_str(&describe_operation(history, index));
     }
-    if operations.len() > TOLD {
+    if operations.len() > MAX_LISTED_TRANSACTIONS {
         let more = counted(
-            (operations.len() - TOLD) as u64,
+            (operations.len() - MAX_LISTED_TRANSACTIONS) as u64,
             "more transaction",
             "more transactions",
         );
-        text += &format!("\nand {more}; the JSON results list all");
+        text += &format!("\nand {more}; see the JSON results");
     }
-    let mut anomaly = Anomaly::new(kind, text).shown_by(operations);
+    let mut anomaly = Anomaly::new(kind, text).with_operations(operations);
     if let Some(key) = evidence.key {
-        anomaly = anomaly.of(log.elements.text(key));
+        anomaly = anomaly.with_value(log.interned.text(key));
     }
     match last {
-        Some(last) => anomaly.when(last.completed.unwrap_or(last.invoked)),
+        Some(last) => anomaly.with_time(last.completed.unwrap_or(last.invoked)),
         None => anomaly,
     }
 }
 
 /// The number of an anomaly's transactions that are shown in full.
-const TOLD: usize = 12;
+const MAX_LISTED_TRANSACTIONS: usize = 12;
 
-/// `T7: [["r",1,[1,2]]] on n0 at 0.31 s, ok`
-fn told(history: &History, index: usize) -> String {
+/// Formats an operation on one line: `T7: [["r",1,[1,2]]] on n0 at 0.31 s, ok`.
+fn describe_operation(history: &History, index: usize) -> String {
     let operation = &history.operations[index];
-    let (value, end) = match operation.outcome {
+    let (value, outcome) = match operation.outcome {
         Outcome::Ok => (&operation.output, "ok"),
         Outcome::Fail => (&operation.input, "failed"),
-        Outcome::Info | Outcome::Pending => (&operation.input, "never answered"),
+        Outcome::Info | Outcome::Pending => (&operation.input, "indeterminate"),
     };
     let text = match value {
         Value::Json(text) => excerpt(text, 100),
@@ -329,14 +336,14 @@ fn told(history: &History, index: usize) -> String {
     };
     let node = &history.nodes[operation.node].name;
     format!(
-        "T{index}: {text} on {node} at {}, {end}",
-        moment(operation.invoked)
+        "T{index}: {text} on {node} at {}, {outcome}",
+        timestamp(operation.invoked)
     )
 }
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue) {
-    catalogue.add(Quantity::Count, "txn.committed");
-    catalogue.add(Quantity::Count, "txn.complete");
-    catalogue.add(Quantity::Count, "txn.anomalies.*");
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog) {
+    catalog.add(MetricKind::Count, "txn.committed");
+    catalog.add(MetricKind::Count, "txn.complete");
+    catalog.add(MetricKind::Count, "txn.anomalies.*");
 }

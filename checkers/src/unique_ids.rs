@@ -1,30 +1,31 @@
-//! No id twice. Ids are any JSON values, interned as elements.
+//! Checks that generated ids are unique. An id can be any JSON value.
 //!
-//! Figures, under the reference's names: `unique-ids.attempted-count`,
-//! `.acknowledged-count`, `.duplicated-count` (ids given more than once), and of
-//! our own `.max-count` (how often the most frequent id was given) and, when all
-//! ids are integers, `.range.min` and `.range.max` (to a double's precision).
+//! The metrics `unique-ids.attempted-count`, `.acknowledged-count` and `.duplicated-count` (ids
+//! returned more than once) have the same names as in Maelstrom. In addition, `.max-count` is the
+//! frequency of the most common id. If all ids are integers, `.range.min` and `.range.max` give
+//! their range, with `f64` precision.
 
 use std::collections::BTreeMap;
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
-use crate::catalogue::{Catalogue, Quantity};
-use crate::elements::Element;
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Value};
-use crate::silence;
-use crate::verdict::{Anomaly, Figure, Findings, Validity, Verdict};
+use crate::liveness;
+use crate::value_table::ValueId;
+use crate::verdict::{Anomaly, Findings, Metric, Validity, Verdict};
 
 const UNSEEN: u32 = u32::MAX;
 
-/// Judges ok operations that return [`Value::Element`]; one that returns
-/// anything else makes the verdict unknown (`unreadable`).
+/// Checks that no two `ok` operations return the same id.
+///
+/// Outputs must be [`Value::Interned`]. Otherwise the verdict is unknown (`unreadable`).
 #[must_use]
 pub fn check(history: &History) -> Verdict {
-    // Per element: the operation that gave it first.
-    let mut first = vec![UNSEEN; history.elements.len()];
-    let mut repeats: BTreeMap<Element, Vec<usize>> = BTreeMap::new();
+    // For each id, the first operation that returned it.
+    let mut first = vec![UNSEEN; history.values.len()];
+    let mut repeats: BTreeMap<ValueId, Vec<usize>> = BTreeMap::new();
     let mut unreadable = Findings::default();
     let mut acknowledged = 0;
     for (index, operation) in history.completed() {
@@ -33,88 +34,95 @@ pub fn check(history: &History) -> Verdict {
         }
         acknowledged += 1;
         match operation.output {
-            Value::Element(id) if first[id as usize] == UNSEEN => first[id as usize] = index as u32,
-            Value::Element(id) => repeats.entry(id).or_default().push(index),
+            Value::Interned(id) if first[id as usize] == UNSEEN => {
+                first[id as usize] = index as u32
+            }
+            Value::Interned(id) => repeats.entry(id).or_default().push(index),
             _ => unreadable.push(index),
         }
     }
     let mut verdict = Verdict::valid();
     let mut duplicates = Findings::default();
-    for (&id, again) in &repeats {
-        duplicates.push((id, first[id as usize] as usize, again));
+    for (&id, later) in &repeats {
+        duplicates.push((id, first[id as usize] as usize, later));
     }
-    for &(id, once, again) in &duplicates.first {
-        verdict.blame(Validity::Invalid, duplicate(history, id, once, again));
+    for &(id, original, later) in &duplicates.examples {
+        verdict.add_anomaly(Validity::Invalid, duplicate(history, id, original, later));
     }
     let name = "unique-ids.duplicated-count";
-    verdict.blame_more(Validity::Invalid, "duplicate-id", duplicates.more(), name);
-    if let Some(&index) = unreadable.first.first() {
-        let story = format!(
-            "{} replies hold no id that can be compared",
-            unreadable.count
-        );
-        verdict.blame(
+    verdict.add_omitted(
+        Validity::Invalid,
+        "duplicate-id",
+        duplicates.omitted(),
+        name,
+    );
+    if let Some(&index) = unreadable.examples.first() {
+        let text = format!("{} replies contain no comparable id", unreadable.count);
+        verdict.add_anomaly(
             Validity::Unknown,
-            Anomaly::new("unreadable", story).shown_by([index]),
+            Anomaly::new("unreadable", text).with_operations([index]),
         );
     }
-    let most = repeats.values().map(|again| again.len() + 1).max();
-    let figures = &mut verdict.figures;
-    figures.count("unique-ids.attempted-count", history.operations.len());
-    figures.count("unique-ids.acknowledged-count", acknowledged);
-    figures.count(name, duplicates.count);
-    figures.count("unique-ids.max-count", most.unwrap_or(acknowledged.min(1)));
-    if let Some((min, max)) = range(history, &first) {
-        figures.set("unique-ids.range.min", Figure::Number(min));
-        figures.set("unique-ids.range.max", Figure::Number(max));
+    let max_count = repeats.values().map(|later| later.len() + 1).max();
+    let metrics = &mut verdict.metrics;
+    metrics.count("unique-ids.attempted-count", history.operations.len());
+    metrics.count("unique-ids.acknowledged-count", acknowledged);
+    metrics.count(name, duplicates.count);
+    metrics.count(
+        "unique-ids.max-count",
+        max_count.unwrap_or(acknowledged.min(1)),
+    );
+    if let Some((min, max)) = integer_range(history, &first) {
+        metrics.set("unique-ids.range.min", Metric::Number(min));
+        metrics.set("unique-ids.range.max", Metric::Number(max));
     }
-    silence::blame(history, false, &mut verdict);
+    liveness::check(history, false, &mut verdict);
     verdict
 }
 
-fn duplicate(history: &History, id: Element, once: usize, again: &[usize]) -> Anomaly {
-    let place = |index: usize| {
+fn duplicate(history: &History, id: ValueId, original: usize, later: &[usize]) -> Anomaly {
+    let describe = |index: usize| {
         let operation = &history.operations[index];
-        let at = operation.completed.unwrap_or(operation.invoked);
+        let time = operation.completed.unwrap_or(operation.invoked);
         let node = &history.nodes[operation.node].name;
         format!(
             "{node} at {} (c{}, operation {index})",
-            moment(at),
+            timestamp(time),
             operation.client
         )
     };
-    let id = history.elements.text(id);
-    let more = match again.len() - 1 {
+    let id = history.values.text(id);
+    let more = match later.len() - 1 {
         0 => String::new(),
         1 => " and once more".to_owned(),
         more => format!(" and {more} more times"),
     };
-    let story = format!(
-        "id {} was given by {} and again by {}{more}; an id must be given once",
+    let text = format!(
+        "id {} was returned by {} and again by {}{more}; ids must be unique",
         short(id),
-        place(once),
-        place(again[0]),
+        describe(original),
+        describe(later[0]),
     );
-    let second = &history.operations[again[0]];
-    let anomaly = Anomaly::new("duplicate-id", story)
-        .of(id)
-        .on(history, second.node);
-    let anomaly = anomaly.when(second.completed.unwrap_or(second.invoked));
-    anomaly.shown_by(
-        [once]
+    let second = &history.operations[later[0]];
+    let anomaly = Anomaly::new("duplicate-id", text)
+        .with_value(id)
+        .with_node(history, second.node);
+    let anomaly = anomaly.with_time(second.completed.unwrap_or(second.invoked));
+    anomaly.with_operations(
+        [original]
             .into_iter()
-            .chain(again.iter().copied().take(crate::EVIDENCE)),
+            .chain(later.iter().copied().take(crate::MAX_EXAMPLES)),
     )
 }
 
-fn range(history: &History, first: &[u32]) -> Option<(f64, f64)> {
+fn integer_range(history: &History, first: &[u32]) -> Option<(f64, f64)> {
     let mut range: Option<(f64, f64)> = None;
     for id in (0..)
         .zip(first)
         .filter(|&(_, &first)| first != UNSEEN)
         .map(|(id, _)| id)
     {
-        let text = history.elements.text(id);
+        let text = history.values.text(id);
         let integer = text
             .bytes()
             .all(|byte| byte == b'-' || byte.is_ascii_digit());
@@ -125,46 +133,56 @@ fn range(history: &History, first: &[u32]) -> Option<(f64, f64)> {
     range
 }
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue) {
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog) {
     let counts = [
         "attempted-count",
         "acknowledged-count",
         "duplicated-count",
         "max-count",
     ];
-    catalogue.add_all(Quantity::Count, "unique-ids", &counts);
-    catalogue.add_all(Quantity::Number, "unique-ids", &["range.min", "range.max"]);
+    catalog.add_all(MetricKind::Count, "unique-ids", &counts);
+    catalog.add_all(
+        MetricKind::Number,
+        "unique-ids",
+        &["range.min", "range.max"],
+    );
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{Story, info, ok};
+    use crate::testing::{HistoryBuilder, info, ok};
     use proptest::prelude::*;
 
-    fn story(ids: &[&str]) -> History {
-        let mut story = Story::new(3);
+    fn history(ids: &[&str]) -> History {
+        let mut builder = HistoryBuilder::new(3);
         for (index, id) in ids.iter().enumerate() {
-            let at = index as u64 * 10;
-            let id = Value::Element(story.elements.intern(id).unwrap());
-            story.operation(index % 3, "generate", Value::Nothing, ok(at, at + 5), id);
+            let time = index as u64 * 10;
+            let id = Value::Interned(builder.values.intern(id).unwrap());
+            builder.operation(
+                index % 3,
+                "generate",
+                Value::Nothing,
+                ok(time, time + 5),
+                id,
+            );
         }
-        story.operation(0, "generate", Value::Nothing, info(0, 9000), Value::Nothing);
-        story.history()
+        builder.operation(0, "generate", Value::Nothing, info(0, 9000), Value::Nothing);
+        builder.build()
     }
 
     #[test]
-    fn an_id_given_twice_is_invalid_and_both_operations_are_named() {
-        let verdict = check(&story(&["\"a\"", "\"b\"", "\"c\"", "\"d\"", "\"b\""]));
+    fn duplicate_id_names_both_operations() {
+        let verdict = check(&history(&["\"a\"", "\"b\"", "\"c\"", "\"d\"", "\"b\""]));
         assert_eq!(verdict.validity, Validity::Invalid);
         let anomaly = &verdict.anomalies[0];
         assert_eq!(anomaly.kind, "duplicate-id");
-        assert_eq!(anomaly.element.as_deref(), Some("\"b\""));
-        // Operation 1 is the one that was never answered.
+        assert_eq!(anomaly.value.as_deref(), Some("\"b\""));
+        // Operation 1 is the request that timed out.
         assert_eq!(anomaly.operations, [2, 5]);
         assert!(
-            anomaly.text.contains("given by n1 at 0.015 s"),
+            anomaly.text.contains("returned by n1 at 0.015 s"),
             "{}",
             anomaly.text
         );
@@ -176,8 +194,8 @@ mod tests {
     }
 
     #[test]
-    fn ids_that_differ_beyond_a_doubles_precision_are_different() {
-        let verdict = check(&story(&[
+    fn compares_large_ids_exactly() {
+        let verdict = check(&history(&[
             "170141183460469231731687303715884105727",
             "170141183460469231731687303715884105726",
         ]));
@@ -185,37 +203,37 @@ mod tests {
     }
 
     #[test]
-    fn the_range_is_there_when_ids_are_integers() {
-        let verdict = check(&story(&["5", "-3", "12"]));
+    fn reports_range_of_integer_ids() {
+        let verdict = check(&history(&["5", "-3", "12"]));
         assert_eq!(
-            verdict.figures.get("unique-ids.range.min"),
-            Some(Figure::Number(-3.0))
+            verdict.metrics.get("unique-ids.range.min"),
+            Some(Metric::Number(-3.0))
         );
         assert_eq!(
-            verdict.figures.get("unique-ids.range.max"),
-            Some(Figure::Number(12.0))
+            verdict.metrics.get("unique-ids.range.max"),
+            Some(Metric::Number(12.0))
         );
         assert_eq!(
-            check(&story(&["5", "\"x\""]))
-                .figures
+            check(&history(&["5", "\"x\""]))
+                .metrics
                 .get("unique-ids.range.min"),
             None
         );
-        let mut catalogue = Catalogue::default();
-        names(&mut catalogue);
-        for (name, &figure) in &verdict.figures.0 {
-            assert_eq!(catalogue.find(name), Some(figure.into()), "{name}");
+        let mut catalog = MetricCatalog::default();
+        register_metrics(&mut catalog);
+        for (name, &metric) in &verdict.metrics.0 {
+            assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
         }
     }
 
     proptest! {
         #[test]
-        fn unique_ids_agrees_with_comparing_all_pairs(ids in proptest::collection::vec(0..30_u32, 0..12)) {
+        fn matches_pairwise_comparison(ids in proptest::collection::vec(0..30_u32, 0..12)) {
             let texts: Vec<String> = ids.iter().map(u32::to_string).collect();
-            let history = story(&texts.iter().map(String::as_str).collect::<Vec<_>>());
+            let history = history(&texts.iter().map(String::as_str).collect::<Vec<_>>());
             let pairs = (0..ids.len()).flat_map(|a| (0..a).map(move |b| (a, b)));
-            let twice = pairs.into_iter().any(|(a, b)| ids[a] == ids[b]);
-            let expected = if twice { Validity::Invalid } else { Validity::Valid };
+            let has_duplicate = pairs.into_iter().any(|(a, b)| ids[a] == ids[b]);
+            let expected = if has_duplicate { Validity::Invalid } else { Validity::Valid };
             prop_assert_eq!(check(&history).validity, expected);
         }
     }

@@ -1,4 +1,4 @@
-//! What a checker says: validity, evidence, figures.
+//! Checker results: validity, anomalies and metrics.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -6,65 +6,66 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::elements::Element;
 use crate::history::{History, Nanos};
+use crate::value_table::ValueId;
 
-/// The verdict lattice: invalid outweighs unknown, unknown outweighs valid.
+/// The outcome of a check. Ordered from worst to best, so `min` combines two results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Validity {
-    /// A promise was broken.
+    /// The history violates a property of the workload.
     Invalid,
-    /// Not decidable from what was observed.
+    /// The history has too little information to decide.
     Unknown,
-    /// Every promise was kept, as far as observed.
+    /// The history satisfies every property that was checked.
     Valid,
 }
 
-/// One piece of evidence, for a person who wants to act on it.
+/// A finding that makes a verdict invalid or unknown, together with its evidence.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Anomaly {
-    /// What went wrong, as one stable word: `lost`, `vanished`, `phantom`, `duplicate-id`, …
+    /// A stable identifier, such as `lost`, `vanished`, `unexpected` or `duplicate-id`.
     pub kind: Cow<'static, str>,
-    /// The whole story in one or two sentences: what, where, when, what was expected.
+    /// A short explanation of what happened, where and when, and what was expected.
     pub text: String,
-    /// The element (message, key, id) it is about, as JSON text.
+    /// The value, key or id involved, as JSON text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub element: Option<String>,
-    /// The node it is about, as an index into [`History::nodes`](crate::History::nodes).
+    pub value: Option<String>,
+    /// The node involved, as an index into [`History::nodes`](crate::History::nodes).
     #[serde(skip)]
     pub node: Option<usize>,
-    /// The name of that node.
+    /// The name of the node involved.
     #[serde(rename = "node", default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<String>,
-    /// The moment it is about, since the start of the run.
+    /// The time of the anomaly, in nanoseconds since the start of the run.
     #[serde(rename = "time_ns", default, skip_serializing_if = "Option::is_none")]
-    pub at: Option<Nanos>,
-    /// Indices of the operations that show it.
+    pub time: Option<Nanos>,
+    /// The operations that demonstrate the anomaly, as indices into [`History::operations`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<usize>,
     /// If set, this entry is a placeholder for that many anomalies that are not listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
-    /// Whether more time could have mended it: see [`Verdict::cut_short`].
+    /// `true` if the anomaly might have resolved in a longer run. See
+    /// [`Verdict::split_provisional`].
     #[serde(skip)]
-    pub mendable: bool,
+    pub provisional: bool,
 }
 
 impl Anomaly {
-    /// An anomaly of a kind with its story; fill in the other fields as known.
+    /// Creates an anomaly. Use the `with_*` methods to attach evidence.
     #[must_use]
     pub fn new(kind: impl Into<Cow<'static, str>>, text: impl Into<String>) -> Anomaly {
         Anomaly {
             kind: kind.into(),
             text: text.into(),
-            element: None,
+            value: None,
             node: None,
             node_name: None,
-            at: None,
+            time: None,
             operations: Vec::new(),
             omitted: None,
-            mendable: false,
+            provisional: false,
         }
     }
 
@@ -74,188 +75,195 @@ impl Anomaly {
         self.omitted.unwrap_or(1)
     }
 
-    /// Something that is not there yet, such as a message that may still be on its way:
-    /// it counts only if the run had all its time.
+    /// Marks the anomaly as one that might resolve given more time, such as a missing value that
+    /// may still be in flight. A provisional anomaly counts only if the run was not ended early.
     #[must_use]
-    pub fn mendable(mut self) -> Anomaly {
-        self.mendable = true;
+    pub fn provisional(mut self) -> Anomaly {
+        self.provisional = true;
         self
     }
 
-    /// About this element, given as JSON text.
+    /// Sets the value involved, given as JSON text.
     #[must_use]
-    pub fn of(mut self, element: &str) -> Anomaly {
-        self.element = Some(element.to_owned());
+    pub(crate) fn with_value(mut self, value: &str) -> Anomaly {
+        self.value = Some(value.to_owned());
         self
     }
 
-    /// About this node, an index into `history.nodes`.
+    /// Sets the node involved.
+    ///
+    /// # Panics
+    /// Panics if `node` is not an index into `history.nodes`.
     #[must_use]
-    pub fn on(mut self, history: &History, node: usize) -> Anomaly {
+    pub(crate) fn with_node(mut self, history: &History, node: usize) -> Anomaly {
         self.node = Some(node);
         self.node_name = Some(history.nodes[node].name.clone());
         self
     }
 
-    /// About this moment.
+    /// Sets the time of the anomaly.
     #[must_use]
-    pub fn when(mut self, at: Nanos) -> Anomaly {
-        self.at = Some(at);
+    pub(crate) fn with_time(mut self, time: Nanos) -> Anomaly {
+        self.time = Some(time);
         self
     }
 
-    /// Shown by these operations.
+    /// Adds the indices of operations that demonstrate the anomaly.
     #[must_use]
-    pub fn shown_by(mut self, operations: impl IntoIterator<Item = usize>) -> Anomaly {
+    pub(crate) fn with_operations(
+        mut self,
+        operations: impl IntoIterator<Item = usize>,
+    ) -> Anomaly {
         self.operations.extend(operations);
         self
     }
 }
 
-/// A measured quantity. Durations carry their unit through to the page and to
-/// assertions; everything else is a plain number.
+/// A measurement. Durations are a separate variant so that reports and assertions can use units.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Figure {
-    /// How many.
+pub enum Metric {
+    /// A number of events or items.
     Count(u64),
     /// A ratio or rate.
     Number(f64),
-    /// Nanoseconds; written to JSON in milliseconds.
+    /// A duration in nanoseconds. Serialized in milliseconds.
     Duration(Nanos),
 }
 
-impl Figure {
-    /// The value in the unit it is written in: durations in milliseconds.
+impl Metric {
+    /// Returns the value as it is serialized, with durations in milliseconds.
     #[must_use]
     pub fn as_f64(self) -> f64 {
         match self {
-            Figure::Count(count) => count as f64,
-            Figure::Number(number) => number,
-            Figure::Duration(nanos) => nanos as f64 / 1e6,
+            Metric::Count(count) => count as f64,
+            Metric::Number(number) => number,
+            Metric::Duration(nanos) => nanos as f64 / 1e6,
         }
     }
 }
 
-impl Serialize for Figure {
+impl Serialize for Metric {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Figure::Count(count) => serializer.serialize_u64(*count),
+            Metric::Count(count) => serializer.serialize_u64(*count),
             other => serializer.serialize_f64(other.as_f64()),
         }
     }
 }
 
-/// What was written is a number: whether it is a time only its name tells
-/// ([`Catalogue::restore`](crate::catalogue::Catalogue::restore)).
-impl<'de> Deserialize<'de> for Figure {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Figure, D::Error> {
+/// A serialized duration is a plain number, so it is never read back as [`Metric::Duration`].
+/// [`MetricCatalog::restore_kinds`](crate::catalog::MetricCatalog::restore_kinds) recovers the
+/// variant from the metric's name.
+impl<'de> Deserialize<'de> for Metric {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Metric, D::Error> {
         #[derive(Deserialize)]
         #[serde(untagged)]
-        enum Written {
+        enum Serialized {
             Count(u64),
             Number(f64),
         }
-        Ok(match Written::deserialize(deserializer)? {
-            Written::Count(count) => Figure::Count(count),
-            Written::Number(number) => Figure::Number(number),
+        Ok(match Serialized::deserialize(deserializer)? {
+            Serialized::Count(count) => Metric::Count(count),
+            Serialized::Number(number) => Metric::Number(number),
         })
     }
 }
 
-/// Measured quantities under dotted names: `broadcast.stable-latency.p99`,
-/// `net.servers.msgs-per-op`. A name does not change once it is published: users
-/// write assertions against it.
+/// Metrics by dotted name, such as `broadcast.stable-latency.p99` or `net.servers.msgs-per-op`.
+///
+/// Published names must not change, because users write assertions against them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Figures(pub BTreeMap<String, Figure>);
+pub struct Metrics(pub BTreeMap<String, Metric>);
 
-impl Figures {
-    /// What [`Figures::quantiles`] appends to a name.
+impl Metrics {
+    /// The suffixes that [`Metrics::quantiles`] appends to a name.
     pub const QUANTILES: [&str; 6] = ["min", "p50", "p95", "p99", "max", "mean"];
 
-    /// Sets a figure.
-    pub fn set(&mut self, name: impl Into<String>, figure: Figure) {
-        self.0.insert(name.into(), figure);
+    /// Sets a metric, replacing any previous value.
+    pub fn set(&mut self, name: impl Into<String>, metric: Metric) {
+        self.0.insert(name.into(), metric);
     }
 
-    /// Sets a count.
+    /// Sets a [`Metric::Count`].
     pub fn count(&mut self, name: impl Into<String>, count: usize) {
-        self.set(name, Figure::Count(count as u64));
+        self.set(name, Metric::Count(count as u64));
     }
 
-    /// Sets `name.min .p50 .p95 .p99 .max .mean` of `sample`, in any order; nothing when
-    /// it is empty. Quantile q is the value at rank ⌈q·n⌉ (nearest rank).
+    /// Summarizes a sample of durations as `<name>.min`, `.p50`, `.p95`, `.p99`, `.max` and
+    /// `.mean`.
+    ///
+    /// `sample` need not be sorted. If it is empty, nothing is set. Quantile `q` is the value at
+    /// rank `⌈q·n⌉` (the nearest-rank method).
     pub fn quantiles(&mut self, name: &str, mut sample: Vec<Nanos>) {
         if sample.is_empty() {
             return;
         }
         let count = sample.len();
         let rank = |q: f64| ((q * count as f64).ceil() as usize).clamp(1, count) - 1;
-        // Each selection leaves what is larger behind it, where the next one looks.
-        let mut begin = 0;
+        // A selection moves all larger values to the right, so the next one can start there.
+        let mut start = 0;
         for (suffix, q) in Self::QUANTILES.into_iter().zip([0.0, 0.5, 0.95, 0.99, 1.0]) {
-            let at = rank(q);
-            if at >= begin {
-                sample[begin..].select_nth_unstable(at - begin);
-                begin = at;
+            let index = rank(q);
+            if index >= start {
+                sample[start..].select_nth_unstable(index - start);
+                start = index;
             }
-            self.set(format!("{name}.{suffix}"), Figure::Duration(sample[at]));
+            self.set(format!("{name}.{suffix}"), Metric::Duration(sample[index]));
         }
         let sum: u128 = sample.iter().map(|&nanos| u128::from(nanos)).sum();
         let mean = (sum / sample.len() as u128) as Nanos;
-        self.set(format!("{name}.mean"), Figure::Duration(mean));
+        self.set(format!("{name}.mean"), Metric::Duration(mean));
     }
 
-    /// The figure of this name.
+    /// Returns the metric called `name`.
     #[must_use]
-    pub fn get(&self, name: &str) -> Option<Figure> {
+    pub fn get(&self, name: &str) -> Option<Metric> {
         self.0.get(name).copied()
     }
 }
 
-/// How many anomalies of one kind are given in full.
-pub const EVIDENCE: usize = 8;
+/// The maximum number of anomalies of one kind that a verdict lists individually.
+pub const MAX_EXAMPLES: usize = 8;
 
-/// Findings of one kind: the first [`EVIDENCE`] of them, and how many there are.
+/// The first [`MAX_EXAMPLES`] findings of one kind, and the total count.
 #[derive(Clone, Debug)]
 pub(crate) struct Findings<T> {
-    pub first: Vec<T>,
+    pub examples: Vec<T>,
     pub count: usize,
 }
 
 impl<T> Default for Findings<T> {
     fn default() -> Self {
         Findings {
-            first: Vec::new(),
+            examples: Vec::new(),
             count: 0,
         }
     }
 }
 
 impl<T> Findings<T> {
-    pub fn push(&mut self, finding: T) {
-        if self.first.len() < EVIDENCE {
-            self.first.push(finding);
+    pub(crate) fn push(&mut self, finding: T) {
+        if self.examples.len() < MAX_EXAMPLES {
+            self.examples.push(finding);
         }
         self.count += 1;
     }
 
-    /// How many are not given in full.
-    pub fn more(&self) -> usize {
-        self.count - self.first.len()
+    /// Returns the number of findings that were counted but not kept.
+    pub(crate) fn omitted(&self) -> usize {
+        self.count - self.examples.len()
     }
 }
 
-/// An element that is missing from final reads, whether it is told in full or not.
+/// A value that is absent from final reads. Recorded even if its anomaly is omitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Missing {
-    /// The kind of its anomaly.
+pub struct MissingValue {
+    /// The kind of the corresponding anomaly.
     pub kind: &'static str,
-    /// What such an element is called: `message`.
-    pub noun: &'static str,
-    /// Which one.
-    pub element: Element,
-    /// The judged nodes whose final reads lack it though they must show it.
+    /// The missing value.
+    pub value: ValueId,
+    /// The checked nodes whose final reads should contain the value but do not.
     pub nodes: Vec<usize>,
 }
 
@@ -280,30 +288,30 @@ impl Serialize for Warning {
     }
 }
 
-/// What a checker says.
+/// The result of a checker.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Verdict {
-    /// Was every promise kept?
+    /// The overall outcome.
     pub validity: Validity,
-    /// The evidence, most telling first. Not empty unless valid.
+    /// The anomalies, most significant first. Non-empty unless the verdict is valid.
     pub anomalies: Vec<Anomaly>,
     /// Caveats that do not affect validity.
     pub warnings: Vec<Warning>,
-    /// What is missing in the end: the first thousand elements.
+    /// The first 1,000 values that are absent from final reads.
     #[serde(skip)]
-    pub missing: Vec<Missing>,
-    /// What was measured on the way.
-    pub figures: Figures,
-    /// What else the history says, a phrase for the headline.
+    pub missing: Vec<MissingValue>,
+    /// The measurements taken during the check.
+    pub metrics: Metrics,
+    /// An additional observation about the history, as a phrase for the report's headline.
     #[serde(skip)]
     pub remark: Option<String>,
-    /// The validity by what no time could mend.
+    /// The validity if provisional anomalies are ignored.
     #[serde(skip)]
-    lasting: Validity,
+    definite_validity: Validity,
 }
 
 impl Verdict {
-    /// Valid so far, nothing measured.
+    /// Creates a valid verdict without anomalies or metrics.
     #[must_use]
     pub fn valid() -> Verdict {
         Verdict {
@@ -311,17 +319,17 @@ impl Verdict {
             anomalies: Vec::new(),
             warnings: Vec::new(),
             missing: Vec::new(),
-            figures: Figures::default(),
+            metrics: Metrics::default(),
             remark: None,
-            lasting: Validity::Valid,
+            definite_validity: Validity::Valid,
         }
     }
 
-    /// Adds evidence that makes the verdict at most `validity`.
-    pub fn blame(&mut self, validity: Validity, anomaly: Anomaly) {
+    /// Adds an anomaly and lowers the verdict to at most `validity`.
+    pub fn add_anomaly(&mut self, validity: Validity, anomaly: Anomaly) {
         self.validity = self.validity.min(validity);
-        if !anomaly.mendable {
-            self.lasting = self.lasting.min(validity);
+        if !anomaly.provisional {
+            self.definite_validity = self.definite_validity.min(validity);
         }
         self.anomalies.push(anomaly);
     }
@@ -332,56 +340,60 @@ impl Verdict {
         self.warnings.push(Warning { kind, text });
     }
 
-    /// Says that there is more evidence of the kind blamed last than was given in full,
-    /// and which figure counts all of it.
-    pub fn blame_more(
+    /// Adds a placeholder for `omitted` unlisted anomalies of the kind that was added last.
+    ///
+    /// `metric` names the metric that counts all anomalies of that kind. Does nothing if `omitted`
+    /// is zero.
+    pub(crate) fn add_omitted(
         &mut self,
         validity: Validity,
         kind: &'static str,
-        more: usize,
-        figure: &str,
+        omitted: usize,
+        metric: &str,
     ) {
-        if more > 0 {
+        if omitted > 0 {
             let text =
-                format!("and {more} more of this kind; the figure {figure} counts all of them");
+                format!("and {omitted} more of this kind; the metric {metric} counts all of them");
             let mut anomaly = Anomaly::new(kind, text);
-            anomaly.omitted = Some(more as u64);
-            anomaly.mendable = self.anomalies.last().is_some_and(|last| last.mendable);
-            self.blame(validity, anomaly);
+            anomaly.omitted = Some(omitted as u64);
+            anomaly.provisional = self.anomalies.last().is_some_and(|last| last.provisional);
+            self.add_anomaly(validity, anomaly);
         }
     }
 
     /// Records `count` unlisted anomalies like the last one, for a kind that has no metric.
-    pub(crate) fn count_omitted(&mut self, count: usize) {
+    pub(crate) fn add_omitted_without_metric(&mut self, count: usize) {
         if let Some(last) = self.anomalies.last().filter(|_| count > 0) {
             self.anomalies.push(Anomaly {
                 omitted: Some(count as u64),
-                mendable: last.mendable,
+                provisional: last.provisional,
                 ..Anomaly::new(last.kind.clone(), format!("and {count} more of this kind"))
             });
         }
     }
 
-    /// The verdict if the run was cut short: without what more time could have mended,
-    /// which is returned beside it.
+    /// Removes the provisional anomalies and returns them with the remaining verdict.
+    ///
+    /// Use this for a run that ended early, before the nodes had their full time to recover.
     #[must_use]
-    pub fn cut_short(mut self) -> (Verdict, Vec<Anomaly>) {
-        let (mendable, lasting) = (self.anomalies.into_iter()).partition(|one| one.mendable);
-        self.anomalies = lasting;
+    pub fn split_provisional(mut self) -> (Verdict, Vec<Anomaly>) {
+        let (provisional, definite) =
+            (self.anomalies.into_iter()).partition(|anomaly| anomaly.provisional);
+        self.anomalies = definite;
         self.missing.clear();
-        self.validity = self.lasting;
-        (self, mendable)
+        self.validity = self.definite_validity;
+        (self, provisional)
     }
 
-    /// The verdict of two checkers together: the worse validity, all evidence, all figures.
+    /// Combines two verdicts, keeping the worse validity and all anomalies, warnings and metrics.
     #[must_use]
     pub fn merge(mut self, other: Verdict) -> Verdict {
         self.validity = self.validity.min(other.validity);
-        self.lasting = self.lasting.min(other.lasting);
+        self.definite_validity = self.definite_validity.min(other.definite_validity);
         self.anomalies.extend(other.anomalies);
         self.warnings.extend(other.warnings);
         self.missing.extend(other.missing);
-        self.figures.0.extend(other.figures.0);
+        self.metrics.0.extend(other.metrics.0);
         self.remark = self.remark.or(other.remark);
         self
     }
@@ -392,12 +404,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_the_nearest_ranks_of_the_sorted_sample() {
+    fn quantiles_use_nearest_rank() {
         for count in [1, 2, 3, 7, 100, 101, 1_000] {
-            // A permutation: 7919 is prime and no divisor of any count.
+            // 7919 is a prime that divides none of the counts, so this is a permutation.
             let sample: Vec<Nanos> = (0..count).map(|index| index * 7919 % count * 10).collect();
-            let mut figures = Figures::default();
-            figures.quantiles("x", sample.clone());
+            let mut metrics = Metrics::default();
+            metrics.quantiles("x", sample.clone());
             for (name, q) in [
                 ("min", 0.0),
                 ("p50", 0.5),
@@ -406,51 +418,51 @@ mod tests {
                 ("max", 1.0),
             ] {
                 let rank = ((q * count as f64).ceil() as u64).max(1);
-                let expected = Some(Figure::Duration((rank - 1) * 10));
+                let expected = Some(Metric::Duration((rank - 1) * 10));
                 assert_eq!(
-                    figures.get(&format!("x.{name}")),
+                    metrics.get(&format!("x.{name}")),
                     expected,
                     "{name} of {count}"
                 );
             }
             let mean = sample.iter().sum::<u64>() / count;
-            assert_eq!(figures.get("x.mean"), Some(Figure::Duration(mean)));
+            assert_eq!(metrics.get("x.mean"), Some(Metric::Duration(mean)));
         }
-        let mut figures = Figures::default();
-        figures.quantiles("x", Vec::new());
-        assert!(figures.0.is_empty());
+        let mut metrics = Metrics::default();
+        metrics.quantiles("x", Vec::new());
+        assert!(metrics.0.is_empty());
     }
 
     #[test]
-    fn the_worse_validity_wins_and_all_evidence_stays() {
-        let mut one = Verdict::valid();
-        one.blame(Validity::Unknown, Anomaly::new("no-final-read", ""));
-        let mut other = Verdict::valid();
-        other.blame(Validity::Invalid, Anomaly::new("lost", ""));
-        let both = one.clone().merge(other);
+    fn merge_keeps_worse_validity_and_all_anomalies() {
+        let mut unknown = Verdict::valid();
+        unknown.add_anomaly(Validity::Unknown, Anomaly::new("no-final-read", ""));
+        let mut invalid = Verdict::valid();
+        invalid.add_anomaly(Validity::Invalid, Anomaly::new("lost", ""));
+        let both = unknown.clone().merge(invalid);
         assert_eq!(
             (both.validity, both.anomalies.len()),
             (Validity::Invalid, 2)
         );
-        assert_eq!(one.merge(Verdict::valid()).validity, Validity::Unknown);
+        assert_eq!(unknown.merge(Verdict::valid()).validity, Validity::Unknown);
     }
 
     #[test]
-    fn a_run_that_was_cut_short_is_judged_by_what_no_time_could_mend() {
+    fn split_provisional_restores_definite_validity() {
         let mut lost = Verdict::valid();
-        lost.blame(Validity::Invalid, Anomaly::new("lost", "").mendable());
-        lost.blame_more(Validity::Invalid, "lost", 3, "broadcast.anomalies.lost");
+        lost.add_anomaly(Validity::Invalid, Anomaly::new("lost", "").provisional());
+        lost.add_omitted(Validity::Invalid, "lost", 3, "broadcast.anomalies.lost");
         let mut unreadable = Verdict::valid();
-        unreadable.blame(Validity::Unknown, Anomaly::new("unreadable", ""));
-        let mut phantom = Verdict::valid();
-        phantom.blame(Validity::Invalid, Anomaly::new("phantom", ""));
-        let judged = |verdict: &Verdict| {
-            let (verdict, mendable) = verdict.clone().cut_short();
-            (verdict.validity, verdict.anomalies.len(), mendable.len())
+        unreadable.add_anomaly(Validity::Unknown, Anomaly::new("unreadable", ""));
+        let mut unexpected = Verdict::valid();
+        unexpected.add_anomaly(Validity::Invalid, Anomaly::new("unexpected", ""));
+        let split = |verdict: &Verdict| {
+            let (verdict, provisional) = verdict.clone().split_provisional();
+            (verdict.validity, verdict.anomalies.len(), provisional.len())
         };
-        assert_eq!(judged(&lost), (Validity::Valid, 0, 2));
+        assert_eq!(split(&lost), (Validity::Valid, 0, 2));
         let lost = lost.merge(unreadable);
-        assert_eq!(judged(&lost), (Validity::Unknown, 1, 2));
-        assert_eq!(judged(&lost.merge(phantom)), (Validity::Invalid, 2, 2));
+        assert_eq!(split(&lost), (Validity::Unknown, 1, 2));
+        assert_eq!(split(&lost.merge(unexpected)), (Validity::Invalid, 2, 2));
     }
 }

@@ -1,8 +1,8 @@
-//! What one message costs a flood node: `cargo run --release --example flood_bench`.
+//! Measures the time that a flood node spends per message.
 //!
-//! Five nodes know each other. Of every 16 messages between them that a broadcast
-//! causes, a node gets the new one once and three copies of it; both are timed, and
-//! the mixture that makes.
+//! Run with `cargo run --release --example flood_bench`. In a fully connected cluster of five
+//! nodes, a broadcast causes 16 messages, and each node receives the value once as new and three
+//! times as a duplicate. The benchmark times both cases and reports their weighted mean.
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
 
 use std::hint::black_box;
@@ -37,8 +37,8 @@ fn node() -> Host {
     host
 }
 
-/// Nanoseconds per message, and how many were sent.
-fn pass(host: &mut Host, messages: &[Message]) -> (f64, usize) {
+/// Delivers `messages`. Returns the nanoseconds per message and the number of messages sent.
+fn measure(host: &mut Host, messages: &[Message]) -> (f64, usize) {
     let start = Instant::now();
     let mut sent = 0;
     for message in messages {
@@ -52,23 +52,33 @@ fn pass(host: &mut Host, messages: &[Message]) -> (f64, usize) {
 }
 
 fn main() {
-    let of = |src: &str| -> Vec<Message> {
+    let messages_from = |src: &str| -> Vec<Message> {
         let body = |value| format!(r#"{{"type":"broadcast","message":{value}}}"#);
         (0..VALUES).map(|value| message(src, body(value))).collect()
     };
-    let (first, copies) = (of("n1"), [of("n2"), of("n3"), of("n4")]);
+    let (first, duplicates) = (
+        messages_from("n1"),
+        [
+            messages_from("n2"),
+            messages_from("n3"),
+            messages_from("n4"),
+        ],
+    );
     let mut best = [f64::INFINITY; 2];
     for _ in 0..7 {
         let mut host = node();
-        let (new, sent) = pass(&mut host, &first);
-        assert_eq!(sent, 3 * VALUES, "each is told to the three others");
-        let copies: Vec<f64> = copies.iter().map(|copy| pass(&mut host, copy).0).collect();
-        let copy = copies.iter().sum::<f64>() / 3.0;
-        best = [best[0].min(new), best[1].min(copy)];
+        let (new, sent) = measure(&mut host, &first);
+        assert_eq!(sent, 3 * VALUES, "each value is forwarded to three peers");
+        let duplicates: Vec<f64> = duplicates
+            .iter()
+            .map(|batch| measure(&mut host, batch).0)
+            .collect();
+        let duplicate = duplicates.iter().sum::<f64>() / 3.0;
+        best = [best[0].min(new), best[1].min(duplicate)];
     }
-    let [new, copy] = best;
-    let mixed = (new + 3.0 * copy) / 4.0;
+    let [new, duplicate] = best;
+    let mixed = (new + 3.0 * duplicate) / 4.0;
     println!(
-        "best of 7: new {new:.0} ns (3 sends), copy {copy:.0} ns, mixed {mixed:.0} ns per message"
+        "best of 7: new {new:.0} ns (3 sends), duplicate {duplicate:.0} ns, mean {mixed:.0} ns per message"
     );
 }

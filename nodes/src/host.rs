@@ -1,14 +1,13 @@
-//! The driver's face of a node: deliver, fire, drain.
+//! The driver-side interface of a node.
 //!
-//! Both drivers, the stdio process and the simulation, run a node through a
-//! [`Host`], so that a node behaves alike in both. The host speaks the `init`
-//! handshake for it.
+//! Both drivers, the stdio runtime and the simulation, run nodes through a [`Host`], so a node
+//! behaves the same in both. The host performs the `init` handshake on the node's behalf.
 //!
 //! ```text
-//!   deliver(init) ─► Node::init ─► effects: init_ok, then what init queued
-//!   deliver(any)  ─► Node::receive          (before init: ignored)
+//!   deliver(init) ─► Node::init ─► effects: init_ok, then those that init queued
+//!   deliver(any)  ─► Node::receive          (ignored before init)
 //!   fire(timer)   ─► Node::timeout
-//!   drain()       ─► effects in order; the driver carries them out
+//!   drain()       ─► the queued effects, which the driver applies in order
 //! ```
 
 use std::borrow::Cow;
@@ -22,14 +21,17 @@ use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Seed, Time};
 use crate::node::{Context, Effect, Node, Timer};
 use crate::roster::Roster;
 
-/// One incarnation of a node with its surroundings.
+/// One incarnation of a [`Node`], together with its [`Context`].
+///
+/// A driver calls [`Host::deliver`] and [`Host::fire`], then applies the effects that
+/// [`Host::drain`] returns.
 pub struct Host {
     node: Box<dyn Node>,
     context: Context,
     started: bool,
 }
 
-/// The first message, read at one go: it has the names of all nodes in it.
+/// An `init` request. It is parsed in a single pass, because it lists every node.
 #[derive(Deserialize)]
 struct Init<'a> {
     #[serde(rename = "type", borrow, default)]
@@ -43,10 +45,10 @@ struct Init<'a> {
 }
 
 impl Init<'_> {
-    /// The node's name, and everybody's.
+    /// Returns the node's id and the members, or `None` if either is missing or malformed.
     fn names(&self) -> Option<(NodeId, Arc<Roster>)> {
         let id = serde_json::from_str(self.node_id?.get()).ok()?;
-        Some((id, Roster::read(self.node_ids?.get()).ok()?))
+        Some((id, Roster::parse(self.node_ids?.get()).ok()?))
     }
 }
 
@@ -55,23 +57,24 @@ struct InitOk {
     r#type: &'static str,
 }
 
-/// What an `init` calls the node it is for; none if the message is none.
-pub(crate) fn named(message: &Message) -> Option<NodeId> {
+/// Returns the node id that `message` assigns, or `None` if it is not a valid `init`.
+pub(crate) fn assigned_id(message: &Message) -> Option<NodeId> {
     let init = message.body.parse::<Init>().ok()?;
     let (id, _) = (init.kind == "init").then(|| init.names())??;
     Some(id)
 }
 
 impl Host {
-    /// A node that has not seen its `init` yet. `stored` is what earlier
-    /// incarnations stored, lines of JSON; the node's random stream comes from `seed`, which
-    /// every incarnation of a node needs anew: what is unique by chance
-    /// (ids, request numbers) would otherwise repeat after a restart.
+    /// Creates a host for a node that has not received `init` yet.
+    ///
+    /// `stored` holds the JSON lines that earlier incarnations stored. `seed` seeds the node's
+    /// random number generator. It must differ between incarnations, or values that rely on
+    /// randomness for uniqueness, such as generated IDs and `msg_id`s, would repeat.
     #[must_use]
     pub fn new(node: Box<dyn Node>, seed: Seed, stored: Vec<u8>) -> Host {
         let mut rng = seed.rng();
-        // Each incarnation counts its requests from a random number below 2^40, so
-        // that a reply to an earlier incarnation is not taken for one to this.
+        // Each incarnation starts its `msg_id`s at a random number below 2^40, so that it does not
+        // mistake a late reply to an earlier incarnation for one of its own.
         let last_msg_id = rng.next_u64() >> 24;
         let context = Context {
             id: NodeId::default(),
@@ -90,13 +93,13 @@ impl Host {
         }
     }
 
-    /// What earlier incarnations stored, for a driver that has to know the node's name to
-    /// find it: before the `init` is delivered.
+    /// Sets the stored records, for a driver that needs the node's id to locate them. Must be
+    /// called before `init` is delivered.
     pub(crate) fn restore(&mut self, stored: Vec<u8>) {
         self.context.stored = stored;
     }
 
-    /// A message arrived at time `now`.
+    /// Delivers a message at time `now`. Messages that arrive before `init` are ignored.
     pub fn deliver(&mut self, now: Time, message: &Message) {
         self.context.now = now;
         if self.started {
@@ -106,19 +109,19 @@ impl Host {
         }
     }
 
-    /// A timer is due at time `now`.
+    /// Fires a timer at time `now`.
     pub fn fire(&mut self, now: Time, timer: Timer) {
         self.context.now = now;
         self.node.timeout(timer, &mut self.context);
     }
 
-    /// The node's name, empty before its `init`.
+    /// Returns the node's id, which is empty before `init`.
     #[must_use]
     pub fn id(&self) -> &NodeId {
         &self.context.id
     }
 
-    /// What the node asked for since the last call, in order.
+    /// Removes and returns the effects queued since the last call, in order.
     pub fn drain(&mut self) -> std::vec::Drain<'_, Effect> {
         self.context.effects.drain(..)
     }
@@ -128,10 +131,10 @@ impl Host {
         let Some(init) = init.ok().filter(|init| init.kind == "init") else {
             return;
         };
-        // Until it knows better it has the name it is called by.
+        // Use the message's destination as the id until `node_id` has been validated.
         self.context.id = message.dest.clone();
         let Some((id, members)) = init.names() else {
-            let text = "init wants node_id and node_ids";
+            let text = "missing field `node_id` or `node_ids`";
             self.context
                 .error(message, ErrorCode::MalformedRequest, text);
             return;
@@ -155,10 +158,10 @@ mod tests {
     use super::*;
     use crate::testing::message;
 
-    /// Asks `n2` for something when told to.
-    struct Asker;
+    /// A node that sends a request to `n2` whenever it receives a message.
+    struct Requester;
 
-    impl Node for Asker {
+    impl Node for Requester {
         fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
 
         fn receive(&mut self, _message: &Message, cx: &mut Context) {
@@ -168,32 +171,32 @@ mod tests {
 
     const INIT: &str = r#"{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]}"#;
 
-    fn sent(host: &mut Host, body: &str) -> Vec<String> {
+    fn deliver(host: &mut Host, body: &str) -> Vec<String> {
         host.deliver(Time::ZERO, &message("c0", "n1", body));
         host.drain().map(|effect| format!("{effect:?}")).collect()
     }
 
     #[test]
-    fn a_node_hears_nothing_before_its_init() {
-        let mut host = Host::new(Box::new(Asker), Seed(1), Vec::new());
-        assert!(sent(&mut host, r#"{"type":"go"}"#).is_empty());
-        let refused = sent(&mut host, r#"{"type":"init","msg_id":1}"#);
-        assert!(refused[0].contains(r#""code":12"#), "{refused:?}");
-        assert!(sent(&mut host, INIT)[0].contains("init_ok"));
-        assert_eq!(sent(&mut host, r#"{"type":"go"}"#).len(), 1);
+    fn ignores_messages_before_init() {
+        let mut host = Host::new(Box::new(Requester), Seed(1), Vec::new());
+        assert!(deliver(&mut host, r#"{"type":"go"}"#).is_empty());
+        let rejected = deliver(&mut host, r#"{"type":"init","msg_id":1}"#);
+        assert!(rejected[0].contains(r#""code":12"#), "{rejected:?}");
+        assert!(deliver(&mut host, INIT)[0].contains("init_ok"));
+        assert_eq!(deliver(&mut host, r#"{"type":"go"}"#).len(), 1);
         assert_eq!(host.context.members(), ["n1".into(), "n2".into()]);
     }
 
     #[test]
-    fn requests_of_two_incarnations_have_different_numbers_that_every_runtime_can_hold() {
-        let number = |seed| {
-            let mut host = Host::new(Box::new(Asker), Seed(seed), Vec::new());
-            sent(&mut host, INIT);
+    fn msg_ids_are_distinct_and_fit_doubles() {
+        let first_msg_id = |seed| {
+            let mut host = Host::new(Box::new(Requester), Seed(seed), Vec::new());
+            deliver(&mut host, INIT);
             host.deliver(Time::ZERO, &message("c0", "n1", r#"{"type":"go"}"#));
             let Some(Effect::Send { body, .. }) = host.drain().next() else {
-                panic!("a request")
+                panic!("expected a request")
             };
-            let number: u64 = body
+            let msg_id: u64 = body
                 .header()
                 .unwrap()
                 .msg_id
@@ -201,9 +204,9 @@ mod tests {
                 .get()
                 .parse()
                 .unwrap();
-            number
+            msg_id
         };
-        assert!(number(1).abs_diff(number(2)) > 1_000_000);
-        assert!((0..100).all(|seed| number(seed) < 1 << 53));
+        assert!(first_msg_id(1).abs_diff(first_msg_id(2)) > 1_000_000);
+        assert!((0..100).all(|seed| first_msg_id(seed) < 1 << 53));
     }
 }

@@ -1,21 +1,20 @@
-//! What runs inside a node.
+//! The [`Node`] trait, its runtimes, and Swelkie's built-in nodes.
 //!
-//! A node is a pure state machine ([`Node`]): messages and timeouts go in,
-//! effects come out. It does no IO and reads no clock, so one implementation is
-//! a process that speaks JSON lines on stdio ([`stdio`]), and an in-process node
-//! of a simulated cluster, byte for byte reproducible.
+//! A node is a sans-IO state machine: it receives messages and timeouts, and queues effects. It
+//! performs no I/O and reads no clock. The same implementation can therefore run as a process that
+//! speaks JSON lines on stdio ([`stdio`]), or in-process in a deterministic simulation.
 //!
 //! ```text
-//!              handler's face                     driver's face
+//!              handler side                       driver side
 //!   strategy ── Node(init, receive, timeout) ── Host ── stdio process | simulation
 //!                 Context: send, reply,            deliver, fire, drain effects
 //!                 set_timer, store
 //! ```
 //!
-//! # A node of your own
+//! # Writing a node
 //!
-//! Implement [`Node`], and let [`stdio::run`] make a process of it. This one counts
-//! how often it was greeted, and keeps counting across kills:
+//! Implement [`Node`], and pass it to [`stdio::run`] to run it as a process. This node counts
+//! greetings, and its count survives restarts:
 //!
 //! ```
 //! use serde::Deserialize;
@@ -34,7 +33,7 @@
 //!
 //! impl Node for Greeter {
 //!     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
-//!         self.greeted = cx.stored().count() as u64; // what earlier lives stored
+//!         self.greeted = cx.stored().count() as u64; // stored by earlier incarnations
 //!     }
 //!
 //!     fn receive(&mut self, message: &Message, cx: &mut Context) {
@@ -43,23 +42,23 @@
 //!             "greet" => match message.body.parse::<Greet>() {
 //!                 Ok(greet) => {
 //!                     self.greeted += 1;
-//!                     cx.store(&greet.name); // first on disk, then acknowledged
+//!                     cx.store(&greet.name); // stored before the reply is sent
 //!                     cx.reply(message, &json!({"type": "greet_ok", "greeted": self.greeted}));
 //!                 }
-//!                 Err(_) => cx.error(message, ErrorCode::MalformedRequest, "whom?"),
+//!                 Err(_) => cx.error(message, ErrorCode::MalformedRequest, "missing name"),
 //!             },
 //!             _ if header.in_reply_to.is_some() => {} // never reply to a reply
-//!             _ => cx.error(message, ErrorCode::NotSupported, "I only greet"),
+//!             _ => cx.error(message, ErrorCode::NotSupported, "unknown type"),
 //!         }
 //!     }
 //! }
 //!
-//! // The process, which any harness of this protocol can run:
-//! fn main_of_the_process() -> std::io::Result<()> {
+//! // The `main` function of a process that Swelkie or Maelstrom can run:
+//! fn run_as_process() -> std::io::Result<()> {
 //!     swelkie_nodes::stdio::run(Box::new(Greeter::default()))
 //! }
 //!
-//! // A test needs no process: deliver messages, look at the effects.
+//! // A test needs no process. It delivers messages and inspects the effects.
 //! let mut host = Host::new(Box::new(Greeter::default()), Seed(1), b"\"Ada\"\n".to_vec());
 //! let mut deliver = |body: serde_json::Value| {
 //!     let (src, dest) = ("c1".into(), "n0".into());
@@ -73,9 +72,9 @@
 //! assert!(effects[1].contains(r#"{"greeted":2,"type":"greet_ok","in_reply_to":2}"#));
 //! ```
 //!
-//! Nodes between themselves say what they like: [`Context::send`] needs no answer,
-//! [`Context::request`] numbers a request for one, [`Context::set_timer`] is how to
-//! try again. [`builtin`] holds examples from a line to a replicated set.
+//! Nodes can use any protocol among themselves. [`Context::send`] sends a one-way message,
+//! [`Context::request`] adds a `msg_id` for matching the reply, and [`Context::set_timer`]
+//! schedules retries. [`builtin`] and [`strategies`] contain complete examples.
 
 pub mod builtin;
 mod host;

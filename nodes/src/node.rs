@@ -1,22 +1,4 @@
-//! The sans-IO node: what a node does, apart from where it runs.
-//!
-//! Contract: the driver calls [`Node::init`] once per incarnation, then
-//! [`Node::receive`] per message and [`Node::timeout`] per timer that is due.
-//! A handler only queues effects in its [`Context`]; the driver carries them out
-//! in the order they were queued, after the handler returned. A stored record is
-//! therefore durable before the acknowledgement queued after it is sent.
-//!
-//! ```text
-//!   driver            node
-//!     │  receive(m)    │
-//!     ├───────────────►│ cx.store(record)      queued
-//!     │                │ cx.reply(m, ok)       queued
-//!     │◄───────────────┤
-//!     │ append record, then write the reply
-//! ```
-//!
-//! Timers carry a token and are never cancelled: a node that no longer cares
-//! ignores the token when it fires.
+//! The sans-IO [`Node`] trait and the [`Context`] in which its handlers queue effects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,76 +8,96 @@ use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Rng, Seed, Time};
 
 use crate::roster::Roster;
 
-/// What the clocks of simulated nodes show. Strategies that work in rounds begin them at
-/// whole multiples of an interval, each node by its own clock.
+/// The clock offsets of simulated nodes.
+///
+/// Round-based strategies start their rounds at multiples of an interval on the local clock, so
+/// the offsets determine whether rounds are synchronous.
 #[derive(Clone, Copy, Debug)]
 pub enum Clocks {
-    /// The time of the run: all rounds begin together, as the cycles of many papers do.
-    InStep,
-    /// As if each had begun at some moment before the run, drawn from this seed: like those
-    /// of processes they have nothing to do with each other.
-    Apart(Seed),
+    /// All clocks show the run's time, so rounds are synchronous, as many papers assume.
+    Synchronized,
+    /// Each clock has an independent random offset from this seed, as separate processes would.
+    Skewed(Seed),
 }
 
 impl Clocks {
-    /// How far the clock of node number `node` is ahead of the run: up to 18 minutes, far
-    /// above any interval, so that no phase is likelier than another.
+    /// Returns how far the clock of the node with index `node` is ahead of the run's time.
+    ///
+    /// The offset is at most about 18 minutes. That is much longer than any round, so the phases of
+    /// rounds are uniformly distributed.
     #[must_use]
-    pub fn ahead(self, node: u32) -> Duration {
+    pub fn offset(self, node: u32) -> Duration {
         match self {
-            Clocks::InStep => Duration::ZERO,
-            Clocks::Apart(Seed(seed)) => {
-                let Seed(drawn) = Seed(seed ^ u64::from(node)).child("clock");
-                Duration::from_nanos(drawn >> 24)
+            Clocks::Synchronized => Duration::ZERO,
+            Clocks::Skewed(Seed(seed)) => {
+                let Seed(random) = Seed(seed ^ u64::from(node)).child("clock");
+                Duration::from_nanos(random >> 24)
             }
         }
     }
 }
 
-/// The token of one timer, unique within an incarnation of a node.
+/// A token that identifies a timer within one incarnation of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timer(pub u64);
 
-/// What a node does. See the module's contract.
+/// A node, written as a sans-IO state machine.
+///
+/// The driver calls [`Node::init`] once per incarnation, then [`Node::receive`] for each message
+/// and [`Node::timeout`] for each timer that expires. A handler only queues effects in its
+/// [`Context`]. The driver applies them in order after the handler returns, so a record is stored
+/// before an acknowledgment that was queued after it is sent.
+///
+/// ```text
+///   driver            node
+///     │  receive(m)    │
+///     ├───────────────►│ cx.store(record)      queued
+///     │                │ cx.reply(m, ok)       queued
+///     │◄───────────────┤
+///     │ append the record, then write the reply
+/// ```
+///
+/// Timers cannot be canceled. A node ignores the tokens of timers that it no longer needs.
 pub trait Node: Send {
-    /// The cluster is `members`, this node among them ([`Context::id`]). Restore
-    /// what an earlier incarnation stored ([`Context::stored`]) here. The
-    /// `init_ok` is sent before any effect queued here.
+    /// Initializes the node. `members` lists the cluster, including this node ([`Context::id`]).
+    ///
+    /// Restore state from [`Context::stored`] here. `init_ok` is sent before any effect that this
+    /// method queues.
     fn init(&mut self, members: &[NodeId], cx: &mut Context);
 
-    /// A message arrived, from a client, a service or a peer.
+    /// Handles a message from a client, a service or a peer.
     fn receive(&mut self, message: &Message, cx: &mut Context);
 
-    /// A timer set by [`Context::set_timer`] is due.
+    /// Handles the expiry of a timer set by [`Context::set_timer`]. Does nothing by default.
     fn timeout(&mut self, timer: Timer, cx: &mut Context) {
         let _ = (timer, cx);
     }
 }
 
-/// What a node asked for, in the order it asked.
+/// An action that a node has queued for its driver.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Send this body.
+    /// Send a message.
     Send {
-        /// To whom.
+        /// The recipient.
         dest: NodeId,
-        /// What.
+        /// The body, which contains no newline.
         body: Body,
     },
-    /// Call [`Node::timeout`] with this token at this time.
+    /// Call [`Node::timeout`] at a later time.
     SetTimer {
-        /// The token.
+        /// The token to pass.
         timer: Timer,
-        /// When it is due.
+        /// The time at which the timer expires, on the node's clock.
         at: Time,
     },
-    /// Append this line (newline included) to the node's store.
+    /// Append this line, which includes its newline, to the node's store.
     Store(Vec<u8>),
-    /// Force what was stored to the disk.
+    /// Sync the store to disk.
     Sync,
 }
 
-/// The handler's face of a node's surroundings: it can ask, not drain.
+/// The interface through which a handler reads its environment and queues effects.
 pub struct Context {
     pub(crate) id: NodeId,
     pub(crate) members: Arc<Roster>,
@@ -108,44 +110,49 @@ pub struct Context {
 }
 
 impl Context {
-    /// This node's own name.
+    /// Returns this node's id.
     #[must_use]
     pub fn id(&self) -> &NodeId {
         &self.id
     }
 
-    /// The nodes of the cluster, this one among them, as `init` named them. Every
-    /// other sender is a client or a service.
+    /// Returns the nodes of the cluster, including this one, in the order of `init`. Any other
+    /// sender is a client or a service.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         self.members.names()
     }
 
-    /// The time of this event by the node's own clock, which began with its process.
+    /// Returns the time of the current event on the node's clock, which starts with its process.
     #[must_use]
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// This node's own random stream.
+    /// Returns this node's random number generator.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.rng
     }
 
-    /// Sends a value that serialises to a JSON object with a `type`.
+    /// Sends a message. `body` must serialize to a JSON object with a `type`.
+    ///
+    /// # Panics
+    /// Panics if `body` cannot be serialized as JSON.
     pub fn send(&mut self, dest: &NodeId, body: &(impl Serialize + ?Sized)) {
         self.send_body(dest, Body::encode(body));
     }
 
-    /// Sends an encoded body; encode once to send to many.
+    /// Sends an encoded body. Use this to encode a body once for many recipients.
     pub fn send_body(&mut self, dest: &NodeId, body: Body) {
         let body = body.on_one_line();
         let dest = dest.clone();
         self.effects.push(Effect::Send { dest, body });
     }
 
-    /// Sends a request with a fresh `msg_id`, returned to match the reply by. No
-    /// earlier incarnation used it, so a late reply to one of theirs matches nothing.
+    /// Sends a request with a new `msg_id`, and returns that id for matching the reply.
+    ///
+    /// Each incarnation starts its ids at a random offset, so late replies to an earlier
+    /// incarnation do not match.
     pub fn request(&mut self, dest: &NodeId, body: &(impl Serialize + ?Sized)) -> u64 {
         self.last_msg_id += 1;
         let id = self.last_msg_id;
@@ -153,8 +160,8 @@ impl Context {
         id
     }
 
-    /// Replies to `request`: its sender gets the body with `in_reply_to` copied
-    /// from the request's `msg_id`, whatever JSON that is, absent if it is absent.
+    /// Replies to `request`. Its `msg_id`, which can be any JSON value, is copied to `in_reply_to`.
+    /// If it has no `msg_id`, the reply has no `in_reply_to`.
     pub fn reply(&mut self, request: &Message, body: &(impl Serialize + ?Sized)) {
         let msg_id = request.body.header().ok().and_then(|header| header.msg_id);
         let body = match msg_id {
@@ -164,7 +171,7 @@ impl Context {
         self.send_body(&request.src, body);
     }
 
-    /// Replies to `request` with an error body.
+    /// Replies to `request` with an `error` message.
     pub fn error(&mut self, request: &Message, code: ErrorCode, text: &str) {
         #[derive(Serialize)]
         struct Error<'a> {
@@ -183,7 +190,7 @@ impl Context {
         );
     }
 
-    /// Asks for a call of [`Node::timeout`] with the returned token `after` from now.
+    /// Schedules a call of [`Node::timeout`] after the given delay, and returns its token.
     pub fn set_timer(&mut self, after: Duration) -> Timer {
         self.last_timer += 1;
         let timer = Timer(self.last_timer);
@@ -192,21 +199,24 @@ impl Context {
         timer
     }
 
-    /// Appends a record to the node's store, where it survives a kill. Effects
-    /// queued after it happen after it is durable.
+    /// Appends a record to the node's store, where it survives a kill. The record is written before
+    /// any effect that is queued later.
+    ///
+    /// # Panics
+    /// Panics if `record` cannot be serialized as JSON.
     pub fn store(&mut self, record: &(impl Serialize + ?Sized)) {
-        self.store_line(serde_json::to_vec(record).expect("a stored record serialises"));
+        self.store_line(serde_json::to_vec(record).expect("a stored record serializes"));
     }
 
-    /// Has what was stored so far survive a power failure, too, before anything queued after this
-    /// happens. It takes as long as the disk does.
+    /// Syncs the store to disk, so that its records also survive a power failure. Effects that are
+    /// queued later wait for the sync to finish.
     pub fn sync(&mut self) {
         self.effects.push(Effect::Sync);
     }
 
-    /// Appends a record that is JSON already.
+    /// Appends a record that is already encoded as JSON.
     pub(crate) fn store_line(&mut self, mut json: Vec<u8>) {
-        // Inside JSON text a newline is white space (raw values keep theirs).
+        // A raw value may contain newlines as whitespace, but a record must be one line.
         json.iter_mut()
             .filter(|byte| **byte == b'\n')
             .for_each(|byte| *byte = b' ');
@@ -214,11 +224,13 @@ impl Context {
         self.effects.push(Effect::Store(json));
     }
 
-    /// What earlier incarnations stored, one JSON text per record, oldest first.
-    /// A last record cut short by a kill is left out.
+    /// Returns the records that earlier incarnations stored as JSON text, oldest first.
+    ///
+    /// A last record that a kill truncated is omitted. The records are only available during
+    /// [`Node::init`].
     pub fn stored(&self) -> impl Iterator<Item = &[u8]> {
-        let whole = self.stored.iter().rposition(|&byte| byte == b'\n');
-        let lines = &self.stored[..whole.unwrap_or(0)];
+        let last_newline = self.stored.iter().rposition(|&byte| byte == b'\n');
+        let lines = &self.stored[..last_newline.unwrap_or(0)];
         lines
             .split(|&byte| byte == b'\n')
             .filter(|line| !line.is_empty())

@@ -1,89 +1,99 @@
-//! What a built-in node says of itself: which parameters it takes, and what it promises.
+//! The parameters and guarantees of built-in nodes.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use swelkie_protocol::hierarchy::ShapeError;
 use swelkie_protocol::units::{Unit, parse_duration, parse_fraction};
 
-/// An error for parameters that are valid one by one, but that a node cannot run with.
+/// An error for parameters that are individually valid, but that a node cannot run with.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct ConfigError(String);
-
-impl ConfigError {
-    /// Creates an error from a message that names the parameters and says how to fix them.
-    #[must_use]
-    pub fn new(message: impl fmt::Display) -> ConfigError {
-        ConfigError(message.to_string())
-    }
+pub enum ConfigError {
+    /// A Bloom filter has more bits per value than the keys that it summarizes.
+    #[error(
+        "a filter with {0} bits per value is larger than the list of all keys: set `bits` to at \
+         most 64, or use `full-set`"
+    )]
+    FilterTooLarge(usize),
+    /// The team size or branching factor of a hierarchy is invalid.
+    #[error(transparent)]
+    Hierarchy(#[from] ShapeError),
+    /// The `lifetime` of values does not exceed the `transit` time of one hop.
+    #[error("values would expire on their first hop: set `lifetime` greater than `transit`")]
+    LifetimeTooShort,
+    /// `hunt` is set without `limit`.
+    #[error("`hunt` applies only to rejected calls: also set `limit`")]
+    HuntWithoutLimit,
 }
 
 /// A parameter of a built-in node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parameter {
-    /// Its name in specs.
+    /// The name used in specs.
     pub name: &'static str,
-    /// What it takes.
+    /// The type of the value.
     pub kind: Kind,
-    /// Its value if it is not set, as in a spec.
+    /// The default value, written as in a spec.
     pub default: &'static str,
-    /// What it means.
+    /// A one-line description.
     pub summary: &'static str,
 }
 
-/// What a parameter takes.
+/// The type of a parameter's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A span of time above zero: `200ms`, `1.5s`; a bare number means milliseconds.
+    /// A positive duration, such as `200ms` or `1.5s`. A bare number is in milliseconds.
     Duration,
-    /// A span of time above zero, or `never`.
+    /// A positive duration, or `never`.
     Period,
-    /// A whole number from 1.
+    /// A positive integer.
     Count,
-    /// A whole number from 0.
+    /// A non-negative integer.
     Number,
-    /// A share in 0…1, `0.3` or `30%`.
-    Share,
-    /// One of these words.
+    /// A fraction from 0 to 1, such as `0.3` or `30%`.
+    Fraction,
+    /// One of the given keywords.
     Choice(&'static [&'static str]),
 }
 
-/// What a node keeps its word under.
+/// The conditions under which a node guarantees delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Promises {
-    /// What it acknowledged reaches everybody as long as nothing goes wrong; otherwise with
-    /// a probability.
-    pub everybody: bool,
-    /// It does although messages are lost or cut for a while.
-    pub loss: bool,
-    /// What it acknowledged survives its kill.
-    pub kill: bool,
+pub struct Guarantees {
+    /// `true` if every acknowledged value reaches every node in a fault-free run, and `false` if
+    /// delivery is only probabilistic.
+    pub reaches_all: bool,
+    /// `true` if delivery is also guaranteed despite message loss and temporary partitions.
+    pub tolerates_loss: bool,
+    /// `true` if acknowledged values survive a kill of the node.
+    pub survives_kill: bool,
 }
 
-impl Promises {
-    /// Everything.
-    pub const ALL: Promises = Promises {
-        everybody: true,
-        loss: true,
-        kill: true,
+impl Guarantees {
+    /// Delivery is guaranteed despite loss, partitions and kills.
+    pub const ALL: Guarantees = Guarantees {
+        reaches_all: true,
+        tolerates_loss: true,
+        survives_kill: true,
     };
-    /// To reach everybody as long as nothing goes wrong.
-    pub const CALM: Promises = Promises {
-        everybody: true,
-        loss: false,
-        kill: false,
+    /// Delivery is guaranteed only in fault-free runs.
+    pub const FAULT_FREE: Guarantees = Guarantees {
+        reaches_all: true,
+        tolerates_loss: false,
+        survives_kill: false,
     };
-    /// Nothing for sure.
-    pub const CHANCE: Promises = Promises {
-        everybody: false,
-        loss: false,
-        kill: false,
+    /// Delivery is not guaranteed.
+    pub const NONE: Guarantees = Guarantees {
+        reaches_all: false,
+        tolerates_loss: false,
+        survives_kill: false,
     };
 }
 
-/// The values of a node's parameters, defaults included. Asking for one that the entry
-/// does not declare, or as another kind, is a programming error and panics.
+/// The values of a node's parameters, including defaults.
+///
+/// # Panics
+/// The getters panic if the node does not declare the parameter, or declares it with another kind.
 #[derive(Clone, Debug)]
 pub struct Settings(pub(crate) BTreeMap<&'static str, Setting>);
 
@@ -92,89 +102,91 @@ pub(crate) enum Setting {
     Duration(Duration),
     Period(Option<Duration>),
     Number(usize),
-    Share(f64),
+    Fraction(f64),
     Choice(&'static str),
 }
 
 impl Settings {
-    /// A [`Kind::Duration`].
+    /// Returns the value of a [`Kind::Duration`] parameter.
     #[must_use]
     pub fn duration(&self, name: &str) -> Duration {
         match self.0.get(name) {
-            Some(Setting::Duration(span)) => *span,
-            _ => unreachable!("{name} is declared as a duration"),
+            Some(Setting::Duration(value)) => *value,
+            _ => unreachable!("`{name}` is not declared as a duration"),
         }
     }
 
-    /// A [`Kind::Period`]; none is never.
+    /// Returns the value of a [`Kind::Period`] parameter, or `None` for `never`.
     #[must_use]
     pub fn period(&self, name: &str) -> Option<Duration> {
         match self.0.get(name) {
-            Some(Setting::Period(span)) => *span,
-            _ => unreachable!("{name} is declared as a period"),
+            Some(Setting::Period(value)) => *value,
+            _ => unreachable!("`{name}` is not declared as a period"),
         }
     }
 
-    /// A [`Kind::Count`] or a [`Kind::Number`].
+    /// Returns the value of a [`Kind::Count`] or [`Kind::Number`] parameter.
     #[must_use]
     pub fn number(&self, name: &str) -> usize {
         match self.0.get(name) {
             Some(Setting::Number(number)) => *number,
-            _ => unreachable!("{name} is declared as a number"),
+            _ => unreachable!("`{name}` is not declared as a number"),
         }
     }
 
-    /// A [`Kind::Share`].
+    /// Returns the value of a [`Kind::Fraction`] parameter.
     #[must_use]
-    pub fn share(&self, name: &str) -> f64 {
+    pub fn fraction(&self, name: &str) -> f64 {
         match self.0.get(name) {
-            Some(Setting::Share(share)) => *share,
-            _ => unreachable!("{name} is declared as a share"),
+            Some(Setting::Fraction(fraction)) => *fraction,
+            _ => unreachable!("`{name}` is not declared as a fraction"),
         }
     }
 
-    /// All values by name for programs: spans in milliseconds, `interval-ms`, of which never is
-    /// infinitely many; shares from 0 to 1.
-    pub fn plain(&self) -> impl Iterator<Item = (String, String)> {
-        let millis = |span: Duration| (span.as_nanos() as f64 / 1e6).to_string();
+    /// Returns all names and values without units, for machine-readable output.
+    ///
+    /// Durations are in milliseconds and get the suffix `-ms`, as in `interval-ms`. `never` becomes
+    /// `inf`, and fractions range from 0 to 1.
+    pub fn unitless(&self) -> impl Iterator<Item = (String, String)> {
+        let millis = |value: Duration| (value.as_nanos() as f64 / 1e6).to_string();
         self.0.iter().map(move |(name, setting)| match setting {
-            Setting::Duration(span) => (format!("{name}-ms"), millis(*span)),
-            Setting::Period(span) => {
-                let span = span.map_or("inf".to_owned(), millis);
-                (format!("{name}-ms"), span)
+            Setting::Duration(value) => (format!("{name}-ms"), millis(*value)),
+            Setting::Period(value) => {
+                let value = value.map_or("inf".to_owned(), millis);
+                (format!("{name}-ms"), value)
             }
             Setting::Number(number) => ((*name).to_owned(), number.to_string()),
-            Setting::Share(share) => ((*name).to_owned(), share.to_string()),
-            Setting::Choice(word) => ((*name).to_owned(), (*word).to_owned()),
+            Setting::Fraction(fraction) => ((*name).to_owned(), fraction.to_string()),
+            Setting::Choice(choice) => ((*name).to_owned(), (*choice).to_owned()),
         })
     }
 
-    /// The word of a [`Kind::Choice`].
+    /// Returns the value of a [`Kind::Choice`] parameter.
     #[must_use]
     pub fn choice(&self, name: &str) -> &'static str {
         match self.0.get(name) {
-            Some(Setting::Choice(word)) => word,
-            _ => unreachable!("{name} is declared as a choice"),
+            Some(Setting::Choice(choice)) => choice,
+            _ => unreachable!("`{name}` is not declared as a choice"),
         }
     }
 }
 
 impl Kind {
-    pub(crate) fn read(self, text: &str) -> Option<Setting> {
+    pub(crate) fn parse(self, text: &str) -> Option<Setting> {
         match self {
-            Kind::Duration => duration(text).map(Setting::Duration),
+            Kind::Duration => parse_positive_duration(text).map(Setting::Duration),
             Kind::Period if text == "never" => Some(Setting::Period(None)),
-            Kind::Period => duration(text).map(|span| Setting::Period(Some(span))),
+            Kind::Period => parse_positive_duration(text).map(|value| Setting::Period(Some(value))),
             Kind::Count => text
                 .parse()
                 .ok()
                 .filter(|&count| count > 0)
                 .map(Setting::Number),
             Kind::Number => text.parse().ok().map(Setting::Number),
-            Kind::Share => parse_fraction(text, true).ok().map(Setting::Share),
-            Kind::Choice(words) => {
-                let word = words.iter().find(|&&word| word == text);
-                word.map(|word| Setting::Choice(word))
+            Kind::Fraction => parse_fraction(text, true).ok().map(Setting::Fraction),
+            Kind::Choice(choices) => {
+                let choice = choices.iter().find(|&&choice| choice == text);
+                choice.map(|choice| Setting::Choice(choice))
             }
         }
     }
@@ -183,20 +195,20 @@ impl Kind {
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(match self {
-            Kind::Duration => "a span of time above zero, like `200ms` or `1.5s`",
-            Kind::Period => "a span of time above zero, like `200ms` or `1.5s`, or `never`",
-            Kind::Count => "a whole number from 1",
-            Kind::Number => "a whole number from 0",
-            Kind::Share => "a share from 0 to 1, like `0.3` or `30%`",
-            Kind::Choice(words) => return write!(f, "one of {}", words.join(", ")),
+            Kind::Duration => "a positive duration, such as `200ms` or `1.5s`",
+            Kind::Period => "a positive duration, such as `200ms` or `1.5s`, or `never`",
+            Kind::Count => "a positive integer",
+            Kind::Number => "a non-negative integer",
+            Kind::Fraction => "a fraction from 0 to 1, such as `0.3` or `30%`",
+            Kind::Choice(choices) => return write!(f, "one of {}", choices.join(", ")),
         })
     }
 }
 
-/// A span above zero; a bare number is in milliseconds.
-fn duration(text: &str) -> Option<Duration> {
-    let span = parse_duration(text, Some(Unit::Millis)).ok();
-    span.filter(|span| !span.is_zero())
+/// Parses a positive duration. A bare number is in milliseconds.
+fn parse_positive_duration(text: &str) -> Option<Duration> {
+    let value = parse_duration(text, Some(Unit::Millis)).ok();
+    value.filter(|value| !value.is_zero())
 }
 
 #[cfg(test)]
@@ -204,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_of_time_have_units_and_a_bare_number_means_milliseconds() {
+    fn parses_positive_durations() {
         for (text, nanos) in [
             ("200", 200_000_000),
             ("1.5s", 1_500_000_000),
@@ -212,7 +224,11 @@ mod tests {
             ("1m30s", 90_000_000_000),
             ("1ns", 1),
         ] {
-            assert_eq!(duration(text), Some(Duration::from_nanos(nanos)), "{text}");
+            assert_eq!(
+                parse_positive_duration(text),
+                Some(Duration::from_nanos(nanos)),
+                "{text}"
+            );
         }
         for text in [
             "",
@@ -225,7 +241,7 @@ mod tests {
             "1h30",
             "99999999999999s",
         ] {
-            assert_eq!(duration(text), None, "{text:?}");
+            assert_eq!(parse_positive_duration(text), None, "{text:?}");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! The built-in nodes by name.
+//! The registry of built-in nodes.
 //!
-//! A node is named by a spec, `NAME` or `NAME:PARAMETER=VALUE,…`:
+//! A *spec* selects and configures a node. Its syntax is `NAME` or `NAME:PARAMETER=VALUE,…`:
 //!
 //! ```
 //! use swelkie_nodes::registry;
@@ -11,112 +11,113 @@
 //! assert!(error.contains("did you mean `flood`?"), "{error}");
 //! ```
 
-mod catalog;
+mod basic;
 mod error;
 mod families;
-mod planted;
+mod hidden;
 
 use std::collections::BTreeMap;
 
 use crate::node::Node;
 use crate::strategy::Strategy;
 
-pub use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
+pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 pub use error::SpecError;
 
-/// One built-in node.
+/// The description of a built-in node.
 pub struct NodeEntry {
-    /// Its name in specs.
+    /// The name used in specs.
     pub name: &'static str,
-    /// What it does, in a few words.
+    /// A one-line description.
     pub summary: &'static str,
-    /// The workloads whose requests it answers.
+    /// The workloads that the node supports.
     pub workloads: &'static [&'static str],
-    /// What can be set.
+    /// The parameters that a spec can set.
     pub parameters: &'static [Parameter],
-    /// What it promises.
-    pub promises: Promises,
-    /// Not for users: deliberately broken, for tests of checkers, or a load for benchmarks.
-    pub planted: bool,
-    /// The family of its strategy, if it is one.
+    /// The faults under which the node is correct.
+    pub guarantees: Guarantees,
+    /// `true` for nodes that are not meant for users: buggy nodes and the benchmark load.
+    pub hidden: bool,
+    /// The family of the dissemination strategy, or `None` if the node is not a strategy.
     pub family: Option<&'static str>,
-    /// It uses real files or locks, so it runs as a process and not in simulation.
+    /// `true` if the node uses real files or locks, so that it cannot run in simulation.
     pub process_only: bool,
-    /// Whether one broadcast may cause messages without end.
-    pub storms: bool,
-    make: Make,
+    /// `true` if one broadcast can cause an unbounded number of messages.
+    pub causes_storm: bool,
+    construct: Constructor,
 }
 
-/// Makes a node, or says how its parameters contradict each other.
-type Make = fn(&Settings) -> Result<Box<dyn Node>, ConfigError>;
+/// A node constructor, which fails if the parameters conflict.
+type Constructor = fn(&Settings) -> Result<Box<dyn Node>, ConfigError>;
 
-/// All built-in nodes: those that spread nothing, the strategies, the planted ones.
+/// Returns all built-in nodes: first the basic nodes, then strategies, then hidden nodes.
 pub fn entries() -> impl Iterator<Item = &'static NodeEntry> {
     let strategies = families::STRATEGIES.iter();
-    catalog::ENTRIES
+    basic::ENTRIES
         .iter()
         .chain(strategies)
-        .chain(planted::ENTRIES)
+        .chain(hidden::ENTRIES)
 }
 
-/// What a strategy is good for, in a few words; none if there is no such strategy.
+/// Returns a short description of a strategy's use case, or `None` for an unknown strategy.
 #[must_use]
-pub fn good_for(strategy: &str) -> Option<&'static str> {
+pub fn use_case(strategy: &str) -> Option<&'static str> {
     let found = families::GOOD_FOR.iter().find(|entry| entry.0 == strategy);
     found.map(|entry| entry.1)
 }
 
-/// The node of this name.
+/// Returns the node with the given name, if there is one.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static NodeEntry> {
     entries().find(|entry| entry.name == name)
 }
 
-/// The entry that a spec names; its parameters are checked too.
+/// Validates a spec, including its parameters, and returns the node's entry.
 ///
 /// # Errors
-/// If the spec names no node or sets its parameters wrongly.
+/// Returns an error if the node is unknown, or its parameters are invalid or conflict.
 pub fn resolve(spec: &str) -> Result<&'static NodeEntry, SpecError> {
     let (entry, settings) = parse(spec)?;
-    (entry.make)(&settings).map_err(|why| SpecError::contradiction(spec, why))?;
+    (entry.construct)(&settings).map_err(|reason| SpecError::conflict(spec, reason))?;
     Ok(entry)
 }
 
-/// A new node as the spec asks for.
+/// Creates the node that a spec describes.
 ///
 /// # Errors
-/// If the spec names no node or sets its parameters wrongly.
+/// Returns an error if the node is unknown, or its parameters are invalid or conflict.
 pub fn build(spec: &str) -> Result<Box<dyn Node>, SpecError> {
     let (entry, settings) = parse(spec)?;
-    (entry.make)(&settings).map_err(|why| SpecError::contradiction(spec, why))
+    (entry.construct)(&settings).map_err(|reason| SpecError::conflict(spec, reason))
 }
 
-/// The name and the parameters of the node that a spec asks for.
+/// Parses a spec into the node's name and settings. Does not check for conflicting parameters.
 ///
 /// # Errors
-/// If the spec names no node or sets its parameters wrongly.
+/// Returns an error if the node is unknown or a parameter is invalid.
 pub fn settings(spec: &str) -> Result<(&'static str, Settings), SpecError> {
     parse(spec).map(|(entry, settings)| (entry.name, settings))
 }
 
-/// Something to do with a strategy whose type only the registry knows.
+/// A callback that is generic over the strategy type, for use with [`visit`].
 pub trait Visitor {
-    /// What comes of it.
+    /// The result of the callback.
     type Output;
 
-    /// Does it.
+    /// Runs the callback for the strategy `S` with its configuration.
     fn visit<S: Strategy + 'static>(self, config: S::Config) -> Self::Output;
 }
 
-/// Calls `visitor` with the type and the parameters of the strategy that a spec names.
+/// Calls `visitor` with the type and configuration of the strategy that a spec describes.
 ///
 /// # Errors
-/// If the spec names no strategy or sets its parameters wrongly.
+/// Returns an error if the node is unknown or not a strategy, or its parameters are invalid or
+/// conflict.
 pub fn visit<V: Visitor>(spec: &str, visitor: V) -> Result<V::Output, SpecError> {
     let (entry, settings) = parse(spec)?;
     match families::visit(entry.name, &settings, visitor) {
-        Some(visited) => visited.map_err(|why| SpecError::contradiction(spec, why)),
-        None => Err(SpecError::NoStrategy { name: entry.name }),
+        Some(visited) => visited.map_err(|reason| SpecError::conflict(spec, reason)),
+        None => Err(SpecError::NotAStrategy { name: entry.name }),
     }
 }
 
@@ -145,9 +146,9 @@ fn parse(spec: &str) -> Result<(&'static NodeEntry, Settings), SpecError> {
                 name: key.to_owned(),
             });
         };
-        let Some(setting) = value.and_then(|value| parameter.kind.read(value)) else {
+        let Some(setting) = value.and_then(|value| parameter.kind.parse(value)) else {
             let value = value.map(str::to_owned);
-            return Err(SpecError::BadValue {
+            return Err(SpecError::InvalidValue {
                 parameter: *parameter,
                 value,
             });
@@ -162,7 +163,7 @@ fn parse(spec: &str) -> Result<(&'static NodeEntry, Settings), SpecError> {
         let default = || {
             parameter
                 .kind
-                .read(parameter.default)
+                .parse(parameter.default)
                 .expect("a default is valid")
         };
         settings.entry(parameter.name).or_insert_with(default);
@@ -175,11 +176,11 @@ mod tests {
     use super::*;
 
     fn message(spec: &str) -> String {
-        build(spec).err().expect("not a valid spec").to_string()
+        build(spec).err().expect("the spec is invalid").to_string()
     }
 
     #[test]
-    fn every_node_can_be_built_and_has_a_name_of_its_own() {
+    fn every_node_builds_and_has_unique_name() {
         for entry in entries() {
             assert!(build(entry.name).is_ok(), "{}", entry.name);
             assert_eq!(
@@ -187,21 +188,21 @@ mod tests {
                 1
             );
             let hidden = entry.name.starts_with("broken-") || entry.name == "circulate";
-            assert_eq!(entry.planted, hidden);
+            assert_eq!(entry.hidden, hidden);
             let assignments: Vec<String> = entry
                 .parameters
                 .iter()
-                .map(|p| format!("{}={}", p.name, p.default))
+                .map(|parameter| format!("{}={}", parameter.name, parameter.default))
                 .collect();
             assert!(build(&format!("{}:{}", entry.name, assignments.join(","))).is_ok());
         }
     }
 
     #[test]
-    fn a_mistake_is_answered_with_what_was_meant_and_what_there_is() {
+    fn errors_suggest_valid_alternatives() {
         let unknown = message("flood-rety:retry=1s");
-        let meant = "there is no built-in node `flood-rety`: did you mean `flood-retry`? (known: ";
-        assert!(unknown.starts_with(meant), "{unknown}");
+        let expected = "unknown built-in node `flood-rety`: did you mean `flood-retry`? (known: ";
+        assert!(unknown.starts_with(expected), "{unknown}");
         assert!(unknown.contains(", sample") && !unknown.contains("broken-"));
         assert_eq!(
             message("flood-retry:rety=1s"),
@@ -213,20 +214,21 @@ mod tests {
         );
         assert_eq!(
             message("flood-retry:batch=0"),
-            "`batch=0`: `batch` takes a whole number from 1 (default 1000)"
+            "invalid value `0` for `batch`: expected a positive integer (default 1000)"
         );
         assert_eq!(
             message("g-set:gossip=5\u{7}furlongs"),
-            "`gossip=5\\u{7}furlongs`: `gossip` takes a span of time above zero, like `200ms` or \
-             `1.5s` (default 100ms)"
+            "invalid value `5\\u{7}furlongs` for `gossip`: expected a positive duration, such as \
+             `200ms` or `1.5s` (default 100ms)"
         );
         assert_eq!(
             message("sample:share=1.5"),
-            "`share=1.5`: `share` takes a share from 0 to 1, like `0.3` or `30%` (default 0)"
+            "invalid value `1.5` for `share`: expected a fraction from 0 to 1, such as `0.3` or \
+             `30%` (default 0)"
         );
         assert_eq!(
             message("sample:among=all"),
-            "`among=all`: `among` takes one of others, neighbours (default others)"
+            "invalid value `all` for `among`: expected one of others, neighbours (default others)"
         );
         assert_eq!(
             message("flood-retry:retry=1s,retry=2s"),
@@ -234,7 +236,7 @@ mod tests {
         );
         assert_eq!(
             message("flood-retry:batch"),
-            "`batch` takes a whole number from 1: write `batch=1000`"
+            "missing value for `batch`: expected a positive integer; write `batch=1000`"
         );
         assert!(!message("xyzzy").contains("did you mean"));
     }
@@ -245,7 +247,7 @@ mod tests {
         impl Visitor for Name {
             type Output = &'static str;
             fn visit<S: Strategy + 'static>(self, _config: S::Config) -> &'static str {
-                S::ABOUT.name
+                S::INFO.name
             }
         }
         for entry in entries() {
@@ -253,7 +255,8 @@ mod tests {
                 Ok(name) => assert_eq!(name, entry.name),
                 Err(error) => {
                     assert!(entry.family.is_none());
-                    let start = format!("`{}` is no dissemination strategy (known: ", entry.name);
+                    let start =
+                        format!("`{}` is not a dissemination strategy (known: ", entry.name);
                     assert!(error.to_string().starts_with(&start), "{error}");
                 }
             }

@@ -1,7 +1,7 @@
-//! Reading requests and answering them, as every built-in node does.
+//! Helpers for parsing client requests and replying to them.
 //!
-//! A body is parsed once, into one struct with optional borrowed fields. Its
-//! `msg_id` says that somebody waits for an answer; without one there is none.
+//! A body is parsed once, into a struct of optional borrowed fields. A request without a `msg_id`
+//! gets no reply.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -15,16 +15,16 @@ use swelkie_protocol::{Body, ErrorCode, Message, NodeId};
 
 use crate::node::Context;
 
-/// Who is whose neighbour, as `topology` tells it; null is nobody.
-pub type Topology = BTreeMap<NodeId, Option<Vec<NodeId>>>;
+/// The `topology` field: the neighbors of each node, where null means none.
+pub(crate) type Topology = BTreeMap<NodeId, Option<Vec<NodeId>>>;
 
-/// A client's request to a node that spreads a set, in the words of either workload.
+/// A client request of the broadcast or g-set workload.
 #[derive(Deserialize)]
-pub struct Request<'a> {
-    /// `type`, empty when missing.
+pub(crate) struct Request<'a> {
+    /// The `type` field, or the empty string if it is missing.
     #[serde(rename = "type", borrow, default)]
     pub kind: Cow<'a, str>,
-    /// There if somebody waits for an answer.
+    /// The request's id, which is present if the sender expects a reply.
     #[serde(borrow)]
     pub msg_id: Option<&'a RawValue>,
     /// The value of a `broadcast`.
@@ -33,16 +33,18 @@ pub struct Request<'a> {
     /// The value of an `add`.
     #[serde(borrow, default, deserialize_with = "present")]
     pub element: Option<&'a RawValue>,
-    /// Who is whose neighbour.
-    #[serde(default, deserialize_with = "shared")]
+    /// The map of a `topology` request.
+    #[serde(default, deserialize_with = "deserialize_topology")]
     pub topology: Option<Arc<Topology>>,
 }
 
-fn shared<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Arc<Topology>>, D::Error> {
+fn deserialize_topology<'de, D: Deserializer<'de>>(
+    json: D,
+) -> Result<Option<Arc<Topology>>, D::Error> {
     Ok(Option::deserialize(json)?.map(Arc::new))
 }
 
-/// A topology that was read, and where its `msg_id` stands.
+/// A parsed `topology` request, with the byte range of its `msg_id`.
 struct CachedTopology {
     body: Body,
     msg_id: Range<usize>,
@@ -50,19 +52,22 @@ struct CachedTopology {
 }
 
 impl<'a> Request<'a> {
-    /// Reads a body. Thousands of nodes in one process are sent the very same text about all
-    /// of them, which is then read once.
-    pub fn read(body: &'a Body) -> serde_json::Result<Request<'a>> {
+    /// Parses a body.
+    ///
+    /// The last `topology` request is cached by address, because a simulation sends the same large
+    /// buffer to thousands of nodes.
+    pub(crate) fn parse(body: &'a Body) -> serde_json::Result<Request<'a>> {
         thread_local! {
             static LAST: RefCell<Option<CachedTopology>> = const { RefCell::new(None) };
         }
         let text: &'a [u8] = body.as_bytes();
-        let same = |told: &&CachedTopology| std::ptr::eq::<[u8]>(&**told.body.as_bytes(), text);
-        let known = LAST.with_borrow(|last| {
-            let told = last.as_ref().filter(same)?;
-            Some((told.msg_id.clone(), Arc::clone(&told.topology)))
+        let is_same_buffer =
+            |cached: &&CachedTopology| std::ptr::eq::<[u8]>(&**cached.body.as_bytes(), text);
+        let hit = LAST.with_borrow(|last| {
+            let cached = last.as_ref().filter(is_same_buffer)?;
+            Some((cached.msg_id.clone(), Arc::clone(&cached.topology)))
         });
-        if let Some((msg_id, topology)) = known {
+        if let Some((msg_id, topology)) = hit {
             return Ok(Request {
                 kind: "topology".into(),
                 msg_id: Some(serde_json::from_str(
@@ -78,27 +83,29 @@ impl<'a> Request<'a> {
             && request.kind == "topology"
         {
             let start = id.get().as_ptr() as usize - text.as_ptr() as usize;
-            let told = CachedTopology {
+            let cached = CachedTopology {
                 body: body.clone(),
                 msg_id: start..start + id.get().len(),
                 topology: Arc::clone(topology),
             };
-            LAST.set(Some(told));
+            LAST.set(Some(cached));
         }
         Ok(request)
     }
 }
 
-/// What a request that does not parse fails at, where requests have a [`Topology`].
-pub const TOPOLOGY: &str = "expected `topology` to map nodes to lists of nodes";
+/// The error text for a [`Request`] that does not parse, which is usually due to its topology.
+pub(crate) const INVALID_TOPOLOGY: &str = "expected `topology` to map nodes to lists of nodes";
 
-/// Reads a field whose value may be null, which is then there.
-pub fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, D::Error> {
+/// Deserializes a field so that an explicit null is `Some`, unlike a missing field.
+pub(crate) fn present<'de, D: Deserializer<'de>>(
+    json: D,
+) -> Result<Option<&'de RawValue>, D::Error> {
     <&RawValue>::deserialize(json).map(Some)
 }
 
 /// Sends a reply of type `kind` with one more field, unless the request has no `msg_id`.
-pub fn reply(
+pub(crate) fn reply(
     cx: &mut Context,
     request: &Message,
     msg_id: Option<&RawValue>,
@@ -109,7 +116,7 @@ pub fn reply(
 }
 
 /// Sends a reply of type `kind` without fields, unless the request has no `msg_id`.
-pub fn ok(cx: &mut Context, request: &Message, msg_id: Option<&RawValue>, kind: &str) {
+pub(crate) fn ok(cx: &mut Context, request: &Message, msg_id: Option<&RawValue>, kind: &str) {
     send_reply(cx, request, msg_id, kind, ());
 }
 
@@ -139,8 +146,8 @@ fn send_reply(
     }
 }
 
-/// Answers a read with the list `field`, given as its values separated by commas.
-pub fn list(
+/// Sends a `read_ok` whose `field` is an array of `values`, which are comma-separated JSON.
+pub(crate) fn reply_list(
     cx: &mut Context,
     request: &Message,
     msg_id: Option<&RawValue>,
@@ -153,29 +160,29 @@ pub fn list(
     cx.send_body(&request.src, Body::from_json(json.into()));
 }
 
-/// Answers `topology` and returns this node's neighbours in it, if it has the field.
-pub fn neighbours(
+/// Replies to `topology`, and returns this node's neighbors, or `None` if the field is missing.
+pub(crate) fn reply_topology(
     cx: &mut Context,
     request: &Message,
     msg_id: Option<&RawValue>,
     topology: Option<Arc<Topology>>,
 ) -> Option<Vec<NodeId>> {
     let Some(topology) = topology else {
-        malformed(cx, request, "topology wants a field `topology`");
+        malformed(cx, request, "missing field `topology`");
         return None;
     };
     ok(cx, request, msg_id, "topology_ok");
     Some(topology.get(cx.id()).cloned().flatten().unwrap_or_default())
 }
 
-/// Answers a request that has not the shape its type wants, if a client sent it.
-pub fn malformed(cx: &mut Context, request: &Message, expected: &str) {
-    refuse(cx, request, ErrorCode::MalformedRequest, expected);
+/// Replies to a client's request with a `malformed-request` error.
+pub(crate) fn malformed(cx: &mut Context, request: &Message, expected: &str) {
+    reject(cx, request, ErrorCode::MalformedRequest, expected);
 }
 
-/// Answers a request of a type this node does not serve, if a client sent it.
-pub fn unknown(cx: &mut Context, request: &Message) {
-    refuse(
+/// Replies to a client's request with a `not-supported` error.
+pub(crate) fn unknown(cx: &mut Context, request: &Message) {
+    reject(
         cx,
         request,
         ErrorCode::NotSupported,
@@ -183,13 +190,13 @@ pub fn unknown(cx: &mut Context, request: &Message) {
     );
 }
 
-/// Peers and replies get no error: peers would have to answer it in turn.
-fn refuse(cx: &mut Context, request: &Message, code: ErrorCode, text: &str) {
-    let waits = request
+/// Sends an error, but never to a peer or in response to a reply, which could start a loop.
+fn reject(cx: &mut Context, request: &Message, code: ErrorCode, text: &str) {
+    let expects_reply = request
         .body
         .header()
         .is_ok_and(|header| header.msg_id.is_some() && header.in_reply_to.is_none());
-    if waits && !cx.members().contains(&request.src) {
+    if expects_reply && !cx.members().contains(&request.src) {
         cx.error(request, code, text);
     }
 }

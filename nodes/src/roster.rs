@@ -1,7 +1,7 @@
-//! The members of a cluster in the order in which `init` lists them, found by name.
+//! The members of a cluster.
 //!
-//! Nodes in one process that are told the same list share one copy of it: otherwise each of
-//! ten thousand nodes would hold ten thousand names.
+//! Nodes on one thread that receive the same list share one copy of it. Otherwise, each of ten
+//! thousand simulated nodes would hold ten thousand ids.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -9,26 +9,26 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use swelkie_protocol::NodeId;
 
-/// See the module.
+/// The ids of a cluster's members in the order of `init`, with a reverse index.
 #[derive(Debug, Default)]
-pub struct Roster {
+pub(crate) struct Roster {
     names: Vec<NodeId>,
-    places: FxHashMap<NodeId, u32>,
+    indices: FxHashMap<NodeId, u32>,
 }
 
 impl From<Vec<NodeId>> for Roster {
     fn from(names: Vec<NodeId>) -> Roster {
-        let places = names.iter().cloned().zip(0..).collect();
-        Roster { names, places }
+        let indices = names.iter().cloned().zip(0..).collect();
+        Roster { names, indices }
     }
 }
 
 impl Roster {
-    /// Reads a JSON list of names.
+    /// Parses a JSON array of ids, or returns the previous roster if the text is the same.
     ///
     /// # Errors
-    /// If it is none.
-    pub fn read(json: &str) -> serde_json::Result<Arc<Roster>> {
+    /// Returns an error if `json` is not an array of strings.
+    pub(crate) fn parse(json: &str) -> serde_json::Result<Arc<Roster>> {
         thread_local! {
             static LAST: RefCell<(String, Arc<Roster>)> = RefCell::default();
         }
@@ -41,16 +41,16 @@ impl Roster {
         })
     }
 
-    /// All of them.
+    /// Returns the ids of all members.
     #[must_use]
-    pub fn names(&self) -> &[NodeId] {
+    pub(crate) fn names(&self) -> &[NodeId] {
         &self.names
     }
 
-    /// Where a member stands in the list.
+    /// Returns the index of a member, or `None` if `id` is not a member.
     #[must_use]
-    pub fn place(&self, id: &NodeId) -> Option<u32> {
-        self.places.get(id).copied()
+    pub(crate) fn index_of(&self, id: &NodeId) -> Option<u32> {
+        self.indices.get(id).copied()
     }
 }
 
@@ -59,22 +59,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_found_by_name_whatever_they_are_called() {
-        let roster = Roster::read(r#"["n1","n0","α","n3"]"#).expect("a list");
-        for (at, name) in (0..).zip(["n1", "n0", "α", "n3"]) {
-            assert_eq!(roster.place(&name.into()), Some(at));
+    fn finds_members_by_id() {
+        let roster = Roster::parse(r#"["n1","n0","α","n3"]"#).expect("a list");
+        for (index, name) in (0..).zip(["n1", "n0", "α", "n3"]) {
+            assert_eq!(roster.index_of(&name.into()), Some(index));
         }
         for name in ["n2", "", "c1", "n", "n4"] {
-            assert_eq!(roster.place(&name.into()), None);
+            assert_eq!(roster.index_of(&name.into()), None);
         }
     }
 
     #[test]
-    fn who_is_told_the_same_list_shares_it() {
-        let read = |json| Roster::read(json).expect("a list");
-        let (first, second) = (read(r#"["n0","n1"]"#), read(r#"["n0","n1"]"#));
+    fn identical_lists_share_a_roster() {
+        let parse = |json| Roster::parse(json).expect("a list");
+        let (first, second) = (parse(r#"["n0","n1"]"#), parse(r#"["n0","n1"]"#));
         assert!(Arc::ptr_eq(&first, &second));
-        assert_eq!(read(r#"["n1"]"#).names(), ["n1".into()]);
-        assert!(Roster::read("7").is_err());
+        assert_eq!(parse(r#"["n1"]"#).names(), ["n1".into()]);
+        assert!(Roster::parse("7").is_err());
     }
 }

@@ -1,31 +1,28 @@
-//! Turns a [`Node`] into a process that speaks JSON lines on stdio.
+//! Runs a [`Node`] as a process that speaks JSON lines on stdio.
 //!
-//! One thread, no wake-up without a reason: it sleeps until there is input or the
-//! earliest timer is due.
+//! The runtime is single-threaded, and sleeps until input arrives or the earliest timer expires.
 //!
 //! ```text
 //!         ┌─► wait for input or the earliest timer
-//!         │   read what there is (up to the buffer) ─► all whole lines to the node
-//!         │   fire the timers that are due
-//!         └── append what was stored, then write what was sent: whole lines
+//!         │   read the available input ─► deliver each complete line to the node
+//!         │   fire the expired timers
+//!         └── append the stored records, then write the sent messages
 //! ```
 //!
-//! Contract: what a handler stored is in `$SWELKIE_DATA/<node id>/store.jsonl`
-//! before anything it sent afterwards is written. "In" means handed to the kernel:
-//! it survives a kill of the process, not a crash of the machine. The file is opened at
-//! `init`, when the node learns its id. Without `SWELKIE_DATA` nothing is read or written:
-//! other harnesses start every node, and every later run, in one and the same directory.
+//! Output is always flushed before the process waits. At the end of stdin, the process flushes
+//! and exits. The node's clock starts with the process.
 //!
-//! Nothing sent is held back while the process waits. The end of stdin ends the process,
-//! after what is queued was written.
+//! # Environment
 //!
-//! The clock starts with the process. The random stream comes from the environment
-//! variable `SWELKIE_SEED` (a whole number; it must differ between incarnations),
-//! else from the operating system.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "this is a driver: the process lives in real time"
-)]
+//! - `SWELKIE_DATA`: the data directory. Records are appended to `<node id>/store.jsonl` in it
+//!   before any later message is written. They survive a kill of the process, but a crash of the
+//!   machine only after [`Context::sync`](crate::Context::sync). The store is opened at `init`,
+//!   when the node learns its id. If the variable is unset, nothing is persisted, because other
+//!   harnesses start every node of every run in the same directory.
+//! - `SWELKIE_SEED`: an unsigned integer that seeds the node's random number generator. It must
+//!   differ between incarnations. By default, the seed comes from the operating system.
+//! - `SWELKIE_TRACE`: see [`trace`].
+#![expect(clippy::disallowed_methods, reason = "this driver runs in real time")]
 
 mod envelope;
 mod lines;
@@ -55,24 +52,24 @@ use lines::Lines;
 use store::NodeStore;
 use trace::SpanRecorder;
 
-/// The store, in a directory named after the node.
-const STORE: &str = "store.jsonl";
-/// The variable that names the directory of these directories.
-const DATA: &str = "SWELKIE_DATA";
-/// Output is written at the latest when there is more of it than this.
-const MUCH: usize = 1 << 20;
+/// The name of the store file, in a directory named after the node.
+const STORE_FILE: &str = "store.jsonl";
+/// The environment variable that names the data directory.
+const DATA_VARIABLE: &str = "SWELKIE_DATA";
+/// The number of buffered output bytes above which output is flushed early.
+const FLUSH_THRESHOLD: usize = 1 << 20;
 
-/// Runs a node on stdin and stdout until stdin ends.
+/// Runs a node on stdin and stdout until stdin ends or stdout is closed.
 ///
 /// # Errors
-/// If `SWELKIE_SEED` is no number, or stdin, stdout or the store cannot be read or
-/// written. A reader that has gone away (a broken pipe) is the end, not an error.
+/// Returns an error if an environment variable is invalid, or if I/O on stdin, stdout or the store
+/// fails. A broken pipe is a normal exit and not an error.
 pub fn run(node: Box<dyn Node>) -> io::Result<()> {
     let seed = seed()?;
     let input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     let tracer = SpanRecorder::from_environment()?;
-    let data = std::env::var_os(DATA).filter(|name| !name.is_empty());
+    let data = std::env::var_os(DATA_VARIABLE).filter(|name| !name.is_empty());
     let host = Host::new(node, seed, Vec::new());
     let process = StdioNode::new(host, data.map(PathBuf::from));
     match serve(process, tracer, input, output) {
@@ -83,17 +80,17 @@ pub fn run(node: Box<dyn Node>) -> io::Result<()> {
 
 fn seed() -> io::Result<Seed> {
     let Some(text) = std::env::var_os("SWELKIE_SEED") else {
-        // The hasher's keys are the operating system's randomness, without a crate.
+        // `RandomState` is seeded by the operating system, which avoids a dependency.
         return Ok(Seed(RandomState::new().hash_one(std::process::id())));
     };
     let number = text.to_str().and_then(|text| text.parse().ok());
     number.map(Seed).ok_or_else(|| {
-        let text = format!("SWELKIE_SEED is {text:?}; expected a whole number from 0 to 2^64-1");
+        let text = format!("invalid SWELKIE_SEED {text:?}: expected an integer from 0 to 2^64-1");
         io::Error::new(ErrorKind::InvalidInput, text)
     })
 }
 
-/// Runs a node on any input that can be waited for and any output.
+/// Runs a node's event loop on any pollable input and any output.
 fn serve(
     mut process: StdioNode,
     tracer: Option<SpanRecorder>,
@@ -104,21 +101,21 @@ fn serve(
     let clock = || Time::ZERO + start.elapsed();
     let mut lines = Lines::new();
     loop {
-        let due = process.next_timer().map(|at| at.since(clock()));
+        let due = process.next_timer().map(|time| time.since(clock()));
         if wait(input.as_fd(), due, tracer.as_ref())? {
             let span = info_span!("read").entered();
-            let more = lines.fill(&mut input)?;
+            let is_open = lines.fill(&mut input)?;
             drop(span);
             let now = clock();
             while let Some(line) = lines.next() {
-                process.line(now, line)?;
-                if process.output.len() > MUCH {
+                process.handle_line(now, line)?;
+                if process.output.len() > FLUSH_THRESHOLD {
                     process.flush(&mut output)?;
                 }
             }
-            if !more {
+            if !is_open {
                 if let Some(rest) = lines.rest() {
-                    process.line(now, rest)?;
+                    process.handle_line(now, rest)?;
                 }
                 return process.flush(&mut output);
             }
@@ -146,36 +143,36 @@ fn wait(
     readable(input, Some(timeout.unwrap_or(Duration::MAX)))
 }
 
-/// Waits for input, for so long at most; whether there is some (or its end).
-fn readable(input: BorrowedFd, patience: Option<Duration>) -> io::Result<bool> {
-    let Some(patience) = patience else {
-        return Ok(true); // reading waits as well
+/// Waits up to `timeout`, and returns `true` if input or the end of input is available.
+fn readable(input: BorrowedFd, timeout: Option<Duration>) -> io::Result<bool> {
+    let Some(timeout) = timeout else {
+        return Ok(true); // the read itself will block
     };
-    let timeout = Timespec::try_from(patience).unwrap_or(Timespec {
+    let timespec = Timespec::try_from(timeout).unwrap_or(Timespec {
         tv_sec: i64::MAX,
         tv_nsec: 0,
     });
     let mut input = [PollFd::new(&input, PollFlags::IN)];
-    match poll(&mut input, Some(&timeout)) {
+    match poll(&mut input, Some(&timespec)) {
         Ok(ready) => Ok(ready > 0),
         Err(rustix::io::Errno::INTR) => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
 
-/// The node with its timers and what it queued.
+/// A node with its timers and its buffered output.
 struct StdioNode {
     host: Host,
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
-    /// Where the store will be opened.
+    /// The data directory, until the store has been opened.
     data: Option<PathBuf>,
     store: Option<NodeStore>,
     output: Vec<u8>,
-    lines: u64,
+    line_number: u64,
 }
 
 impl StdioNode {
-    /// A node that keeps what it stores in a directory of its own in `data`, or nowhere.
+    /// Creates a node that persists its records under `data`, or discards them if that is `None`.
     fn new(host: Host, data: Option<PathBuf>) -> StdioNode {
         StdioNode {
             host,
@@ -183,40 +180,40 @@ impl StdioNode {
             data,
             store: None,
             output: Vec::new(),
-            lines: 0,
+            line_number: 0,
         }
     }
 
     fn next_timer(&self) -> Option<Time> {
-        self.timers.peek().map(|Reverse((at, _))| *at)
+        self.timers.peek().map(|Reverse((time, _))| *time)
     }
 
-    /// Hands one line of input to the node.
-    fn line(&mut self, now: Time, line: &[u8]) -> io::Result<()> {
-        self.lines += 1;
+    /// Parses one line of input and delivers it to the node.
+    fn handle_line(&mut self, now: Time, handle_line: &[u8]) -> io::Result<()> {
+        self.line_number += 1;
         let span = info_span!("parse").entered();
-        let message = envelope::read(line);
+        let message = envelope::read(handle_line);
         drop(span);
         match message {
             Ok(message) => {
                 let _span = info_span!("handle").entered();
                 self.restore(&message)?;
                 self.host.deliver(now, &message);
-                self.carry_out();
+                self.apply_effects();
             }
-            Err(_) if line.trim_ascii().is_empty() => {}
-            Err(what) => complain(self.lines, line, &what),
+            Err(_) if handle_line.trim_ascii().is_empty() => {}
+            Err(error) => report_invalid_line(self.line_number, handle_line, &error),
         }
         Ok(())
     }
 
-    /// Opens the store when the message says what the node is called.
+    /// Opens and restores the store if `message` is the first valid `init`.
     fn restore(&mut self, message: &Message) -> io::Result<()> {
         let Some(data) = &self.data else {
             return Ok(());
         };
-        if let Some(id) = host::named(message) {
-            let (store, stored) = NodeStore::open(&data.join(id.file_name()).join(STORE))?;
+        if let Some(id) = host::assigned_id(message) {
+            let (store, stored) = NodeStore::open(&data.join(id.file_name()).join(STORE_FILE))?;
             self.host.restore(stored);
             self.store = Some(store);
             self.data = None;
@@ -224,17 +221,17 @@ impl StdioNode {
         Ok(())
     }
 
-    /// Fires the timers that are due.
+    /// Fires the expired timers.
     fn fire(&mut self, now: Time) {
-        while self.next_timer().is_some_and(|at| at <= now) {
+        while self.next_timer().is_some_and(|time| time <= now) {
             let _span = info_span!("timer").entered();
-            let Reverse((_, timer)) = self.timers.pop().expect("there is one");
+            let Reverse((_, timer)) = self.timers.pop().expect("a timer has expired");
             self.host.fire(now, timer);
-            self.carry_out();
+            self.apply_effects();
         }
     }
 
-    fn carry_out(&mut self) {
+    fn apply_effects(&mut self) {
         let id = self.host.id().clone();
         for effect in self.host.drain() {
             match effect {
@@ -256,7 +253,7 @@ impl StdioNode {
         }
     }
 
-    /// Appends to the store, then writes to stdout. In this order.
+    /// Writes the pending records and then the output, so that no reply precedes its record.
     fn flush(&mut self, output: &mut impl Write) -> io::Result<()> {
         if let Some(store) = self
             .store
@@ -276,16 +273,16 @@ impl StdioNode {
     }
 }
 
-/// Says on stderr what is wrong with a line of input.
-fn complain(number: u64, line: &[u8], what: &serde_json::Error) {
-    let shown = String::from_utf8_lossy(&line[..line.len().min(200)]);
-    let cut = if line.len() > 200 { "…" } else { "" };
-    // Nobody may be listening; then there is nobody to tell that either.
+/// Reports an invalid line of input on stderr.
+fn report_invalid_line(number: u64, line: &[u8], error: &serde_json::Error) {
+    let excerpt = String::from_utf8_lossy(&line[..line.len().min(200)]);
+    let ellipsis = if line.len() > 200 { "…" } else { "" };
+    // If stderr is closed, there is nowhere to report that.
     let _ = writeln!(
         io::stderr(),
-        "line {number} of stdin is not a message and is ignored: {what}; expected \
-         {{\"src\": string, \"dest\": string, \"body\": object}}, got {} bytes: {}{cut}",
+        "ignoring invalid message on line {number} of stdin: {error}; expected \
+         {{\"src\": string, \"dest\": string, \"body\": object}}, got {} bytes: {}{ellipsis}",
         line.len(),
-        shown.escape_debug()
+        excerpt.escape_debug()
     );
 }

@@ -1,157 +1,163 @@
-//! A dissemination strategy: how news spreads, typed and without IO.
+//! The [`Strategy`] trait: a typed, sans-IO dissemination protocol.
 //!
-//! A strategy is written once and runs three ways:
+//! A strategy is written once and runs in three ways:
 //!
 //! ```text
-//!                      ┌─ Spread<S>, a protocol Node ─┬─ stdio process (real or reference harness)
-//!   S: Strategy ───────┤      JSON, any value         └─ in-process node of a simulated cluster
+//!                      ┌─ StrategyNode<S>, a Node ─┬─ stdio process (Swelkie or Maelstrom)
+//!   S: Strategy ───────┤    JSON, any value        └─ in-process node of a simulated cluster
 //!                      └─ lab cluster: typed messages, no JSON, up to a million nodes
 //! ```
 //!
-//! Nodes are [`Peer`]s and broadcast values are [`Rumor`]s: small numbers, whatever
-//! their names and texts are. The driver keeps what every node knows; a strategy asks
-//! ([`Context::has`]) and tells ([`Context::deliver`]). What every node shares, its
-//! parameters, is [`Strategy::Config`]; what one node remembers beside the rumors it
-//! knows is the strategy itself, for the simplest ones nothing at all.
+//! A strategy refers to nodes as [`Peer`]s and to broadcast values as [`Rumor`]s. Both are small
+//! integers. The driver owns the set of rumors that each node knows. A strategy queries the set
+//! with [`Context::has`] and adds to it with [`Context::deliver`]. [`Strategy::Config`] holds the
+//! parameters, which all nodes share. The strategy value holds any other per-node state, and the
+//! simplest strategies have none.
 //!
-//! Contract: the driver calls [`Strategy::start`] once per incarnation, after
-//! [`Strategy::on_record`] for each record that earlier ones stored; then the other
-//! handlers. A handler only queues effects; the driver carries them out after it
-//! returned: what is to be stored first, then what is to be sent.
+//! # Contract
+//!
+//! At the start of each incarnation, the driver calls [`Strategy::on_record`] for each record that
+//! earlier incarnations stored, and then calls [`Strategy::start`] once. Only then does it call the
+//! other handlers. A handler only queues effects. After the handler returns, the driver first
+//! stores records and then sends messages.
 //!
 //! ```text
 //!   driver                          strategy
-//!     │ broadcast(r), now known       │
-//!     ├──────────────────────────────►│ cx.tell(cx.neighbours(), None, message)
+//!     │ on_broadcast(r), r is known   │
+//!     ├──────────────────────────────►│ cx.send_to_all(cx.neighbors(), None, message)
 //!     │◄──────────────────────────────┤
-//!     │ store r if the strategy stores, acknowledge, send
+//!     │ store r if the strategy is durable, acknowledge, send
 //! ```
 
+mod adapter;
 mod context;
 mod effects;
 mod known;
 mod names;
-mod neighbours;
+mod neighbors;
 #[cfg(test)]
 pub(crate) mod probe;
 mod sample;
-mod spread;
 pub mod wire;
 
 use std::fmt;
 
-use crate::parameters::{ConfigError, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Guarantees, Parameter, Settings};
 
-pub use context::{Context, SharedContext, Surroundings};
+pub use adapter::StrategyNode;
+pub use context::{Context, ContextParts, SharedContext};
 pub use effects::{Effects, Multicast, Payloads};
-pub use known::Known;
+pub use known::KnownRumors;
 pub use names::Names;
-pub use neighbours::Neighbours;
+pub use neighbors::Neighbors;
 pub use sample::Scratch;
-pub use spread::StrategyNode;
 pub use swelkie_protocol::{Peer, Priority, Sensitivity};
 pub use wire::{NoRecord, Wire};
 
-/// A broadcast value. In a process each node numbers the values it hears of by itself;
-/// in the lab all nodes use the same numbers. Between nodes only the value travels, so
-/// never put a number of your own node's into a message other than as a rumor.
+/// An interned broadcast value.
+///
+/// In a process, each node numbers values independently. In the lab, all nodes use the same
+/// numbers. Only the value crosses the network, so a message must hold a rumor as a `Rumor` (see
+/// [`wire`]) and never as its raw index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Rumor(pub u32);
 
 impl Rumor {
-    /// As an index.
+    /// Returns the rumor's number as a `usize`.
     #[must_use]
     pub fn index(self) -> usize {
         self.0 as usize
     }
 }
 
-/// What a timer is for, chosen by the strategy that sets it. Timers are never
-/// cancelled: a strategy that no longer cares does nothing when one fires.
+/// A token that identifies the purpose of a timer, chosen by the strategy.
+///
+/// Timers cannot be canceled. A strategy ignores a timer that it no longer needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tag(pub u32);
 
-/// What is known of a rumor without asking a node: in a process read from the value, an
-/// object with `priority` (`"bulk"`, `"normal"`, `"urgent"`) or `sensitivity` (`"team"`,
-/// `"department"`, `"everyone"`, or the number of a level); in the lab set by the
-/// experiment.
+/// The priority and sensitivity of a rumor.
+///
+/// In a process, they are parsed from a value that is an object with a `priority` field (`"bulk"`,
+/// `"normal"` or `"urgent"`) or a `sensitivity` field (`"team"`, `"department"`, `"everyone"` or a
+/// level number). In the lab, the experiment sets them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attributes {
-    /// How urgent it is.
+    /// The urgency of the rumor.
     pub priority: Priority,
-    /// How far it may travel.
+    /// The part of the hierarchy that may receive the rumor.
     pub sensitivity: Sensitivity,
 }
 
-/// What a strategy is, for lists, specs and the registry.
+/// The metadata of a strategy, used by the registry, node specs and listings.
 #[derive(Clone, Copy, Debug)]
-pub struct About {
-    /// Its name in specs.
+pub struct StrategyInfo {
+    /// The name used in node specs.
     pub name: &'static str,
-    /// The family it belongs to: the name of its folder.
+    /// The family of strategies, named after its directory.
     pub family: &'static str,
-    /// What it does, in a few words.
+    /// A one-line description.
     pub summary: &'static str,
-    /// What can be set.
+    /// The parameters that a node spec can set.
     pub parameters: &'static [Parameter],
-    /// What it keeps its word under.
-    pub promises: Promises,
+    /// The faults under which the strategy guarantees delivery.
+    pub promises: Guarantees,
 }
 
-/// How news spreads. See the module's contract.
+/// A dissemination protocol. See the [module documentation](self) for the contract.
 pub trait Strategy: Sized + Send {
-    /// What it is called and promises, and what can be set.
-    const ABOUT: About;
+    /// The strategy's name, parameters and guarantees.
+    const INFO: StrategyInfo;
 
-    /// Whether what a node delivers is stored before it is acknowledged or passed on, so
-    /// that it survives a kill.
-    const STORES: bool = false;
+    /// `true` if the driver stores each delivered rumor before it is acknowledged or forwarded, so
+    /// that the rumor survives a kill.
+    const DURABLE: bool = false;
 
-    /// Whether one broadcast may cause messages without end: a run or a trial with it has
-    /// to be short or limited.
-    const STORMS: bool = false;
+    /// `true` if a single broadcast can cause an unbounded number of messages. A run or trial of
+    /// such a strategy must be short or limited.
+    const CAUSES_STORM: bool = false;
 
     /// The parameters, shared by all nodes.
     type Config: Clone + fmt::Debug + Send + Sync;
 
-    /// What nodes say to each other.
+    /// The message that nodes exchange.
     type Message: Wire + fmt::Debug + Send;
 
-    /// What a node stores beside the rumors it delivers; [`NoRecord`] if nothing.
+    /// The record that a node stores in addition to delivered rumors, or [`NoRecord`].
     type Record: Wire + fmt::Debug + Send;
 
-    /// The parameters as a spec gives them.
+    /// Builds the configuration from the parameters of a node spec.
     ///
     /// # Errors
     /// Returns an error if the parameters contradict each other.
     fn configure(settings: &Settings) -> Result<Self::Config, ConfigError>;
 
-    /// A node that remembers nothing.
+    /// Creates the initial state of a node.
     fn new(config: &Self::Config) -> Self;
 
-    /// Takes back a record that an earlier incarnation stored, oldest first.
+    /// Restores a record that an earlier incarnation stored. Records arrive oldest first.
     fn on_record(&mut self, record: Self::Record, cx: &mut Context<Self>) {
         let _ = (record, cx);
     }
 
-    /// The cluster and what this node delivered in earlier lives are known. The
-    /// neighbours may come later.
+    /// Starts an incarnation. The cluster membership and the rumors that earlier incarnations
+    /// stored are available. The neighbors may not be known yet.
     fn start(&mut self, cx: &mut Context<Self>) {
         let _ = cx;
     }
 
-    /// The neighbours are known now, or others than before.
-    fn on_neighbours(&mut self, cx: &mut Context<Self>) {
+    /// Handles the arrival of the topology, or a change of this node's neighbors.
+    fn on_neighbors(&mut self, cx: &mut Context<Self>) {
         let _ = cx;
     }
 
-    /// A client gave this node a rumor that it did not know; it is delivered already.
+    /// Handles a new rumor from a client. The driver has already delivered the rumor.
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>);
 
-    /// A peer said something.
+    /// Handles a message from a peer.
     fn on_receive(&mut self, from: Peer, message: &Self::Message, cx: &mut Context<Self>);
 
-    /// A timer is due.
+    /// Handles an expired timer.
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
         let _ = (tag, cx);
     }

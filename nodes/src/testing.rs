@@ -1,4 +1,4 @@
-//! Test fixtures: a [`Bench`] for one node, and a [`Cluster`] for many nodes in virtual time.
+//! Test fixtures: a [`TestBench`] for one node, and a [`Cluster`] for many nodes in virtual time.
 
 mod cluster;
 mod protocol_nodes;
@@ -14,33 +14,33 @@ use swelkie_protocol::{Body, Message, Seed, Time};
 use crate::host::Host;
 use crate::node::{Effect, Node, Timer};
 
-pub use cluster::{Cluster, LATENCY};
-pub use stats::Mean;
-pub use strategy_nodes::StrategyCluster;
+pub(crate) use cluster::{Cluster, LATENCY};
+pub(crate) use stats::Mean;
+pub(crate) use strategy_nodes::StrategyCluster;
 
-/// One node; what it asks for comes back as text, `dest body` or `store record`.
-pub struct Bench {
+/// A driver for one node that returns effects as text: `<dest> <body>` or `store <record>`.
+pub(crate) struct TestBench {
     host: Host,
     now: Time,
     timers: BTreeMap<(Time, Timer), ()>,
-    /// What a driver would have on disk.
+    /// The contents of the node's store.
     pub stored: Vec<u8>,
 }
 
-impl Bench {
-    /// `n1` of a cluster of `n1`, `n2`, `n3`.
-    pub fn new(node: impl Node + 'static) -> Bench {
-        Bench::start(node, "n1", &["n1", "n2", "n3"], Seed(1), Vec::new())
+impl TestBench {
+    /// Starts `node` as `n1` in a cluster of `n1`, `n2` and `n3`.
+    pub(crate) fn new(node: impl Node + 'static) -> TestBench {
+        TestBench::start(node, "n1", &["n1", "n2", "n3"], Seed(1), Vec::new())
     }
 
-    pub fn start(
+    pub(crate) fn start(
         node: impl Node + 'static,
         name: &str,
         members: &[&str],
         seed: Seed,
         stored: Vec<u8>,
-    ) -> Bench {
-        let mut bench = Bench {
+    ) -> TestBench {
+        let mut bench = TestBench {
             host: Host::new(Box::new(node), seed, stored.clone()),
             now: Time::ZERO,
             timers: BTreeMap::new(),
@@ -51,25 +51,25 @@ impl Bench {
         bench
     }
 
-    pub fn receive(&mut self, src: &str, body: &str) -> Vec<String> {
+    pub(crate) fn receive(&mut self, src: &str, body: &str) -> Vec<String> {
         let message = message(src, self.host.id().as_str(), body);
         self.host.deliver(self.now, &message);
         self.effects()
     }
 
-    /// Jumps to the earliest timer and fires it.
-    pub fn wait(&mut self) -> Vec<String> {
-        let ((at, timer), ()) = self.timers.pop_first().expect("a timer is set");
-        self.now = at;
-        self.host.fire(at, timer);
+    /// Advances the clock to the earliest timer and fires it.
+    pub(crate) fn wait(&mut self) -> Vec<String> {
+        let ((time, timer), ()) = self.timers.pop_first().expect("a timer is set");
+        self.now = time;
+        self.host.fire(time, timer);
         self.effects()
     }
 
-    pub fn has_timer(&self) -> bool {
+    pub(crate) fn has_timer(&self) -> bool {
         !self.timers.is_empty()
     }
 
-    pub fn now(&self) -> Duration {
+    pub(crate) fn now(&self) -> Duration {
         self.now.since(Time::ZERO)
     }
 
@@ -91,7 +91,7 @@ impl Bench {
     }
 }
 
-pub fn message(src: &str, dest: &str, body: &str) -> Message {
+pub(crate) fn message(src: &str, dest: &str, body: &str) -> Message {
     Message {
         src: src.into(),
         dest: dest.into(),
@@ -103,10 +103,10 @@ fn init(name: &str, members: &[&str]) -> String {
     json!({"type": "init", "msg_id": 1, "node_id": name, "node_ids": members}).to_string()
 }
 
-/// The neighbours of each node of a line.
-pub fn line(nodes: usize) -> Vec<Vec<usize>> {
-    let near = |node: usize| [node.checked_sub(1), (node + 1 < nodes).then_some(node + 1)];
+/// Returns the neighbors of each node in a line topology.
+pub(crate) fn line(nodes: usize) -> Vec<Vec<usize>> {
+    let neighbors = |node: usize| [node.checked_sub(1), (node + 1 < nodes).then_some(node + 1)];
     (0..nodes)
-        .map(|node| near(node).into_iter().flatten().collect())
+        .map(|node| neighbors(node).into_iter().flatten().collect())
         .collect()
 }

@@ -1,8 +1,8 @@
-//! A set of JSON values, in the order they came, as the text they came in.
+//! An insertion-ordered set of JSON values that preserves their original text.
 //!
-//! Equal values count once however they are spelled: `{"a":1,"b":2}` and
-//! `{ "b":2, "a":1.0e0 }` differ (1 is not 1.0), `{ "b":2, "a":1 }` does not.
-//! Small integers, the usual case, are looked up by index.
+//! Values are compared by their canonical form, so `{"a":1,"b":2}` equals `{ "b":2, "a":1 }`. An
+//! integer never equals a float: `1` differs from `1.0`. Small integers, which are the common case,
+//! are looked up by index.
 
 use std::collections::BTreeMap;
 
@@ -13,31 +13,33 @@ use serde_json::value::RawValue;
 /// The position of a value in its set, in the order of insertion.
 pub type Index = u32;
 
-/// A set of JSON values. See the module.
+/// An insertion-ordered set of JSON values. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    /// All values, one after the other.
+    /// The concatenated text of all values.
     text: String,
-    /// Where each value ends in `text`.
+    /// The end offset of each value in `text`.
     ends: Vec<usize>,
-    /// The index of each small integer, plus one; 0 if it is not here.
+    /// For each small integer, its index plus one, or 0 if it is absent.
     integers: Vec<Index>,
-    /// The index of every other value, by canonical text.
+    /// For each other value, its index plus one, by canonical text.
     others: FxHashMap<String, Index>,
 }
 
-/// What [`Values::insert`] found.
+/// The result of [`Values::insert`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Inserted {
-    /// Where the value stands.
+    /// The index of the value.
     pub index: Index,
-    /// Whether it was not there before.
+    /// `true` if the value was not in the set before.
     pub new: bool,
 }
 
 impl Values {
-    /// Adds a value, given as valid JSON text; a value equal to one that is here
-    /// changes nothing.
+    /// Inserts a value, which must be valid JSON, unless an equal value is present.
+    ///
+    /// # Panics
+    /// Panics if the set would exceed `u32::MAX` values.
     pub fn insert(&mut self, json: &str) -> Inserted {
         let next = Index::try_from(self.ends.len() + 1).expect("fewer than 2^32 values");
         let slot = match small_integer(json) {
@@ -60,7 +62,7 @@ impl Values {
         Inserted { index, new: true }
     }
 
-    /// Where a value stands, if it is here.
+    /// Returns the index of a value, or `None` if it is absent.
     #[must_use]
     pub fn find(&self, json: &str) -> Option<Index> {
         let slot = match small_integer(json) {
@@ -70,10 +72,10 @@ impl Values {
         slot.and_then(|slot| slot.checked_sub(1))
     }
 
-    /// The text of a value, as it came.
+    /// Returns the text with which a value was first inserted.
     ///
     /// # Panics
-    /// If there is no such value.
+    /// Panics if `index` is out of bounds.
     #[must_use]
     pub fn text(&self, index: Index) -> &str {
         let index = index as usize;
@@ -81,34 +83,34 @@ impl Values {
         &self.text[start..self.ends[index]]
     }
 
-    /// How many values there are; indices are `0..len`.
+    /// Returns the number of values.
     #[must_use]
     pub fn len(&self) -> Index {
         Index::try_from(self.ends.len()).expect("fewer than 2^32 values")
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the set contains no values.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
 }
 
-/// Integers looked up by index: 16 MiB at most.
-const SMALL: usize = 1 << 22;
+/// The exclusive bound of the integers that are looked up by index. Limits the table to 16 MiB.
+const SMALL_LIMIT: usize = 1 << 22;
 
 /// Returns the value of `json` if it is an integer that is looked up by index.
 fn small_integer(json: &str) -> Option<usize> {
-    json.parse().ok().filter(|&number| number < SMALL)
+    json.parse().ok().filter(|&number| number < SMALL_LIMIT)
 }
 
-/// Deeper values than this are compared as written, so that no value can overflow
-/// the stack.
+/// The nesting depth beyond which values are compared as written, to bound recursion.
 const MAX_DEPTH: usize = 64;
 
-/// One text for all spellings of a value: no white space, keys sorted, strings
-/// escaped alike, fractions as the shortest text of their `f64`, integers of any
-/// size as they are.
+/// Returns the canonical form of a JSON value.
+///
+/// Whitespace is removed, keys are sorted, strings are escaped uniformly, and floats take their
+/// shortest `f64` form. Integers of any size are unchanged.
 pub(crate) fn canonical(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     write_canonical(json, 0, &mut text);
@@ -134,8 +136,8 @@ fn write_canonical(json: &str, depth: usize, out: &mut String) {
 
 fn write_object(json: &str, depth: usize, out: &mut String) -> Option<()> {
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
-    for (at, (key, value)) in fields.iter().enumerate() {
-        out.push(if at == 0 { '{' } else { ',' });
+    for (position, (key, value)) in fields.iter().enumerate() {
+        out.push(if position == 0 { '{' } else { ',' });
         out.push_str(&serde_json::to_string(key).ok()?);
         out.push(':');
         write_canonical(value.get(), depth + 1, out);
@@ -146,8 +148,8 @@ fn write_object(json: &str, depth: usize, out: &mut String) -> Option<()> {
 
 fn write_list(json: &str, depth: usize, out: &mut String) -> Option<()> {
     let items: Vec<&RawValue> = serde_json::from_str(json).ok()?;
-    for (at, item) in items.iter().enumerate() {
-        out.push(if at == 0 { '[' } else { ',' });
+    for (position, item) in items.iter().enumerate() {
+        out.push(if position == 0 { '[' } else { ',' });
         write_canonical(item.get(), depth + 1, out);
     }
     out.push_str(if items.is_empty() { "[]" } else { "]" });
@@ -168,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_keep_their_text_and_their_order() {
+    fn preserves_text_and_order() {
         let mut values = Values::default();
         let texts = [
             "3",
@@ -190,8 +192,8 @@ mod tests {
     }
 
     #[test]
-    fn equal_values_count_once_however_they_are_spelled() {
-        for (one, other) in [
+    fn equal_values_are_deduplicated() {
+        for (a, b) in [
             (
                 r#"{"a":1,"b":[true,null]}"#,
                 r#"{ "b" : [ true , null ], "a":1 }"#,
@@ -202,13 +204,13 @@ mod tests {
             ("{}", "{ }"),
         ] {
             let mut values = Values::default();
-            values.insert(one);
-            assert!(!values.insert(other).new, "{one} and {other}");
+            values.insert(a);
+            assert!(!values.insert(b).new, "{a} and {b}");
         }
     }
 
     #[test]
-    fn different_values_stay_apart() {
+    fn different_values_are_distinct() {
         let texts = [
             "1",
             "1.0",
@@ -235,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_of_any_depth_is_taken() {
+    fn accepts_deeply_nested_values() {
         let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
         let mut values = Values::default();
         assert!(values.insert(&deep).new);

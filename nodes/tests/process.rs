@@ -1,4 +1,4 @@
-//! A built-in node as a real process: the `node` example, which `cargo test` builds.
+//! Tests a built-in node as a real process, using the `node` example that `cargo test` builds.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -6,8 +6,8 @@ use std::process::{Child, Command, Stdio};
 
 fn program() -> PathBuf {
     // target/debug/deps/process-… → target/debug/examples/node
-    let here = std::env::current_exe().unwrap();
-    let program = here
+    let test_binary = std::env::current_exe().unwrap();
+    let program = test_binary
         .parent()
         .and_then(Path::parent)
         .unwrap()
@@ -20,7 +20,7 @@ fn program() -> PathBuf {
     program
 }
 
-/// The program, ended by the system after a minute: no wait for it is endless.
+/// Returns a command that runs the example with a 60 s alarm, so that no test can hang.
 fn node() -> Command {
     let script = "import os, signal, sys; signal.alarm(60); os.execv(sys.argv[1], sys.argv[1:])";
     let mut command = Command::new("python3");
@@ -38,11 +38,11 @@ fn start(directory: &Path) -> (Child, BufReader<std::process::ChildStdout>) {
         .unwrap();
     let mut stdout = BufReader::new(child.stdout.take().unwrap());
     let init = r#"{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1"]}"#;
-    assert!(ask(&mut child, &mut stdout, init).contains("init_ok"));
+    assert!(request(&mut child, &mut stdout, init).contains("init_ok"));
     (child, stdout)
 }
 
-fn ask(child: &mut Child, stdout: &mut impl BufRead, body: &str) -> String {
+fn request(child: &mut Child, stdout: &mut impl BufRead, body: &str) -> String {
     let line = format!("{{\"id\":7,\"src\":\"c1\",\"dest\":\"n1\",\"body\":{body}}}\n");
     child
         .stdin
@@ -50,37 +50,37 @@ fn ask(child: &mut Child, stdout: &mut impl BufRead, body: &str) -> String {
         .unwrap()
         .write_all(line.as_bytes())
         .unwrap();
-    let mut answer = String::new();
-    stdout.read_line(&mut answer).unwrap();
-    answer
+    let mut reply = String::new();
+    stdout.read_line(&mut reply).unwrap();
+    reply
 }
 
 #[test]
-fn a_killed_process_keeps_what_it_acknowledged_and_one_without_input_ends_with_status_0() {
+fn survives_kill_and_exits_on_eof() {
     let directory = std::env::temp_dir().join(format!("swelkie-process-{}", std::process::id()));
     std::fs::create_dir_all(&directory).unwrap();
     let (mut child, mut stdout) = start(&directory);
     for value in 0..100 {
         let body = format!(r#"{{"type":"broadcast","message":{value},"msg_id":2}}"#);
-        assert!(ask(&mut child, &mut stdout, &body).contains("broadcast_ok"));
+        assert!(request(&mut child, &mut stdout, &body).contains("broadcast_ok"));
     }
     child.kill().unwrap();
     child.wait().unwrap();
 
     let (mut child, mut stdout) = start(&directory);
-    let shown = ask(&mut child, &mut stdout, r#"{"type":"read","msg_id":3}"#);
+    let reply = request(&mut child, &mut stdout, r#"{"type":"read","msg_id":3}"#);
     let all = (0..100)
         .map(|value| value.to_string())
         .collect::<Vec<_>>()
         .join(",");
-    assert!(shown.contains(&format!("\"value\":[{all}]")), "{shown}");
+    assert!(reply.contains(&format!("\"value\":[{all}]")), "{reply}");
     drop(child.stdin.take());
     assert!(child.wait().unwrap().success());
     std::fs::remove_dir_all(&directory).unwrap();
 }
 
 #[test]
-fn a_mistyped_node_or_seed_is_said_on_stderr() {
+fn reports_invalid_node_or_seed() {
     let output = node().arg("ekko").output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(
@@ -94,7 +94,7 @@ fn a_mistyped_node_or_seed_is_said_on_stderr() {
         .unwrap();
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(
-        !output.status.success() && text.contains("SWELKIE_SEED is \"seven\""),
+        !output.status.success() && text.contains("invalid SWELKIE_SEED \"seven\""),
         "{text}"
     );
 }

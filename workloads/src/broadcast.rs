@@ -1,32 +1,32 @@
-//! `broadcast`: a message given to one node reaches every node.
+//! The `broadcast` workload: a value that is broadcast at one node must reach every node.
 //!
 //! `broadcast {message: any}` → `broadcast_ok`; `read` → `read_ok {messages: [any]}`.
-//! Nodes are told a topology first. Half of the operations broadcast 0, 1, 2, …,
-//! half read.
+//! Nodes first receive a `topology` request. Half of the operations are broadcasts of 0, 1, 2, …,
+//! and the others are reads.
 
 use swelkie_checkers::set::Rules;
 
-use crate::growing::{Growing, Words};
 use crate::registry::Options;
-use crate::reply::Form;
+use crate::reply::ReplyFormat;
+use crate::set::{SetProtocol, SetWorkload};
 
-const WORDS: Words = Words {
+const PROTOCOL: SetProtocol = SetProtocol {
     name: "broadcast",
-    topology: true,
-    argument: "message",
-    added: Form {
+    uses_topology: true,
+    value_field: "message",
+    add_reply: ReplyFormat {
         kind: "broadcast_ok",
         field: None,
-        phrase: "a `broadcast_ok`",
+        description: "a `broadcast_ok`",
     },
-    shown: Form {
+    read_reply: ReplyFormat {
         kind: "read_ok",
         field: Some("messages"),
-        phrase: "a `read_ok` with `messages`, a list",
+        description: "a `read_ok` with a list in `messages`",
     },
 };
 
-/// The workload.
-pub(crate) fn workload(options: &Options) -> Growing {
-    Growing::new(&WORDS, Rules::BROADCAST, options)
+/// Creates the `broadcast` workload.
+pub(crate) fn workload(options: &Options) -> SetWorkload {
+    SetWorkload::new(&PROTOCOL, Rules::BROADCAST, options)
 }

@@ -1,32 +1,31 @@
-//! `g-counter` and `pn-counter`: a number that clients add to, the same
-//! everywhere in the end.
+//! The `g-counter` and `pn-counter` workloads: an eventually consistent counter.
 //!
-//! `add {delta: int}` → `add_ok`; `read` → `read_ok {value: int}`. Half of the
-//! operations add, 0…4 to a g-counter and −5…4 to a pn-counter, half read.
+//! `add {delta: int}` → `add_ok`; `read` → `read_ok {value: int}`. Half of the operations are adds,
+//! and the others are reads. Deltas are in `0..=4` for `g-counter` and `-5..=4` for `pn-counter`.
 
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use rand::RngExt;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Elements, History, Operation, Value, Verdict, counter, stats};
+use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, counter, stats};
 use swelkie_protocol::Body;
 
 use crate::recorded::Schema;
-use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+use crate::reply::ReplyFormat;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
-const ADDED: Form = Form {
+const ADD_OK: ReplyFormat = ReplyFormat {
     kind: "add_ok",
     field: None,
-    phrase: "an `add_ok`",
+    description: "an `add_ok`",
 };
-const SHOWN: Form = Form {
+const READ_OK: ReplyFormat = ReplyFormat {
     kind: "read_ok",
     field: Some("value"),
-    phrase: "a `read_ok` with `value`, an integer",
+    description: "a `read_ok` with an integer in `value`",
 };
 const READ: Invocation = Invocation {
     f: "read",
@@ -39,7 +38,7 @@ pub(crate) struct Counter {
     deltas: RangeInclusive<i64>,
 }
 
-/// The counter that only grows.
+/// Creates the `g-counter` workload, which only increments.
 pub(crate) fn grow_only() -> Counter {
     Counter {
         name: "g-counter",
@@ -47,7 +46,7 @@ pub(crate) fn grow_only() -> Counter {
     }
 }
 
-/// The counter that goes up and down.
+/// Creates the `pn-counter` workload, which increments and decrements.
 pub(crate) fn positive_negative() -> Counter {
     Counter {
         name: "pn-counter",
@@ -60,11 +59,11 @@ impl Workload for Counter {
         self.name
     }
 
-    fn generate(&mut self, turn: &mut Turn) -> Option<Invocation> {
-        if turn.rng.random_bool(0.5) {
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        if cx.rng.random_bool(0.5) {
             return Some(READ);
         }
-        let delta = turn.rng.random_range(self.deltas.clone());
+        let delta = cx.rng.random_range(self.deltas.clone());
         Some(Invocation {
             f: "add",
             input: Value::Int(delta),
@@ -75,40 +74,40 @@ impl Workload for Counter {
         (step == 0).then_some(READ)
     }
 
-    fn request(&self, invocation: &Invocation, elements: &Elements) -> Option<Body> {
+    fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {
         if invocation.f == READ.f {
             return Some(Body::from_json(Bytes::from_static(br#"{"type":"read"}"#)));
         }
-        let delta = invocation.json(elements);
+        let delta = invocation.json(values);
         Some(Body::from_json(Bytes::from(format!(
             r#"{{"type":"add","delta":{delta}}}"#
         ))))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
         if reply.invocation.f != READ.f {
-            return ADDED.acknowledgement(reply.body);
+            return ADD_OK.acknowledgment(reply.body);
         }
-        let text = SHOWN.field(reply.body)?;
+        let text = READ_OK.field(reply.body)?;
         Ok(ReplyValue {
-            value: Value::Int(SHOWN.integer(text)?),
+            value: Value::Int(READ_OK.integer(text)?),
             json: Cow::Borrowed(text.get()),
         })
     }
 
-    fn answer(&self, f: &str) -> Option<&'static str> {
-        SHOWN.field.filter(|_| f == READ.f)
+    fn result_field(&self, f: &str) -> Option<&'static str> {
+        READ_OK.field.filter(|_| f == READ.f)
     }
 
-    fn only_reads(&self, invocation: &Invocation) -> bool {
+    fn is_read_only(&self, invocation: &Invocation) -> bool {
         invocation.f == READ.f
     }
 
     fn recovered(&self, history: &History) -> bool {
-        counter::settled(history)
+        counter::has_converged(history)
     }
 
-    fn may_fall_out_of_agreement(&self) -> bool {
+    fn may_diverge_after_recovery(&self) -> bool {
         true
     }
 
@@ -127,8 +126,8 @@ impl Workload for Counter {
         counter::check(history, self.name)
     }
 
-    fn figures(&self, catalogue: &mut Catalogue) {
-        stats::names(catalogue, &["add", READ.f]);
-        counter::names(catalogue, self.name);
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &["add", READ.f]);
+        counter::register_metrics(catalog, self.name);
     }
 }

@@ -1,25 +1,25 @@
-//! `echo`: the simplest workload, for the first node one writes.
+//! The `echo` workload: a node must return the payload that it receives.
 //!
 //! `echo {echo: any}` → `echo_ok {echo: same}`.
 
 use bytes::Bytes;
 use rand::RngExt;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Elements, History, Operation, Value, Verdict, echo, stats};
+use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, echo, stats};
 use swelkie_protocol::Body;
 
 use crate::recorded::Schema;
-use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+use crate::reply::ReplyFormat;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
-const ECHOED: Form = Form {
+const ECHO_OK: ReplyFormat = ReplyFormat {
     kind: "echo_ok",
     field: Some("echo"),
-    phrase: "an `echo_ok` with `echo`",
+    description: "an `echo_ok` with `echo`",
 };
 
-/// A workload that asks for an echo.
+/// A workload that sends `echo` requests.
 pub(crate) struct Echo;
 
 impl Workload for Echo {
@@ -27,35 +27,35 @@ impl Workload for Echo {
         "echo"
     }
 
-    fn generate(&mut self, turn: &mut Turn) -> Option<Invocation> {
-        let number = turn.rng.random_range(0..128);
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        let number = cx.rng.random_range(0..128);
         Some(Invocation {
             f: "echo",
             input: Value::Json(format!(r#""Please echo {number}""#).into()),
         })
     }
 
-    fn request(&self, invocation: &Invocation, elements: &Elements) -> Option<Body> {
-        let text = invocation.json(elements);
+    fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {
+        let text = invocation.json(values);
         Some(Body::from_json(Bytes::from(format!(
             r#"{{"type":"echo","echo":{text}}}"#
         ))))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
-        let text = ECHOED.canonical_field(reply.body)?;
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        let text = ECHO_OK.canonical_field(reply.body)?;
         Ok(ReplyValue {
             value: Value::Json(text.as_ref().into()),
             json: text,
         })
     }
 
-    fn answer(&self, _f: &str) -> Option<&'static str> {
-        ECHOED.field
+    fn result_field(&self, _f: &str) -> Option<&'static str> {
+        ECHO_OK.field
     }
 
-    /// An echo leaves nothing behind: one that failed did not happen.
-    fn only_reads(&self, _invocation: &Invocation) -> bool {
+    /// An echo has no side effects, so an unanswered one can be treated as failed.
+    fn is_read_only(&self, _invocation: &Invocation) -> bool {
         true
     }
 
@@ -71,8 +71,8 @@ impl Workload for Echo {
         echo::check(history)
     }
 
-    fn figures(&self, catalogue: &mut Catalogue) {
-        stats::names(catalogue, &["echo"]);
-        echo::names(catalogue);
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &["echo"]);
+        echo::register_metrics(catalog);
     }
 }

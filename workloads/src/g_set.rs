@@ -1,31 +1,31 @@
-//! `g-set`: a set that only grows and is the same everywhere in the end.
+//! The `g-set` workload: an eventually consistent grow-only set.
 //!
-//! `add {element: any}` → `add_ok`; `read` → `read_ok {value: [any]}`. Half of the
-//! operations add 0, 1, 2, …, half read.
+//! `add {element: any}` → `add_ok`; `read` → `read_ok {value: [any]}`. Half of the operations are
+//! adds of 0, 1, 2, …, and the others are reads.
 
 use swelkie_checkers::set::Rules;
 
-use crate::growing::{Growing, Words};
 use crate::registry::Options;
-use crate::reply::Form;
+use crate::reply::ReplyFormat;
+use crate::set::{SetProtocol, SetWorkload};
 
-const WORDS: Words = Words {
+const PROTOCOL: SetProtocol = SetProtocol {
     name: "g-set",
-    topology: false,
-    argument: "element",
-    added: Form {
+    uses_topology: false,
+    value_field: "element",
+    add_reply: ReplyFormat {
         kind: "add_ok",
         field: None,
-        phrase: "an `add_ok`",
+        description: "an `add_ok`",
     },
-    shown: Form {
+    read_reply: ReplyFormat {
         kind: "read_ok",
         field: Some("value"),
-        phrase: "a `read_ok` with `value`, a list",
+        description: "a `read_ok` with a list in `value`",
     },
 };
 
-/// The workload.
-pub(crate) fn workload(options: &Options) -> Growing {
-    Growing::new(&WORDS, Rules::G_SET, options)
+/// Creates the `g-set` workload.
+pub(crate) fn workload(options: &Options) -> SetWorkload {
+    SetWorkload::new(&PROTOCOL, Rules::G_SET, options)
 }

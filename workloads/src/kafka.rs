@@ -1,19 +1,19 @@
-//! `kafka`: logs that clients append to and read from where they left off.
+//! The `kafka` workload: append-only logs with committed consumer offsets.
 //!
 //! ```text
 //!   client                         node
-//!     │ assign ["9"] ── list_committed_offsets {keys} ─► {offsets: {"9": 3}}   goes on at 4
+//!     │ assign ["9"] ── list_committed_offsets {keys} ─► {offsets: {"9": 3}}   resumes at 4
 //!     │ poll ────────── poll {offsets: {"9": 4}} ──────► {msgs: {"9": [[4, a], [5, b]]}}
 //!     │      ────────── commit_offsets {"9": 5} ───────► ok
 //!     │ send ────────── send {key, msg} ───────────────► {offset: 6}
-//!     │ crash: forgets all this and goes on as another client
+//!     │ crash: discards its offsets and continues as a new client
 //! ```
 //!
 //! A client resumes after a reported offset only if some client has sent a commit at or above it.
 //! Otherwise, and when `assign` fails, it reads its new keys from offset 0.
 //!
-//! In the end a new client of each node reads every log from its beginning, until it has
-//! seen all that was acknowledged or is shown nothing more.
+//! In the final phase, a new client of each node reads every log from offset 0. It stops when it
+//! has seen all acknowledged messages, or when a poll returns nothing.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,99 +23,101 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
-use swelkie_checkers::logs::{self, Shown};
-use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
+use swelkie_checkers::logs::{self, PollResult};
+use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 use swelkie_protocol::text::{counted, short};
 
-use crate::keys::{KeyRange, Keys};
+use crate::keys::{KeyConfig, KeyPool};
 use crate::recorded::Schema;
-use crate::reply::{Form, ReplyFields};
-use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+use crate::reply::{ReplyFields, ReplyFormat};
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
-/// One in so many operations makes a client forget, and one in so many assigns keys anew.
-const CRASHES: u32 = 100;
-const ASSIGNMENTS: u32 = 32;
+/// One in this many operations is a `crash`, and one in this many of the rest is an `assign`.
+const CRASH_ONE_IN: u32 = 100;
+const ASSIGN_ONE_IN: u32 = 32;
 
 pub(crate) const OPERATIONS: [&str; 4] = ["send", "poll", "assign", "crash"];
 
-const SENT: Form = Form {
+const SEND_OK: ReplyFormat = ReplyFormat {
     kind: "send_ok",
     field: Some("offset"),
-    phrase: "a `send_ok` with `offset`, an integer",
+    description: "a `send_ok` with an integer in `offset`",
 };
-const POLLED: Form = Form {
+const POLL_OK: ReplyFormat = ReplyFormat {
     kind: "poll_ok",
     field: Some("msgs"),
-    phrase: "a `poll_ok` with `msgs`, an object of lists of [offset, message]",
+    description: "a `poll_ok` with an object of [offset, message] lists in `msgs`",
 };
-const COMMITTED: Form = Form {
+const LIST_COMMITTED_OFFSETS_OK: ReplyFormat = ReplyFormat {
     kind: "list_committed_offsets_ok",
     field: Some("offsets"),
-    phrase: "a `list_committed_offsets_ok` with `offsets`, an object of integers",
+    description: "a `list_committed_offsets_ok` with an object of integers in `offsets`",
 };
-const COMMIT_ACKNOWLEDGED: Form = Form {
+const COMMIT_OFFSETS_OK: ReplyFormat = ReplyFormat {
     kind: "commit_offsets_ok",
     field: None,
-    phrase: "a `commit_offsets_ok`",
+    description: "a `commit_offsets_ok`",
 };
 
-/// By key: the offset a client reads next, or the highest that it read.
+/// An offset for each key: the next one that a client reads, or the highest that it has read.
 type Offsets = BTreeMap<String, i64>;
 
-/// `[["send", key, message]]`, or with `[offset, message]` what came of it.
-type Sent<'a, T> = ((&'a str, &'a str, T),);
+/// The value of a `send`: `[["send", key, message]]`, with `[offset, message]` once it completes.
+type SendValue<'a, T> = ((&'a str, &'a str, T),);
 
-/// A workload that sends and polls.
+/// A workload that appends to logs and polls them.
 pub(crate) struct Kafka {
-    keys: Keys,
-    /// By process. One that is not here has nothing assigned.
+    keys: KeyPool,
+    /// The next offsets of each process. A process without an entry has no keys assigned.
     clients: FxHashMap<u64, Offsets>,
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
     commits: Offsets,
-    /// By key: acknowledged offsets that no poll has shown since.
-    unseen: BTreeMap<String, BTreeSet<i64>>,
+    /// For each key, the acknowledged offsets that no poll has returned since.
+    unpolled: BTreeMap<String, BTreeSet<i64>>,
     /// Every key with an acknowledged message.
-    known: BTreeSet<String>,
+    written_keys: BTreeSet<String>,
     acknowledged: usize,
-    /// By node: the process that reads it in the end, and whether its last poll showed anything.
-    readers: FxHashMap<usize, (u64, bool)>,
+    /// For each node, the process of its final reads, and `true` if its last poll made progress.
+    final_readers: FxHashMap<usize, (u64, bool)>,
 }
 
 impl Kafka {
-    pub fn new(range: KeyRange) -> Kafka {
+    pub(crate) fn new(range: KeyConfig) -> Kafka {
         Kafka {
-            keys: Keys::new(range),
+            keys: KeyPool::new(range),
             clients: FxHashMap::default(),
             commits: Offsets::new(),
-            unseen: BTreeMap::new(),
-            known: BTreeSet::new(),
+            unpolled: BTreeMap::new(),
+            written_keys: BTreeSet::new(),
             acknowledged: 0,
-            readers: FxHashMap::default(),
+            final_readers: FxHashMap::default(),
         }
     }
 
-    /// Some key, and now and then all that hold what nobody has seen.
-    fn assignment(&self, turn: &mut Turn) -> Invocation {
+    /// Generates an `assign` of one random key. Half of the time, adds all keys with messages that
+    /// no poll has returned.
+    fn assignment(&self, cx: &mut GeneratorContext) -> Invocation {
         let mut keys = BTreeSet::new();
-        keys.insert(self.keys.pick(turn.rng).to_string());
-        if turn.rng.random_bool(0.5) {
-            keys.extend(self.unseen.keys().cloned());
+        keys.insert(self.keys.pick(cx.rng).to_string());
+        if cx.rng.random_bool(0.5) {
+            keys.extend(self.unpolled.keys().cloned());
         }
         invocation("assign", &json!(keys))
     }
 
-    /// Returns whether some client has sent a commit for `key` at or above `offset`.
+    /// Returns `true` if some client has sent a commit for `key` at or above `offset`.
     fn is_committed(&self, key: &str, offset: i64) -> bool {
         self.commits.get(key).is_some_and(|&sent| sent >= offset)
     }
 }
 
 /// Parses a reply to `list_committed_offsets`. A null offset is the same as an omitted key.
-fn reported_offsets(body: &ReplyFields) -> Result<Offsets, Malformed> {
-    let offsets: Option<BTreeMap<String, Option<i64>>> = COMMITTED.parsed(body)?;
+fn reported_offsets(body: &ReplyFields) -> Result<Offsets, MalformedReply> {
+    let offsets: Option<BTreeMap<String, Option<i64>>> =
+        LIST_COMMITTED_OFFSETS_OK.deserialize_field(body)?;
     let offsets = offsets.into_iter().flatten();
     Ok(offsets
         .filter_map(|(key, offset)| Some((key, offset?)))
@@ -127,13 +129,13 @@ fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
     Invocation { f, input }
 }
 
-fn object(offsets: impl Iterator<Item = (String, i64)>) -> serde_json::Value {
+fn offsets_to_json(offsets: impl Iterator<Item = (String, i64)>) -> serde_json::Value {
     let mut object = json!({});
     offsets.for_each(|(key, offset)| object[key] = offset.into());
     object
 }
 
-/// A value that this workload wrote itself.
+/// Parses a value that this workload produced.
 fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T> {
     match value {
         Value::Json(text) => serde_json::from_str(text).ok(),
@@ -141,13 +143,12 @@ fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T> {
     }
 }
 
-/// By key: the offsets that a poll showed.
-fn shown(output: &Value) -> Vec<(String, Vec<i64>)> {
-    let polled: Option<((&str, Option<Shown>),)> = parse(output);
-    let shown = polled.and_then(|((_, shown),)| shown).unwrap_or_default();
+/// Returns the offsets in the result of a poll, by key. Omits keys without messages.
+fn polled_offsets(output: &Value) -> Vec<(String, Vec<i64>)> {
+    let polled: Option<((&str, Option<PollResult>),)> = parse(output);
+    let logs = polled.and_then(|((_, logs),)| logs).unwrap_or_default();
     let offsets = |entries: Vec<(i64, &RawValue)>| entries.iter().map(|entry| entry.0).collect();
-    shown
-        .into_iter()
+    logs.into_iter()
         .filter_map(|(key, entries)| Some((key, entries?)))
         .filter(|(_, entries)| !entries.is_empty())
         .map(|(key, entries)| (key, offsets(entries)))
@@ -160,7 +161,7 @@ fn shown(output: &Value) -> Vec<(String, Vec<i64>)> {
 /// cause. Coverage by kind of operation therefore does not see it.
 fn failed_commits(history: &History) -> Option<String> {
     let polls = history.operations.iter().filter(|poll| poll.f == "poll");
-    let commits = polls.filter(|poll| !shown(&poll.output).is_empty());
+    let commits = polls.filter(|poll| !polled_offsets(&poll.output).is_empty());
     let failures: Option<Vec<_>> = commits.map(|poll| poll.cause.as_deref()).collect();
     let failures = failures?;
     Some(format!(
@@ -175,20 +176,20 @@ impl Workload for Kafka {
         "kafka"
     }
 
-    fn generate(&mut self, turn: &mut Turn) -> Option<Invocation> {
-        let Some(next) = self.clients.get(&turn.process) else {
-            return Some(self.assignment(turn));
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        let Some(next) = self.clients.get(&cx.process) else {
+            return Some(self.assignment(cx));
         };
-        if turn.rng.random_ratio(1, CRASHES) {
+        if cx.rng.random_ratio(1, CRASH_ONE_IN) {
             return Some(invocation("crash", &serde_json::Value::Null));
         }
-        if turn.rng.random_ratio(1, ASSIGNMENTS) {
-            return Some(self.assignment(turn));
+        if cx.rng.random_ratio(1, ASSIGN_ONE_IN) {
+            return Some(self.assignment(cx));
         }
-        if turn.rng.random_bool(0.5) {
+        if cx.rng.random_bool(0.5) {
             return Some(invocation("poll", &json!([["poll", next]])));
         }
-        let (key, message) = self.keys.write(turn.rng);
+        let (key, message) = self.keys.next_write(cx.rng);
         Some(invocation(
             "send",
             &json!([["send", key.to_string(), message]]),
@@ -197,24 +198,24 @@ impl Workload for Kafka {
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
         if step == 0 {
-            let start = object(self.known.iter().map(|key| (key.clone(), 0)));
+            let start = offsets_to_json(self.written_keys.iter().map(|key| (key.clone(), 0)));
             return Some(invocation("assign", &start));
         }
-        let &(process, progress) = self.readers.get(&node)?;
+        let &(process, progress) = self.final_readers.get(&node)?;
         let next = self.clients.get(&process)?;
         let behind = |(key, offsets): (&String, &BTreeSet<i64>)| {
             let next = next.get(key).copied().unwrap_or(0);
             offsets.last().is_some_and(|&last| next <= last)
         };
-        // A node that makes up messages without end is left after as many polls as could matter.
-        let more = self.unseen.iter().any(behind) && progress && step <= self.acknowledged + 1;
+        // Bound the number of polls, in case a node keeps returning messages that were never sent.
+        let more = self.unpolled.iter().any(behind) && progress && step <= self.acknowledged + 1;
         more.then(|| invocation("poll", &json!([["poll", next]])))
     }
 
-    fn request(&self, invocation: &Invocation, _elements: &Elements) -> Option<Body> {
+    fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
         let body = match invocation.f {
             "send" => {
-                let ((_, key, msg),): Sent<u64> = parse(&invocation.input)?;
+                let ((_, key, msg),): SendValue<u64> = parse(&invocation.input)?;
                 json!({"type": "send", "key": key, "msg": msg})
             }
             "poll" => {
@@ -222,7 +223,7 @@ impl Workload for Kafka {
                 json!({"type": "poll", "offsets": offsets})
             }
             "assign" => {
-                // With offsets to start at there is nothing to ask.
+                // An `assign` with explicit offsets is not a list, and needs no request.
                 let keys: Vec<String> = parse(&invocation.input)?;
                 json!({"type": "list_committed_offsets", "keys": keys})
             }
@@ -231,13 +232,13 @@ impl Workload for Kafka {
         Some(Body::encode(&body))
     }
 
-    fn ends_client(&self, f: &str) -> bool {
+    fn resets_client(&self, f: &str) -> bool {
         f == "crash"
     }
 
     fn follow_up(&mut self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
-        let shown = (invocation.f == "poll").then(|| shown(&output.value))?;
-        let highest = shown
+        let polled = (invocation.f == "poll").then(|| polled_offsets(&output.value))?;
+        let highest = polled
             .iter()
             .filter_map(|(key, offsets)| Some((key.clone(), *offsets.iter().max()?)));
         let offsets: Offsets = highest.collect();
@@ -246,30 +247,32 @@ impl Workload for Kafka {
                 self.commits.insert(key.clone(), offset);
             }
         }
-        (!shown.is_empty())
+        (!polled.is_empty())
             .then(|| Body::encode(&json!({"type": "commit_offsets", "offsets": offsets})))
     }
 
-    fn validate_follow_up(&self, body: &ReplyFields) -> Result<(), Malformed> {
-        COMMIT_ACKNOWLEDGED.acknowledgement(body).map(drop)
+    fn validate_follow_up(&self, body: &ReplyFields) -> Result<(), MalformedReply> {
+        COMMIT_OFFSETS_OK.acknowledgment(body).map(drop)
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
         let json = match reply.invocation.f {
             "send" => {
-                let offset = SENT.integer(SENT.field(reply.body)?)?;
-                let sent: Option<Sent<u64>> = parse(&reply.invocation.input);
-                let ((_, key, message),) = sent.expect("what was sent");
+                let offset = SEND_OK.integer(SEND_OK.field(reply.body)?)?;
+                let sent: Option<SendValue<u64>> = parse(&reply.invocation.input);
+                let ((_, key, message),) =
+                    sent.expect("the input of a send has a key and a message");
                 json!([["send", key, [offset, message]]]).to_string()
             }
             "poll" => {
-                POLLED.parsed::<Option<Shown>>(reply.body)?;
-                let text = POLLED.canonical_field(reply.body)?;
+                POLL_OK.deserialize_field::<Option<PollResult>>(reply.body)?;
+                let text = POLL_OK.canonical_field(reply.body)?;
                 format!(r#"[["poll",{text}]]"#)
             }
             _ => {
                 let offsets = reported_offsets(reply.body)?;
-                let keys: Vec<String> = parse(&reply.invocation.input).expect("keys");
+                let keys: Vec<String> =
+                    parse(&reply.invocation.input).expect("the input is a list of keys");
                 let next = keys.into_iter().map(|key| {
                     let committed = offsets
                         .get(&key)
@@ -277,7 +280,7 @@ impl Workload for Kafka {
                     let next = committed.map_or(0, |last| last.saturating_add(1).max(0));
                     (key, next)
                 });
-                object(next).to_string()
+                offsets_to_json(next).to_string()
             }
         };
         let value = Value::Json(json.as_str().into());
@@ -325,42 +328,42 @@ impl Workload for Kafka {
         match operation.f {
             "assign" => {
                 let start: Option<Offsets> = parse(&operation.input);
-                let anew = start.is_some();
+                let has_explicit_offsets = start.is_some();
                 let mut next = start
                     .or_else(|| parse(&operation.output))
                     .unwrap_or_default();
-                if let Some(before) = self.clients.get(&process).filter(|_| !anew) {
+                if let Some(before) = self.clients.get(&process).filter(|_| !has_explicit_offsets) {
                     for (key, offset) in &mut next {
                         *offset = before.get(key).copied().unwrap_or(*offset);
                     }
                 }
                 self.clients.insert(process, next);
                 if operation.phase == Phase::Final {
-                    self.readers.insert(operation.node, (process, true));
+                    self.final_readers.insert(operation.node, (process, true));
                 }
             }
             "send" => {
-                let sent: Option<Sent<(i64, u64)>> = parse(&operation.output);
+                let sent: Option<SendValue<(i64, u64)>> = parse(&operation.output);
                 let Some(((_, key, (offset, _)),)) = sent else {
                     return;
                 };
-                self.known.insert(key.to_owned());
-                self.unseen
+                self.written_keys.insert(key.to_owned());
+                self.unpolled
                     .entry(key.to_owned())
                     .or_default()
                     .insert(offset);
                 self.acknowledged += 1;
             }
             "poll" => {
-                let shown = shown(&operation.output);
-                if let Some(reader) = self.readers.get_mut(&operation.node) {
-                    *reader = (process, !shown.is_empty());
+                let polled = polled_offsets(&operation.output);
+                if let Some(reader) = self.final_readers.get_mut(&operation.node) {
+                    *reader = (process, !polled.is_empty());
                     // After an indefinite error, a new process retries the final poll.
                     if let Some(((_, start),)) = parse::<((&str, Offsets),)>(&operation.input) {
                         self.clients.entry(process).or_insert(start);
                     }
                 }
-                for (key, offsets) in shown {
+                for (key, offsets) in polled {
                     let last = offsets.iter().max().copied().unwrap_or(0);
                     if let Some(next) = self
                         .clients
@@ -369,14 +372,14 @@ impl Workload for Kafka {
                     {
                         *next = (*next).max(last.saturating_add(1));
                     }
-                    let Some(unseen) = self.unseen.get_mut(&key) else {
+                    let Some(unpolled) = self.unpolled.get_mut(&key) else {
                         continue;
                     };
                     for offset in offsets {
-                        unseen.remove(&offset);
+                        unpolled.remove(&offset);
                     }
-                    if unseen.is_empty() {
-                        self.unseen.remove(&key);
+                    if unpolled.is_empty() {
+                        self.unpolled.remove(&key);
                     }
                 }
             }
@@ -384,21 +387,21 @@ impl Workload for Kafka {
         }
     }
 
-    fn answer(&self, f: &str) -> Option<&'static str> {
+    fn result_field(&self, f: &str) -> Option<&'static str> {
         match f {
-            "send" => SENT.field,
-            "poll" => POLLED.field,
-            _ => COMMITTED.field,
+            "send" => SEND_OK.field,
+            "poll" => POLL_OK.field,
+            _ => LIST_COMMITTED_OFFSETS_OK.field,
         }
     }
 
-    /// A poll that fails may have moved the client on.
-    fn only_reads(&self, invocation: &Invocation) -> bool {
+    /// A poll is not read-only, because one that times out may have advanced the client's position.
+    fn is_read_only(&self, invocation: &Invocation) -> bool {
         invocation.f == "assign"
     }
 
     fn recovered(&self, _history: &History) -> bool {
-        self.unseen.is_empty()
+        self.unpolled.is_empty()
     }
 
     fn schema(&self) -> Schema {
@@ -423,8 +426,8 @@ impl Workload for Kafka {
         verdict
     }
 
-    fn figures(&self, catalogue: &mut Catalogue) {
-        stats::names(catalogue, &OPERATIONS);
-        logs::names(catalogue);
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &OPERATIONS);
+        logs::register_metrics(catalog);
     }
 }

@@ -1,84 +1,81 @@
-//! The keys that clients write to: a few at a time, each for a bounded number of writes.
+//! Key selection: a few keys are active at a time, each for a bounded number of writes.
 //!
-//! ```text
-//!   in use   0 1 2 3      newer ones more often, each about twice as often as the one before
-//!   4 is full enough      ─► 0 leaves after its last write, 4 takes its place
-//! ```
-//!
-//! Every write of a key has a value of its own: 1, 2, 3, …
+//! The distribution is exponential: each slot is chosen about twice as often as the previous one.
+//! After its last write, a key is retired and the next unused key takes its slot. The values
+//! written to a key are unique: 1, 2, 3, …
 
 use rand::RngExt;
 use swelkie_protocol::Rng;
 
-/// How many keys there are and how long they live.
+/// The number of active keys, and their lifetime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KeyRange {
-    /// How many are in use at once.
+pub struct KeyConfig {
+    /// The number of keys that are active at once.
     pub count: usize,
-    /// How many writes one gets before another takes its place.
-    pub writes: u64,
+    /// The number of writes after which a key is retired.
+    pub max_writes: u64,
 }
 
-impl Default for KeyRange {
-    fn default() -> KeyRange {
-        KeyRange {
+impl Default for KeyConfig {
+    fn default() -> KeyConfig {
+        KeyConfig {
             count: 10,
-            writes: 16,
+            max_writes: 16,
         }
     }
 }
 
-/// The keys in use.
+/// The active keys.
 #[derive(Clone, Debug)]
-pub(crate) struct Keys {
-    range: KeyRange,
-    /// Each with the number of its writes, oldest place first.
-    current: Vec<(u64, u64)>,
+pub(crate) struct KeyPool {
+    config: KeyConfig,
+    /// For each slot, the key and its number of writes so far.
+    active: Vec<(u64, u64)>,
     next: u64,
 }
 
-impl Keys {
-    /// The first so many.
+impl KeyPool {
+    /// Creates a pool in which the keys `0..config.count` are active.
     #[must_use]
-    pub fn new(range: KeyRange) -> Keys {
-        let count = range.count.max(1) as u64;
-        Keys {
-            range,
-            current: (0..count).map(|key| (key, 0)).collect(),
+    pub(crate) fn new(config: KeyConfig) -> KeyPool {
+        let count = config.count.max(1) as u64;
+        KeyPool {
+            config,
+            active: (0..count).map(|key| (key, 0)).collect(),
             next: count,
         }
     }
 
-    /// A key to read or write.
-    pub fn pick(&self, rng: &mut Rng) -> u64 {
-        self.current[self.place(rng)].0
+    /// Returns a random active key.
+    pub(crate) fn pick(&self, rng: &mut Rng) -> u64 {
+        self.active[self.random_slot(rng)].0
     }
 
-    /// A key with the value that is written to it now.
-    pub fn write(&mut self, rng: &mut Rng) -> (u64, u64) {
-        let place = self.place(rng);
-        let (key, writes) = &mut self.current[place];
+    /// Returns a random active key and the next value to write to it.
+    pub(crate) fn next_write(&mut self, rng: &mut Rng) -> (u64, u64) {
+        let slot = self.random_slot(rng);
+        let (key, writes) = &mut self.active[slot];
         *writes += 1;
         let written = (*key, *writes);
-        if *writes >= self.range.writes {
-            self.current[place] = (self.next, 0);
+        if *writes >= self.config.max_writes {
+            self.active[slot] = (self.next, 0);
             self.next += 1;
         }
         written
     }
 
-    /// How many keys were ever in use: those from 0 to below this number.
+    /// Returns the number of keys that have ever been active. The keys are `0..used()`.
     #[must_use]
-    pub fn used(&self) -> u64 {
+    pub(crate) fn used(&self) -> u64 {
         self.next
     }
 
-    /// The last place half of the time, the one before it a quarter, and so on.
-    fn place(&self, rng: &mut Rng) -> usize {
-        let last = self.current.len() - 1;
-        let back = rng.random::<u64>().trailing_zeros() as usize;
-        if back <= last {
-            last - back
+    /// Returns the last slot with probability 1/2, the previous one with 1/4, and so on.
+    fn random_slot(&self, rng: &mut Rng) -> usize {
+        let last = self.active.len() - 1;
+        let distance = rng.random::<u64>().trailing_zeros() as usize;
+        if distance <= last {
+            last - distance
         } else {
             rng.random_range(0..=last)
         }
@@ -91,20 +88,23 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn a_key_gets_its_writes_each_with_a_new_value_and_leaves() {
-        let range = KeyRange {
+    fn key_is_retired_after_max_writes() {
+        let config = KeyConfig {
             count: 3,
-            writes: 4,
+            max_writes: 4,
         };
-        let (mut keys, mut rng) = (Keys::new(range), swelkie_protocol::Seed(1).rng());
+        let (mut keys, mut rng) = (KeyPool::new(config), swelkie_protocol::Seed(1).rng());
         let mut values: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for _ in 0..400 {
-            let (key, value) = keys.write(&mut rng);
+            let (key, value) = keys.next_write(&mut rng);
             values.entry(key).or_default().push(value);
             let picked = keys.pick(&mut rng);
-            assert!(keys.current.iter().any(|(one, _)| *one == picked));
+            assert!(keys.active.iter().any(|(key, _)| *key == picked));
         }
-        let full = values.values().filter(|one| **one == [1, 2, 3, 4]).count();
+        let full = values
+            .values()
+            .filter(|written| **written == [1, 2, 3, 4])
+            .count();
         assert!(full >= 97 && values.len() <= 103, "{values:?}");
     }
 }

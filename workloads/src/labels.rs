@@ -1,83 +1,90 @@
-//! Values that say how urgent they are and how far they may travel.
+//! Labeled values, which carry a priority and a restricted audience.
 //!
-//! With labels an element is an object instead of a number:
+//! A labeled value is an object instead of an integer:
 //!
 //! ```json
 //! {"audience":["n3","n4","n5"],"id":17,"priority":"urgent","sensitivity":"team"}
 //! ```
 //!
-//! | field | there if | says |
+//! | field | present | content |
 //! |---|---|---|
 //! | `id` | always | 0, 1, 2, … |
-//! | `priority` | priorities are drawn | `bulk`, `normal` or `urgent` |
-//! | `sensitivity` | sensitivities are drawn | `team`, `department`, `everyone` or the number of a level |
-//! | `audience` | it is not for everybody | the nodes that may know it, and must in the end |
+//! | `priority` | if configured | `bulk`, `normal` or `urgent` |
+//! | `sensitivity` | if configured | `team`, `department`, `everyone` or a level |
+//! | `audience` | unless it is all nodes | the nodes that must receive the value; no other may |
 //!
-//! The audience follows from the node that the element is given to, its sensitivity and
-//! the [organisation](swelkie_protocol::hierarchy). It stands in the
-//! value, so a program needs to know nothing of organisations to take part; one that has
-//! its own idea of them and is wrong shows what it should not, or not what it should.
+//! The audience is determined by the value's origin, its sensitivity and the
+//! [hierarchy](swelkie_protocol::hierarchy). It is included in the value, so a node does not need
+//! to know the hierarchy. A node that computes a different audience either leaks values or loses
+//! them.
 
 use std::fmt::Write as _;
 
 use rand::RngExt;
 use swelkie_checkers::set::Audiences;
-use swelkie_protocol::hierarchy::{HierarchyShape, Organisation, Unit};
+use swelkie_protocol::hierarchy::{Hierarchy, HierarchyShape, Unit};
 use swelkie_protocol::{NodeId, Peer, Priority, Sensitivity};
 
-use crate::workload::Turn;
+use crate::workload::GeneratorContext;
 
-/// Which labels elements get. See the module.
+/// Configuration for generating labeled values. See the [module documentation](self).
 #[derive(Clone, Debug)]
 pub struct Labels {
-    /// What priorities are drawn from, each entry as often as any other; empty for none.
+    /// The priorities to sample uniformly from. If empty, values have no priority.
     pub priorities: Vec<Priority>,
-    /// What sensitivities are drawn from; empty for none.
+    /// The sensitivities to sample uniformly from. If empty, values have no sensitivity.
     pub sensitivities: Vec<Sensitivity>,
-    /// Who is in which team.
+    /// The shape of the hierarchy.
     pub shape: HierarchyShape,
-    /// The nodes' names.
+    /// The ids of the nodes.
     pub members: Vec<NodeId>,
 }
 
 impl Labels {
-    /// Draws labels for the element of this number, adds it to the elements of the run and
-    /// notes who is meant to get it.
-    pub(crate) fn element(&self, id: u64, turn: &mut Turn, audiences: &mut Audiences) -> u32 {
-        let priority = draw(&self.priorities, turn);
-        let sensitivity = draw(&self.sensitivities, turn);
+    /// Generates and interns the value with this `id`, and records its labels in `audiences`.
+    pub(crate) fn generate_value(
+        &self,
+        id: u64,
+        cx: &mut GeneratorContext,
+        audiences: &mut Audiences,
+    ) -> u32 {
+        let priority = sample(&self.priorities, cx);
+        let sensitivity = sample(&self.sensitivities, cx);
         let audience = sensitivity
-            .map(|sensitivity| self.audience(turn.node, sensitivity))
+            .map(|sensitivity| self.audience(cx.node, sensitivity))
             .filter(|unit| unit.range().len() < self.members.len());
-        let text = self.text(id, priority, sensitivity, audience);
-        let element = turn.elements.intern(&text).expect("an object");
+        let text = self.to_json(id, priority, sensitivity, audience);
+        let value = cx
+            .values
+            .intern(&text)
+            .expect("a labeled value is valid JSON");
         if let Some(priority) = priority {
-            audiences.classify(element, priority.word());
+            audiences.classify(value, priority.as_str());
         }
         if let Some(unit) = audience {
-            audiences.limit(element, unit.range().map(|node| node as usize));
+            audiences.restrict(value, unit.range().map(|node| node as usize));
         }
-        element
+        value
     }
 
-    /// The figures' words for the elements' classes.
+    /// Returns the sorted names of the configured priorities, as they appear in metric names.
     pub(crate) fn classes(&self) -> Vec<&'static str> {
-        let mut words: Vec<_> = self
+        let mut names: Vec<_> = self
             .priorities
             .iter()
-            .map(|priority| priority.word())
+            .map(|priority| priority.as_str())
             .collect();
-        words.sort_by(Ord::cmp);
-        words.dedup();
-        words
+        names.sort_by(Ord::cmp);
+        names.dedup();
+        names
     }
 
     fn audience(&self, origin: usize, sensitivity: Sensitivity) -> Unit {
-        let organisation = Organisation::new(self.shape, self.members.len() as u32);
-        organisation.audience(Peer(origin as u32), sensitivity)
+        let hierarchy = Hierarchy::new(self.shape, self.members.len() as u32);
+        hierarchy.audience(Peer(origin as u32), sensitivity)
     }
 
-    fn text(
+    fn to_json(
         &self,
         id: u64,
         priority: Option<Priority>,
@@ -86,15 +93,15 @@ impl Labels {
     ) -> String {
         let mut text = format!("{{\"id\":{id}");
         if let Some(priority) = priority {
-            let _ = write!(text, ",\"priority\":\"{}\"", priority.word());
+            let _ = write!(text, ",\"priority\":\"{}\"", priority.as_str());
         }
         match sensitivity {
             None => {}
             Some(Sensitivity::Level(level)) => {
                 let _ = write!(text, ",\"sensitivity\":{level}");
             }
-            Some(word) => {
-                let _ = write!(text, ",\"sensitivity\":\"{word}\"");
+            Some(named) => {
+                let _ = write!(text, ",\"sensitivity\":\"{named}\"");
             }
         }
         if let Some(unit) = audience {
@@ -107,17 +114,17 @@ impl Labels {
     }
 }
 
-/// Returns the node names in the `audience` of a labelled element, given as canonical JSON.
+/// Returns the node ids in the `audience` of a labeled value, which is given as canonical JSON.
 #[must_use]
-pub fn audience_of(element: &str) -> Option<Vec<String>> {
-    if !element.starts_with('{') {
+pub fn audience_of(value: &str) -> Option<Vec<String>> {
+    if !value.starts_with('{') {
         return None;
     }
-    let mut fields: serde_json::Value = serde_json::from_str(element).ok()?;
+    let mut fields: serde_json::Value = serde_json::from_str(value).ok()?;
     fields.get("sensitivity")?;
     serde_json::from_value(fields["audience"].take()).ok()
 }
 
-fn draw<T: Copy>(all: &[T], turn: &mut Turn) -> Option<T> {
-    (!all.is_empty()).then(|| all[turn.rng.random_range(0..all.len())])
+fn sample<T: Copy>(choices: &[T], cx: &mut GeneratorContext) -> Option<T> {
+    (!choices.is_empty()).then(|| choices[cx.rng.random_range(0..choices.len())])
 }

@@ -1,25 +1,48 @@
-//! What clients do: generate operations, encode requests, interpret replies,
-//! and say what the history they made means.
+//! Workloads: they generate operations, encode requests, parse replies and check histories.
 //!
-//! A [`Workload`] is pure: the engine calls it, it touches no network, clock or
-//! file. One file per workload; [`registry`] knows them by name.
+//! A [`Workload`] performs no I/O and reads no clock. The engine drives it:
 //!
 //! ```text
-//!   engine                       workload
-//!     │ generate(turn)             │  what to do next
-//!     │ request(invocation)        │  its body (the engine adds msg_id), if it sends any
-//!     │ ── node answers ──         │
-//!     │ interpret(reply)           │  the value it returned, or what is wrong with it
-//!     │ completed(operation)       │  how it ended, for what comes next
-//!     │ … recovered(history)?      │  does the last round of final reads satisfy the rule?
-//!     │ check(history)             │  verdict
+//!   generate(cx)          returns the next operation of an idle process
+//!   request(invocation)   returns the request body, if any; the engine adds `msg_id`
+//!      … the node replies …
+//!   interpret(reply)      returns the result, or an error if the reply is malformed
+//!   completed(operation)  updates the generator with the outcome
+//!      … faults are healed, and final reads are made …
+//!   recovered(history)    returns `true` if the final reads need not be repeated
+//!   check(history)        returns the verdict
+//! ```
+//!
+//! Each workload has its own module. The [`registry`] creates workloads by name.
+//!
+//! # Examples
+//!
+//! ```
+//! use swelkie_checkers::ValueTable;
+//! use swelkie_protocol::Seed;
+//! use swelkie_workloads::GeneratorContext;
+//! use swelkie_workloads::registry::{self, Options};
+//!
+//! let mut workload = registry::build("unique-ids", &Options::default())?;
+//! let mut values = ValueTable::default();
+//! let invocation = workload.generate(&mut GeneratorContext {
+//!     process: 0,
+//!     slot: 0,
+//!     node: 0,
+//!     nodes: 1,
+//!     slots: 1,
+//!     values: &mut values,
+//!     rng: &mut Seed(1).rng(),
+//! });
+//! let request = workload.request(&invocation.unwrap(), &values).unwrap();
+//! assert_eq!(request.text(), r#"{"type":"generate"}"#);
+//! # Ok::<(), registry::UnknownWorkload>(())
 //! ```
 
 mod broadcast;
 mod counter;
 mod echo;
 mod g_set;
-mod growing;
 mod json;
 mod kafka;
 mod keys;
@@ -28,11 +51,12 @@ mod lin_kv;
 pub mod recorded;
 pub mod registry;
 mod reply;
+mod set;
 pub mod topology;
 mod transactions;
 mod unique_ids;
 mod workload;
 
-pub use keys::KeyRange;
+pub use keys::KeyConfig;
 pub use reply::ReplyFields;
-pub use workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+pub use workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};

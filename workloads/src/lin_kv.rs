@@ -1,18 +1,19 @@
-//! `lin-kv`: a map from keys to values that is read, written, compared and set, as if there were
-//! one copy of it.
+//! The `lin-kv` workload: a linearizable key-value store with compare-and-set.
 //!
 //! `read {key}` → `read_ok {value}`; `write {key, value}` → `write_ok`; `cas {key, from, to}` →
-//! `cas_ok`, or an error: 20 if there is no such key, 22 if the value is not `from`.
+//! `cas_ok`, or error 20 if the key does not exist, or error 22 if the value is not `from`.
+//!
+//! Each key has two clients per node, one reader and one writer. With three nodes:
 //!
 //! ```text
-//!   n0 n1 n2   c0 c1 c2 read key 0      c6 c7 c8   read key 1     … twice as many clients as nodes
-//!              c3 c4 c5 write and cas   c9 c10 c11 write and cas    for each key
+//!   key 0   readers c0 c1 c2   writers c3 c4 c5
+//!   key 1   readers c6 c7 c8   writers c9 c10 c11
 //! ```
 //!
-//! One write comes on two cas. Values are drawn from 0 to 4, and a key gives way to the next one
-//! when twenty processes have used it: each that got no answer could act at any later time, which
-//! makes a history hard to judge. Values that are all different do not have this problem: then
-//! keys stay, and a cas starts from the value that was seen last.
+//! Writers issue two cas for each write, with values in `0..5`. A key is retired after 20 processes
+//! have used it, because each process that timed out leaves an indeterminate operation, which makes
+//! the history more expensive to check. Unique values do not have this problem. With them, keys are
+//! never retired, and a cas expects the last observed value.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -20,113 +21,115 @@ use std::time::Duration;
 use bytes::Bytes;
 use rand::RngExt;
 use rustc_hash::FxHashSet;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::linearizable::keys;
-use swelkie_checkers::{Elements, History, Operation, Outcome, Value, Verdict, stats};
+use swelkie_checkers::{History, Operation, Outcome, Value, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 
 use crate::json::tuple;
 use crate::recorded::Schema;
-use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+use crate::reply::ReplyFormat;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
 const READ: &str = "read";
 const WRITE: &str = "write";
 const CAS: &str = "cas";
 
-const SHOWN: Form = Form {
+const READ_OK: ReplyFormat = ReplyFormat {
     kind: "read_ok",
     field: Some("value"),
-    phrase: "a `read_ok` with `value`",
+    description: "a `read_ok` with `value`",
 };
-const WRITTEN: Form = Form {
+const WRITE_OK: ReplyFormat = ReplyFormat {
     kind: "write_ok",
     field: None,
-    phrase: "a `write_ok`",
+    description: "a `write_ok`",
 };
-const SET: Form = Form {
+const CAS_OK: ReplyFormat = ReplyFormat {
     kind: "cas_ok",
     field: None,
-    phrase: "a `cas_ok`",
+    description: "a `cas_ok`",
 };
 
-/// How many processes use a key, unless its clients are more than half as many.
-const PROCESSES: usize = 20;
-/// Values that are written again and again.
-const FEW: u64 = 5;
+/// The number of processes after which a key is retired, or twice its clients if that is more.
+const PROCESSES_PER_KEY: usize = 20;
+/// The number of distinct values, unless values are unique.
+const VALUE_COUNT: u64 = 5;
 
 /// The clients of one key.
 struct Group {
     key: u64,
-    /// Who has used it.
+    /// The processes that have used the key.
     processes: FxHashSet<u64>,
-    /// The value that was seen last.
-    seen: Option<String>,
+    /// The last observed value. Only tracked if values are unique.
+    last_observed: Option<String>,
 }
 
 /// A workload of reads, writes and cas.
 pub(crate) struct LinKv {
     groups: Vec<Group>,
-    keys: u64,
-    /// The last value that was written, if all are different.
-    last: Option<u64>,
+    next_key: u64,
+    /// The last value that was generated, or `None` unless values are unique.
+    last_unique: Option<u64>,
 }
 
 impl LinKv {
     pub(crate) fn new(unique_values: bool) -> LinKv {
         LinKv {
             groups: Vec::new(),
-            keys: 0,
-            last: unique_values.then_some(0),
+            next_key: 0,
+            last_unique: unique_values.then_some(0),
         }
     }
 
-    /// The group of a client, with a key that it may use.
-    fn group(&mut self, turn: &Turn) -> &mut Group {
-        let size = (2 * turn.nodes).min(turn.slots);
-        // Who is left over joins the last one.
-        let index = (turn.slot / size).min(turn.slots / size - 1);
+    /// Returns the group of a client, after replacing its key if the key is used up.
+    fn group(&mut self, cx: &GeneratorContext) -> &mut Group {
+        let size = (2 * cx.nodes).min(cx.slots);
+        // Leftover clients join the last group.
+        let index = (cx.slot / size).min(cx.slots / size - 1);
         while self.groups.len() <= index {
-            self.groups.push(next(&mut self.keys));
+            self.groups.push(new_group(&mut self.next_key));
         }
         let group = &mut self.groups[index];
-        let most = PROCESSES.max(2 * size);
-        let full = group.processes.len() >= most && !group.processes.contains(&turn.process);
-        if full && self.last.is_none() {
-            *group = next(&mut self.keys);
+        let max_processes = PROCESSES_PER_KEY.max(2 * size);
+        let full = group.processes.len() >= max_processes && !group.processes.contains(&cx.process);
+        if full && self.last_unique.is_none() {
+            *group = new_group(&mut self.next_key);
         }
-        group.processes.insert(turn.process);
+        group.processes.insert(cx.process);
         group
     }
 
-    fn value(&mut self, turn: &mut Turn) -> u64 {
-        match &mut self.last {
-            Some(last) => {
-                *last += 1;
-                *last
+    fn next_value(&mut self, cx: &mut GeneratorContext) -> u64 {
+        match &mut self.last_unique {
+            Some(last_unique) => {
+                *last_unique += 1;
+                *last_unique
             }
-            None => turn.rng.random_range(0..FEW),
+            None => cx.rng.random_range(0..VALUE_COUNT),
         }
     }
 }
 
-/// A group with the next key.
-fn next(keys: &mut u64) -> Group {
-    *keys += 1;
+/// Creates a group with the next unused key.
+fn new_group(next_key: &mut u64) -> Group {
+    *next_key += 1;
     Group {
-        key: *keys - 1,
+        key: *next_key - 1,
         processes: FxHashSet::default(),
-        seen: None,
+        last_observed: None,
     }
 }
 
-/// What is asked of a key, and how: `[key, value]`, `[key, [from, to]]`.
-fn parts(invocation: &Invocation) -> (&str, &str) {
+/// Splits the input of an invocation, `[key, value]` or `[key, [from, to]]`, into its two parts.
+fn split_input(invocation: &Invocation) -> (&str, &str) {
     let Value::Json(text) = &invocation.input else {
-        unreachable!("an invocation of this workload");
+        unreachable!("lin-kv inputs are JSON");
     };
-    tuple(text).expect("a key and a value").into()
+    tuple(text)
+        .expect("the input is a key and an argument")
+        .into()
 }
 
 impl Workload for LinKv {
@@ -138,27 +141,27 @@ impl Workload for LinKv {
         2
     }
 
-    fn patience(&self) -> Duration {
+    fn default_timeout(&self) -> Duration {
         Duration::from_secs(1)
     }
 
-    fn generate(&mut self, turn: &mut Turn) -> Option<Invocation> {
-        let group = self.group(turn);
-        let (key, seen) = (group.key, group.seen.clone());
-        let reads = if turn.slots < 2 * turn.nodes {
-            turn.rng.random_bool(0.5)
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        let group = self.group(cx);
+        let (key, last_observed) = (group.key, group.last_observed.clone());
+        let reads = if cx.slots < 2 * cx.nodes {
+            cx.rng.random_bool(0.5)
         } else {
-            (turn.slot / turn.nodes).is_multiple_of(2)
+            (cx.slot / cx.nodes).is_multiple_of(2)
         };
         let (f, input) = if reads {
             (READ, format!("[{key},null]"))
         } else {
-            let writes = turn.rng.random_range(0..3) == 0;
-            let from = match self.last {
-                Some(_) => seen,
-                None => Some(turn.rng.random_range(0..FEW).to_string()),
+            let writes = cx.rng.random_range(0..3) == 0;
+            let from = match self.last_unique {
+                Some(_) => last_observed,
+                None => Some(cx.rng.random_range(0..VALUE_COUNT).to_string()),
             };
-            let to = self.value(turn);
+            let to = self.next_value(cx);
             match from {
                 Some(from) if !writes => (CAS, format!("[{key},[{from},{to}]]")),
                 _ => (WRITE, format!("[{key},{to}]")),
@@ -170,43 +173,43 @@ impl Workload for LinKv {
         })
     }
 
-    fn request(&self, invocation: &Invocation, _elements: &Elements) -> Option<Body> {
-        let (key, value) = parts(invocation);
+    fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
+        let (key, value) = split_input(invocation);
         let body = match invocation.f {
             READ => format!(r#"{{"type":"read","key":{key}}}"#),
             WRITE => format!(r#"{{"type":"write","key":{key},"value":{value}}}"#),
             _ => {
-                let [from, to] = tuple(value).expect("two values");
+                let [from, to] = tuple(value).expect("the argument of a cas is [from, to]");
                 format!(r#"{{"type":"cas","key":{key},"from":{from},"to":{to}}}"#)
             }
         };
         Some(Body::from_json(Bytes::from(body)))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
         match reply.invocation.f {
-            WRITE => return WRITTEN.acknowledgement(reply.body),
-            CAS => return SET.acknowledgement(reply.body),
+            WRITE => return WRITE_OK.acknowledgment(reply.body),
+            CAS => return CAS_OK.acknowledgment(reply.body),
             _ => {}
         }
-        let (key, _) = parts(reply.invocation);
-        let shown = format!("[{key},{}]", SHOWN.canonical_field(reply.body)?);
+        let (key, _) = split_input(reply.invocation);
+        let result = format!("[{key},{}]", READ_OK.canonical_field(reply.body)?);
         Ok(ReplyValue {
-            value: Value::Json(shown.as_str().into()),
-            json: Cow::Owned(shown),
+            value: Value::Json(result.as_str().into()),
+            json: Cow::Owned(result),
         })
     }
 
-    /// Remembers what a key holds now, for the next cas.
+    /// Records the observed value of the key, for the next cas.
     fn completed(&mut self, operation: &Operation) {
-        if self.last.is_none() || operation.outcome != Outcome::Ok {
+        if self.last_unique.is_none() || operation.outcome != Outcome::Ok {
             return;
         }
-        let said = match operation.f {
+        let observed = match operation.f {
             READ => &operation.output,
             _ => &operation.input,
         };
-        let Value::Json(text) = said else { return };
+        let Value::Json(text) = observed else { return };
         let Some([key, value]) = tuple(text).filter(|[_, value]| *value != "null") else {
             return;
         };
@@ -216,15 +219,15 @@ impl Workload for LinKv {
         };
         let mut groups = self.groups.iter_mut();
         if let Some(group) = groups.find(|group| group.key.to_string() == key) {
-            group.seen = Some(value.to_owned());
+            group.last_observed = Some(value.to_owned());
         }
     }
 
-    fn answer(&self, f: &str) -> Option<&'static str> {
-        SHOWN.field.filter(|_| f == READ)
+    fn result_field(&self, f: &str) -> Option<&'static str> {
+        READ_OK.field.filter(|_| f == READ)
     }
 
-    fn only_reads(&self, invocation: &Invocation) -> bool {
+    fn is_read_only(&self, invocation: &Invocation) -> bool {
         invocation.f == READ
     }
 
@@ -248,9 +251,9 @@ impl Workload for LinKv {
         keys::check(history)
     }
 
-    fn figures(&self, catalogue: &mut Catalogue) {
-        stats::names(catalogue, &[READ, WRITE, CAS]);
-        keys::names(catalogue);
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &[READ, WRITE, CAS]);
+        keys::register_metrics(catalog);
     }
 }
 
@@ -264,68 +267,68 @@ mod tests {
 
     const NODES: usize = 3;
 
-    fn turn<'a>(
+    fn context<'a>(
         process: u64,
         slot: usize,
         rng: &'a mut Rng,
-        elements: &'a mut Elements,
-    ) -> Turn<'a> {
-        Turn {
+        values: &'a mut ValueTable,
+    ) -> GeneratorContext<'a> {
+        GeneratorContext {
             process,
             slot,
             node: slot % NODES,
             nodes: NODES,
             slots: 4 * NODES,
-            elements,
+            values,
             rng,
         }
     }
 
     #[test]
-    fn a_key_has_two_clients_of_each_node_one_that_reads_and_one_that_writes() {
-        let (mut workload, mut rng, mut elements) =
-            (LinKv::new(false), Seed(1).rng(), Elements::default());
+    fn key_has_reader_and_writer_per_node() {
+        let (mut workload, mut rng, mut values) =
+            (LinKv::new(false), Seed(1).rng(), ValueTable::default());
         let mut counts: BTreeMap<(usize, String, &str), usize> = BTreeMap::new();
         for round in 0..3_000 {
             let slot = round % (4 * NODES);
-            let turn = &mut turn(slot as u64, slot, &mut rng, &mut elements);
-            let invocation = workload.generate(turn).unwrap();
-            let key = parts(&invocation).0.to_owned();
+            let cx = &mut context(slot as u64, slot, &mut rng, &mut values);
+            let invocation = workload.generate(cx).unwrap();
+            let key = split_input(&invocation).0.to_owned();
             *counts.entry((slot / NODES, key, invocation.f)).or_default() += 1;
         }
         let count = |row, key: &str, f| counts.get(&(row, key.to_owned(), f)).copied().unwrap_or(0);
         assert_eq!((count(0, "0", READ), count(2, "1", READ)), (750, 750));
         for (row, key) in [(1, "0"), (3, "1")] {
-            let (writes, sets) = (count(row, key, WRITE), count(row, key, CAS));
+            let (writes, cas) = (count(row, key, WRITE), count(row, key, CAS));
             assert!(
-                writes + sets == 750 && (200..300).contains(&writes),
+                writes + cas == 750 && (200..300).contains(&writes),
                 "{counts:?}"
             );
         }
     }
 
     #[test]
-    fn a_key_that_twenty_processes_have_used_gives_way_to_the_next_one() {
-        let (mut rng, mut elements) = (Seed(1).rng(), Elements::default());
+    fn key_is_retired_after_twenty_processes() {
+        let (mut rng, mut values) = (Seed(1).rng(), ValueTable::default());
         for (unique, expected) in [(false, ["0", "0", "1", "1"]), (true, ["0"; 4])] {
             let mut workload = LinKv::new(unique);
             let mut key = |process| {
-                let invocation = workload.generate(&mut turn(process, 0, &mut rng, &mut elements));
-                parts(&invocation.unwrap()).0.to_owned()
+                let invocation = workload.generate(&mut context(process, 0, &mut rng, &mut values));
+                split_input(&invocation.unwrap()).0.to_owned()
             };
             let keys: Vec<String> = (0..22).map(&mut key).collect();
             assert_eq!([&*keys[0], &*keys[19], &*keys[20], &*key(21)], expected);
         }
     }
 
-    /// What a store answers: whether it did it, and what it shows.
-    fn serve(store: &mut BTreeMap<String, String>, invocation: &Invocation) -> (Outcome, Value) {
-        let (key, value) = parts(invocation);
-        let now = store.get(key).map_or("null", String::as_str);
-        let shown = Value::Json(format!("[{key},{now}]").into());
+    /// Applies an operation to a sequential store, and returns its outcome and result.
+    fn apply(store: &mut BTreeMap<String, String>, invocation: &Invocation) -> (Outcome, Value) {
+        let (key, value) = split_input(invocation);
+        let current = store.get(key).map_or("null", String::as_str);
+        let result = Value::Json(format!("[{key},{current}]").into());
         let value = match (invocation.f, value.trim_matches(['[', ']']).split_once(',')) {
-            (READ, _) => return (Outcome::Ok, shown),
-            (_, Some((from, _))) if from != now => return (Outcome::Fail, Value::Nothing),
+            (READ, _) => return (Outcome::Ok, result),
+            (_, Some((from, _))) if from != current => return (Outcome::Fail, Value::Nothing),
             (_, Some((_, to))) => to,
             (_, None) => value,
         };
@@ -333,25 +336,25 @@ mod tests {
         (Outcome::Ok, Value::Nothing)
     }
 
-    /// All clients are busy all the time, and each step takes as long as any other.
+    /// Simulates clients that are always busy, with steps interleaved uniformly at random.
     #[test]
-    fn of_cas_that_start_from_the_value_seen_last_a_fifth_succeeds_at_least() {
-        let (mut workload, mut rng, mut elements) =
-            (LinKv::new(true), Seed(1).rng(), Elements::default());
+    fn unique_value_cas_often_succeeds() {
+        let (mut workload, mut rng, mut values) =
+            (LinKv::new(true), Seed(1).rng(), ValueTable::default());
         let mut store = BTreeMap::new();
-        // By slot: what it asked, and what the store answered.
-        let mut asked: Vec<Option<Invocation>> = vec![None; 4 * NODES];
-        let mut answers: Vec<Option<(Outcome, Value)>> = vec![None; 4 * NODES];
+        // For each slot, the open invocation and its result once the store has applied it.
+        let mut open: Vec<Option<Invocation>> = vec![None; 4 * NODES];
+        let mut results: Vec<Option<(Outcome, Value)>> = vec![None; 4 * NODES];
         let (mut tried, mut succeeded) = (0, 0);
         for _ in 0..60_000 {
-            let slot = rng.random_range(0..asked.len());
-            let Some(invocation) = &asked[slot] else {
-                let turn = &mut turn(slot as u64, slot, &mut rng, &mut elements);
-                asked[slot] = workload.generate(turn);
+            let slot = rng.random_range(0..open.len());
+            let Some(invocation) = &open[slot] else {
+                let cx = &mut context(slot as u64, slot, &mut rng, &mut values);
+                open[slot] = workload.generate(cx);
                 continue;
             };
-            let Some((outcome, output)) = answers[slot].take() else {
-                answers[slot] = Some(serve(&mut store, invocation));
+            let Some((outcome, output)) = results[slot].take() else {
+                results[slot] = Some(apply(&mut store, invocation));
                 continue;
             };
             if invocation.f == CAS {
@@ -367,13 +370,13 @@ mod tests {
                 f: invocation.f,
                 input: invocation.input.clone(),
                 invoked: 0,
-                after: 0,
+                prior_completions: 0,
                 completed: Some(0),
                 outcome,
                 output,
                 cause: None,
             });
-            asked[slot] = None;
+            open[slot] = None;
         }
         assert!(
             5 * succeeded >= tried && tried > 1_000,

@@ -1,17 +1,16 @@
 //! Decodes the values in a recorded history into the shapes that the checkers expect.
 //!
-//! A value that is malformed, or that could mean two things, is an error: a guess could turn
-//! into a false verdict. All JSON passed to this module must be
-//! [canonical](swelkie_checkers::canonical).
+//! A malformed or ambiguous value is an error, because a guess could produce a false verdict. All
+//! JSON passed to this module must be [canonical](swelkie_checkers::canonical).
 
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 use rustc_hash::FxHashSet;
-use swelkie_checkers::logs::Shown;
+use swelkie_checkers::logs::PollResult;
 use swelkie_checkers::set::Rules;
-use swelkie_checkers::transactions::Data;
-use swelkie_checkers::{Elements, Operation, Value, Views};
+use swelkie_checkers::transactions::DataType;
+use swelkie_checkers::{Operation, ReadTracker, Value, ValueTable};
 use swelkie_protocol::text::short;
 
 use crate::json::{items, null_as_empty, tuple};
@@ -52,9 +51,9 @@ pub enum DecodeError {
     MixedKeyLayouts {
         /// An excerpt of the value.
         value: String,
-        /// How this operation names its key.
+        /// The key layout of this operation.
         layout: &'static str,
-        /// How the first operation names its key.
+        /// The key layout of the first operation.
         first: &'static str,
     },
     /// A transaction is malformed.
@@ -84,7 +83,7 @@ pub enum Schema {
     /// `send`, `poll`, `assign` and `crash`.
     Logs,
     /// `txn` with a list of steps.
-    Transactions(Data),
+    Transactions(DataType),
 }
 
 impl Schema {
@@ -102,23 +101,23 @@ impl Schema {
         }
     }
 
-    /// Returns whether the data are registers, which can have an initial value.
+    /// Returns `true` if the data are registers, which can have an initial value.
     #[must_use]
     pub fn has_registers(self) -> bool {
         matches!(
             self,
-            Schema::Registers | Schema::Transactions(Data::Registers)
+            Schema::Registers | Schema::Transactions(DataType::Registers)
         )
     }
 
-    /// Returns whether an operation tries to change the data.
+    /// Returns `true` if an operation tries to change the data.
     #[must_use]
     pub fn is_write(self, operation: &Operation) -> bool {
         match self {
             Schema::Echo | Schema::UniqueIds => false,
             Schema::Set(_) | Schema::Counter | Schema::Registers => operation.f != "read",
             Schema::Logs => operation.f == "send",
-            Schema::Transactions(_) => transactions::writes(argument(operation)),
+            Schema::Transactions(_) => transactions::has_write(argument(operation)),
         }
     }
 }
@@ -155,7 +154,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Where the operations of a register history name their key. The first operation decides.
+/// The way in which a register history names its keys. The first operation determines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum KeyLayout {
     Field,
@@ -178,7 +177,7 @@ pub struct Decoder {
     schema: Schema,
     /// The initial value of the registers of transactions, unless it is null.
     initial: Option<CompactString>,
-    views: Views,
+    reads: ReadTracker,
     layout: Option<KeyLayout>,
     /// The key and message of every kafka `send` so far.
     sent: FxHashSet<(CompactString, CompactString)>,
@@ -192,7 +191,7 @@ impl Decoder {
         Decoder {
             schema,
             initial: initial.filter(|_| schema.has_registers()).map(Into::into),
-            views: Views::default(),
+            reads: ReadTracker::default(),
             layout: None,
             sent: FxHashSet::default(),
         }
@@ -201,12 +200,12 @@ impl Decoder {
     /// Decodes the argument of an invocation of `f`, one of [`Schema::operations`].
     ///
     /// # Errors
-    /// Returns what is wrong and what was expected.
+    /// Returns an error if `fields` does not have the shape that `f` requires, or is ambiguous.
     pub fn input(
         &mut self,
         f: &str,
         fields: Fields,
-        elements: &mut Elements,
+        values: &mut ValueTable,
     ) -> Result<Value, DecodeError> {
         match (self.schema, f) {
             (Schema::Registers, _) => {
@@ -224,7 +223,7 @@ impl Decoder {
                     _ => Ok(Value::Nothing),
                 }
             }
-            (Schema::Set(_), _) => element(fields, elements),
+            (Schema::Set(_), _) => interned(fields, values),
             (Schema::Counter, _) => integer(fields),
             (Schema::Logs, "send") => self.send(fields),
             (Schema::Logs, "poll") => {
@@ -254,23 +253,23 @@ impl Decoder {
     /// Decodes the result of an operation that completed `ok`.
     ///
     /// # Errors
-    /// Returns what is wrong and what was expected.
+    /// Returns an error if `fields` has the wrong shape, or does not match the invocation.
     pub fn output(
         &mut self,
         operation: &Operation,
         fields: Fields,
-        elements: &mut Elements,
+        values: &mut ValueTable,
     ) -> Result<Value, DecodeError> {
         match (self.schema, operation.f) {
             (Schema::Echo, _) => Ok(echoed(argument(operation), fields.required()?)),
-            (Schema::UniqueIds, _) => element(fields, elements),
+            (Schema::UniqueIds, _) => interned(fields, values),
             (Schema::Set(_), "read") => {
                 let list = null_as_empty(fields.required()?);
                 if !list.starts_with('[') {
                     return Err(fields.expected("a list"));
                 }
-                let list = elements.list(list)?;
-                Ok(Value::View(self.views.observe(operation.node, &list)))
+                let list = values.intern_list(list)?;
+                Ok(Value::ReadDiff(self.reads.observe(operation.node, &list)))
             }
             (Schema::Counter, "read") => integer(fields),
             (Schema::Registers, f) => {
@@ -296,8 +295,7 @@ impl Decoder {
                 }
             }
             (Schema::Set(_) | Schema::Counter, f) => {
-                if fields.optional() != "null"
-                    && self.input(f, fields, elements)? != operation.input
+                if fields.optional() != "null" && self.input(f, fields, values)? != operation.input
                 {
                     return Err(fields.mismatch());
                 }
@@ -316,7 +314,7 @@ impl Decoder {
                 Ok(json(fields.optional()))
             }
             (Schema::Logs, "poll") => {
-                match serde_json::from_str::<[(&str, Option<Shown>); 1]>(fields.required()?) {
+                match serde_json::from_str::<[(&str, Option<PollResult>); 1]>(fields.required()?) {
                     Ok([("poll", _)]) => Ok(json(fields.optional())),
                     _ => Err(fields.expected(r#"[["poll", {key: [[offset, message], …]}]]"#)),
                 }
@@ -336,16 +334,16 @@ impl Decoder {
 
     /// Returns the key and value of a register operation. A single register has the key null.
     fn register<'a>(&mut self, f: &str, fields: Fields<'a>) -> Result<[&'a str; 2], DecodeError> {
-        let whole = if f == "read" {
+        let raw = if f == "read" {
             fields.optional()
         } else {
             fields.required()?
         };
-        let keyed = tuple(whole).filter(|[_, value]| f != "cas" || value.starts_with('['));
+        let keyed = tuple(raw).filter(|[_, value]| f != "cas" || value.starts_with('['));
         let (layout, [key, value]) = match (fields.key, keyed) {
-            (Some(key), _) => (KeyLayout::Field, [key, whole]),
+            (Some(key), _) => (KeyLayout::Field, [key, raw]),
             (None, Some(keyed)) => (KeyLayout::InValue, keyed),
-            (None, None) => (KeyLayout::SingleRegister, ["null", whole]),
+            (None, None) => (KeyLayout::SingleRegister, ["null", raw]),
         };
         if f == "cas" && tuple::<2>(value).is_none() {
             return Err(fields.expected("[from, to] or [key, [from, to]]"));
@@ -353,7 +351,7 @@ impl Decoder {
         let first = *self.layout.get_or_insert(layout);
         if layout != first {
             return Err(DecodeError::MixedKeyLayouts {
-                value: short(whole),
+                value: short(raw),
                 layout: layout.describe(),
                 first: first.describe(),
             });
@@ -387,8 +385,8 @@ fn argument(operation: &Operation) -> &str {
     }
 }
 
-fn element(fields: Fields, elements: &mut Elements) -> Result<Value, DecodeError> {
-    Ok(Value::Element(elements.intern(fields.required()?)?))
+fn interned(fields: Fields, values: &mut ValueTable) -> Result<Value, DecodeError> {
+    Ok(Value::Interned(values.intern(fields.required()?)?))
 }
 
 fn integer(fields: Fields) -> Result<Value, DecodeError> {

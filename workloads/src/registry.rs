@@ -1,43 +1,42 @@
-//! The workloads by name.
+//! Creates workloads by name.
 
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
 use swelkie_protocol::text::{hint, short};
 
-use crate::keys::KeyRange;
+use crate::keys::KeyConfig;
 use crate::labels::Labels;
 use crate::workload::Workload;
 use crate::{broadcast, counter, echo, g_set, kafka, lin_kv, transactions, unique_ids};
 
-/// What the user may choose about a workload.
+/// Workload configuration. Each workload ignores the options that do not apply to it.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Whether a read of `broadcast` or `g-set` may list an element more than once.
+    /// The policy for a read of `broadcast` or `g-set` that lists a value more than once.
     pub duplicates: Duplicates,
-    /// How urgent the elements of `broadcast` or `g-set` are and how far they may travel;
-    /// none for plain numbers.
+    /// The labels for the values of `broadcast` or `g-set`, or `None` for plain integers.
     pub labels: Option<Labels>,
-    /// Which keys `kafka` and transactions write to.
-    pub keys: KeyRange,
-    /// How transactions are made and judged.
+    /// The key distribution for `kafka` and the transaction workloads.
+    pub keys: KeyConfig,
+    /// Configuration for the transaction workloads.
     pub transactions: TransactionOptions,
-    /// Whether every write of `lin-kv` has a value of its own.
+    /// `true` if every write of `lin-kv` has a unique value.
     pub unique_values: bool,
 }
 
-/// What the user may choose about transactions.
+/// Configuration for `txn-list-append` and `txn-rw-register`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionOptions {
-    /// The most steps of one.
-    pub length: usize,
-    /// What they promise.
+    /// The maximum number of steps per transaction.
+    pub max_length: usize,
+    /// The consistency models to check.
     pub models: Vec<Model>,
 }
 
 impl Default for TransactionOptions {
     fn default() -> TransactionOptions {
         TransactionOptions {
-            length: 4,
+            max_length: 4,
             models: vec![Model::STRICT_SERIALIZABLE],
         }
     }
@@ -48,7 +47,7 @@ impl Default for Options {
         Options {
             duplicates: Duplicates::Forbid,
             labels: None,
-            keys: KeyRange::default(),
+            keys: KeyConfig::default(),
             transactions: TransactionOptions::default(),
             unique_values: false,
         }
@@ -57,84 +56,84 @@ impl Default for Options {
 
 /// A workload that can be built by name.
 pub struct WorkloadEntry {
-    /// Its name on the command line.
+    /// The name on the command line.
     pub name: &'static str,
-    /// What it demands of the nodes, in one line.
+    /// A one-line description of the property that the workload checks.
     pub summary: &'static str,
     build: fn(&Options) -> Box<dyn Workload>,
 }
 
-/// Every workload, simplest first.
+/// All workloads, simplest first.
 pub const WORKLOADS: &[WorkloadEntry] = &[
     WorkloadEntry {
         name: "echo",
-        summary: "a node sends back what it was sent",
+        summary: "a node returns the payload that it receives",
         build: |_| Box::new(echo::Echo),
     },
     WorkloadEntry {
         name: "unique-ids",
-        summary: "no id is given out twice, by any node",
+        summary: "generated ids are unique across all nodes",
         build: |_| Box::new(unique_ids::UniqueIds),
     },
     WorkloadEntry {
         name: "broadcast",
-        summary: "a message given to one node reaches every node",
+        summary: "a value broadcast at one node reaches every node",
         build: |options| Box::new(broadcast::workload(options)),
     },
     WorkloadEntry {
         name: "g-set",
-        summary: "a set that only grows and is the same on every node in the end",
+        summary: "a grow-only set converges on every node",
         build: |options| Box::new(g_set::workload(options)),
     },
     WorkloadEntry {
         name: "g-counter",
-        summary: "a counter that only grows: every node ends at the sum of what was added",
+        summary: "a grow-only counter converges to the sum of all increments",
         build: |_| Box::new(counter::grow_only()),
     },
     WorkloadEntry {
         name: "pn-counter",
-        summary: "a counter that goes up and down: every node ends at the sum of what was added",
+        summary: "a counter converges to the sum of all increments and decrements",
         build: |_| Box::new(counter::positive_negative()),
     },
     WorkloadEntry {
         name: "lin-kv",
-        summary: "a map that is read, written, compared and set as if there were one copy of it",
+        summary: "a key-value store with read, write and compare-and-set is linearizable",
         build: |options| Box::new(lin_kv::LinKv::new(options.unique_values)),
     },
     WorkloadEntry {
         name: "kafka",
-        summary: "logs that keep what was sent to them and show it in order",
+        summary: "append-only logs retain all messages and return them in order",
         build: |options| Box::new(kafka::Kafka::new(options.keys)),
     },
     WorkloadEntry {
         name: "txn-list-append",
-        summary: "transactions on lists are isolated as --consistency-models says",
+        summary: "transactions on lists satisfy --consistency-models",
         build: |options| Box::new(transactions::list_append(options)),
     },
     WorkloadEntry {
         name: "txn-rw-register",
-        summary: "transactions on registers are isolated as --consistency-models says",
+        summary: "transactions on registers satisfy --consistency-models",
         build: |options| Box::new(transactions::rw_register(options)),
     },
 ];
 
-/// The workload of this name.
+/// Creates the workload with this name.
 ///
 /// # Errors
-/// If there is none; the message lists those there are.
-pub fn build(name: &str, options: &Options) -> Result<Box<dyn Workload>, Unknown> {
+/// Returns an error that lists the known names if there is no such workload.
+pub fn build(name: &str, options: &Options) -> Result<Box<dyn Workload>, UnknownWorkload> {
     let entry = WORKLOADS.iter().find(|entry| entry.name == name);
     entry
         .map(|entry| (entry.build)(options))
-        .ok_or_else(|| Unknown {
+        .ok_or_else(|| UnknownWorkload {
             name: name.to_owned(),
         })
 }
 
-/// Whether the elements of the workload of this name travel from node to node.
+/// Returns `true` if the named workload exists and [propagates](Workload::propagates) values.
 #[must_use]
-pub fn spreads(name: &str) -> bool {
-    build(name, &Options::default()).is_ok_and(|workload| workload.spreads())
+pub fn propagates(name: &str) -> bool {
+    build(name, &Options::default()).is_ok_and(|workload| workload.propagates())
 }
 
 fn names() -> impl Iterator<Item = &'static str> {
@@ -144,13 +143,13 @@ fn names() -> impl Iterator<Item = &'static str> {
 /// An unknown workload name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no workload is called `{}`{} (there are {})",
+    "unknown workload `{}`{} (expected one of: {})",
     short(.name),
     hint(.name, names()),
     names().collect::<Vec<_>>().join(", ")
 )]
-pub struct Unknown {
-    /// The name asked for.
+pub struct UnknownWorkload {
+    /// The given name.
     pub name: String,
 }
 
@@ -159,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_workload_is_built_under_its_own_name() {
+    fn workload_names_match_the_registry() {
         for entry in WORKLOADS {
             let workload = build(entry.name, &Options::default()).unwrap();
             assert_eq!(workload.name(), entry.name);
@@ -167,11 +166,11 @@ mod tests {
     }
 
     #[test]
-    fn a_mistyped_name_gets_the_nearest_and_the_list() {
+    fn unknown_name_gets_a_suggestion() {
         let error = build("brodcast", &Options::default()).err().unwrap();
         assert_eq!(
             error.to_string(),
-            "no workload is called `brodcast`; did you mean `broadcast`? (there are echo, \
+            "unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, \
              unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, \
              txn-rw-register)"
         );

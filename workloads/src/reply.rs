@@ -1,7 +1,7 @@
-//! Reading a reply: its type, and the one field a workload asks for.
+//! Parses replies: the type, and the one field that holds the result.
 //!
-//! A reply is data a stranger wrote. What is wrong with it is said precisely,
-//! and what it says is shortened and escaped before anyone sees it.
+//! Replies are untrusted input. Errors say exactly what is wrong, and any text that they quote from
+//! a reply is escaped and truncated.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -9,43 +9,45 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
-use swelkie_checkers::{Element, Elements, Value, canonicalize};
+use swelkie_checkers::{Value, ValueId, ValueTable, canonicalize};
 use swelkie_protocol::Body;
 use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 
-use crate::workload::{Malformed, ReplyValue};
+use crate::workload::{MalformedReply, ReplyValue};
 
-/// The fields of a reply as its author wrote them, read once for engine and workload. Of a
-/// repeated field the last one counts.
+/// The top-level fields of a reply body, with unparsed values.
+///
+/// The body is split once, for both the engine and the workload. If a field is repeated, the last
+/// occurrence is used.
 #[derive(Debug, Default)]
 pub struct ReplyFields<'a> {
     kind: Option<&'a RawValue>,
     in_reply_to: Option<&'a RawValue>,
-    /// Its own `msg_id`.
+    /// The reply's own `msg_id`.
     pub msg_id: Option<&'a RawValue>,
-    /// What not every reply has.
+    /// All fields other than `type`, `msg_id` and `in_reply_to`, in order.
     pub others: Vec<(Cow<'a, str>, &'a RawValue)>,
 }
 
 impl<'a> ReplyFields<'a> {
-    /// Those of a body; none if it cannot be read.
+    /// Splits `body` into fields. The result has no fields if `body` is not a valid JSON object.
     #[must_use]
-    pub fn of(body: &'a Body) -> ReplyFields<'a> {
-        let mut reader = serde_json::Deserializer::from_str(body.text());
-        reader
+    pub fn parse(body: &'a Body) -> ReplyFields<'a> {
+        let mut deserializer = serde_json::Deserializer::from_str(body.text());
+        deserializer
             .deserialize_map(ReplyFields::default())
             .unwrap_or_default()
     }
 
-    /// Its `type`: empty if it is missing, none if it is no text.
+    /// Returns the `type`: an empty string if it is missing, or `None` if it is not a string.
     #[must_use]
     pub fn kind(&self) -> Option<Cow<'a, str>> {
         let json = self.kind.map_or("\"\"", RawValue::get);
         serde_json::from_str(json).map(|Str(kind)| kind).ok()
     }
 
-    /// `in_reply_to` if it is a non-negative integer.
+    /// Returns `in_reply_to` if it is a non-negative integer.
     #[must_use]
     pub fn in_reply_to(&self) -> Option<u64> {
         self.in_reply_to?.get().parse().ok()
@@ -72,19 +74,19 @@ impl<'a> Visitor<'a> for ReplyFields<'a> {
     }
 }
 
-/// What a reply must look like.
-pub(crate) struct Form {
-    /// Its `type`.
+/// The expected format of a reply.
+pub(crate) struct ReplyFormat {
+    /// The expected `type`.
     pub kind: &'static str,
-    /// The field that is read from it; none if its type says it all.
+    /// The field that holds the result, or `None` for a plain acknowledgment.
     pub field: Option<&'static str>,
-    /// The whole expectation, a phrase: ``a `read_ok` with `messages`, a list``.
-    pub phrase: &'static str,
+    /// A description for error messages, such as ``a `read_ok` with a list in `messages` ``.
+    pub description: &'static str,
 }
 
-impl Form {
-    /// The text of the field in a reply of this form.
-    pub fn field<'a>(&self, body: &ReplyFields<'a>) -> Result<&'a RawValue, Malformed> {
+impl ReplyFormat {
+    /// Checks the type of a reply, and returns its result field.
+    pub(crate) fn field<'a>(&self, body: &ReplyFields<'a>) -> Result<&'a RawValue, MalformedReply> {
         let name = self.field.expect("a form with a field");
         self.check_type(body)?;
         let field = body.others.iter().rfind(|field| field.0 == name);
@@ -94,17 +96,26 @@ impl Form {
     }
 
     /// Returns the field as canonical JSON.
-    pub fn canonical_field<'a>(&self, body: &ReplyFields<'a>) -> Result<Cow<'a, str>, Malformed> {
-        canonicalize(self.field(body)?.get()).map_err(|error| self.unreadable(&error))
+    pub(crate) fn canonical_field<'a>(
+        &self,
+        body: &ReplyFields<'a>,
+    ) -> Result<Cow<'a, str>, MalformedReply> {
+        canonicalize(self.field(body)?.get()).map_err(|error| self.parse_error(&error))
     }
 
     /// Deserializes the field.
-    pub fn parsed<'a, T: Deserialize<'a>>(&self, body: &ReplyFields<'a>) -> Result<T, Malformed> {
-        serde_json::from_str(self.field(body)?.get()).map_err(|error| self.unreadable(&error))
+    pub(crate) fn deserialize_field<'a, T: Deserialize<'a>>(
+        &self,
+        body: &ReplyFields<'a>,
+    ) -> Result<T, MalformedReply> {
+        serde_json::from_str(self.field(body)?.get()).map_err(|error| self.parse_error(&error))
     }
 
-    /// What a reply returned that only has to have the right type.
-    pub fn acknowledgement(&self, body: &ReplyFields) -> Result<ReplyValue<'static>, Malformed> {
+    /// Checks the type of a reply that has no result.
+    pub(crate) fn acknowledgment(
+        &self,
+        body: &ReplyFields,
+    ) -> Result<ReplyValue<'static>, MalformedReply> {
         self.check_type(body)?;
         Ok(ReplyValue {
             value: Value::Nothing,
@@ -112,46 +123,50 @@ impl Form {
         })
     }
 
-    /// The elements of a field that is a list; null is an empty one.
-    pub fn list(
+    /// Interns the items of a list field. Null is treated as an empty list.
+    pub(crate) fn list(
         &self,
         text: &RawValue,
-        elements: &mut Elements,
-    ) -> Result<Vec<Element>, Malformed> {
+        values: &mut ValueTable,
+    ) -> Result<Vec<ValueId>, MalformedReply> {
         let text = text.get();
         if text == "null" {
             return Ok(Vec::new());
         }
         if !text.starts_with('[') {
-            return Err(self.unlike(text));
+            return Err(self.wrong_type(text));
         }
-        let list = elements.list(text);
-        list.map_err(|error| self.unreadable(&error))
+        let list = values.intern_list(text);
+        list.map_err(|error| self.parse_error(&error))
     }
 
-    /// The element of a field that may be any JSON.
-    pub fn element(&self, text: &RawValue, elements: &mut Elements) -> Result<Element, Malformed> {
-        let element = elements.intern(text.get());
-        element.map_err(|error| self.unreadable(&error))
+    /// Interns a field that may be any JSON value.
+    pub(crate) fn intern(
+        &self,
+        text: &RawValue,
+        values: &mut ValueTable,
+    ) -> Result<ValueId, MalformedReply> {
+        let id = values.intern(text.get());
+        id.map_err(|error| self.parse_error(&error))
     }
 
-    /// A field that is an integer.
-    pub fn integer(&self, text: &RawValue) -> Result<i64, Malformed> {
+    /// Parses an integer field.
+    pub(crate) fn integer(&self, text: &RawValue) -> Result<i64, MalformedReply> {
         let text = text.get();
         let digits = text.strip_prefix('-').unwrap_or(text);
         if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-            return Err(self.unlike(text));
+            return Err(self.wrong_type(text));
         }
         text.parse().map_err(|_| {
             let name = self.field.unwrap_or_default();
             self.malformed(format!(
-                "`{name}` is {}, more than 64 bits hold",
+                "`{name}` is {}, which does not fit in 64 bits",
                 short(text)
             ))
         })
     }
 
-    fn check_type(&self, body: &ReplyFields) -> Result<(), Malformed> {
+    fn check_type(&self, body: &ReplyFields) -> Result<(), MalformedReply> {
         match body.kind {
             None => Err(self.malformed("`type` is missing".to_owned())),
             Some(_) if body.kind().is_some_and(|kind| kind == self.kind) => Ok(()),
@@ -159,19 +174,19 @@ impl Form {
         }
     }
 
-    fn unlike(&self, text: &str) -> Malformed {
+    fn wrong_type(&self, text: &str) -> MalformedReply {
         let name = self.field.unwrap_or_default();
         self.malformed(format!("`{name}` is {}", short(text)))
     }
 
-    fn unreadable(&self, error: &serde_json::Error) -> Malformed {
+    fn parse_error(&self, error: &serde_json::Error) -> MalformedReply {
         let name = self.field.unwrap_or_default();
-        self.malformed(format!("`{name}` cannot be read: {error}"))
+        self.malformed(format!("`{name}` could not be parsed: {error}"))
     }
 
-    fn malformed(&self, found: String) -> Malformed {
-        Malformed {
-            expected: self.phrase.to_owned(),
+    fn malformed(&self, found: String) -> MalformedReply {
+        MalformedReply {
+            expected: self.description.to_owned(),
             found,
         }
     }
@@ -182,10 +197,10 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    const LIST: Form = Form {
+    const LIST: ReplyFormat = ReplyFormat {
         kind: "read_ok",
         field: Some("messages"),
-        phrase: "a `read_ok` with `messages`, a list",
+        description: "a `read_ok` with a list in `messages`",
     };
 
     fn body(text: &str) -> Body {
@@ -197,30 +212,30 @@ mod tests {
     }
 
     #[test]
-    fn a_list_nested_beyond_reason_is_malformed_and_overflows_no_stack() {
+    fn deeply_nested_list_is_malformed() {
         let deep = format!("[{}{}]", "[".repeat(100_000), "]".repeat(100_000));
         let error = LIST
-            .list(&raw(&deep), &mut Elements::default())
+            .list(&raw(&deep), &mut ValueTable::default())
             .unwrap_err();
         assert!(
             error
                 .found
-                .starts_with("`messages` cannot be read: nested more"),
+                .starts_with("`messages` could not be parsed: nested more"),
             "{error}"
         );
     }
 
     #[test]
-    fn of_a_repeated_field_the_last_one_counts() {
+    fn last_repeated_field_wins() {
         let body = body(r#"{"messages":[1],"type":"error","type":"read_ok","messages":[2]}"#);
-        assert_eq!(LIST.field(&ReplyFields::of(&body)).unwrap().get(), "[2]");
+        assert_eq!(LIST.field(&ReplyFields::parse(&body)).unwrap().get(), "[2]");
     }
 
     #[test]
-    fn a_reply_is_read_whatever_its_author_wrote_beside_what_counts() {
+    fn parses_reply_with_extra_fields() {
         let text =
             body(r#"{"t\u0079pe":"a\u005fok","x":[{}],"in_reply_to":7,"y":1,"msg_id":null,"z":2}"#);
-        let fields = ReplyFields::of(&text);
+        let fields = ReplyFields::parse(&text);
         assert_eq!(
             (fields.kind(), fields.in_reply_to()),
             (Some("a_ok".into()), Some(7))
@@ -233,15 +248,15 @@ mod tests {
                 .map(|field| &field.0)
                 .eq(["x", "y", "z"])
         );
-        for odd in [r#"{"in_reply_to":"7"}"#, r#"{"in_reply_to":7.0}"#, "{}"] {
-            assert_eq!(ReplyFields::of(&body(odd)).in_reply_to(), None);
+        for invalid in [r#"{"in_reply_to":"7"}"#, r#"{"in_reply_to":7.0}"#, "{}"] {
+            assert_eq!(ReplyFields::parse(&body(invalid)).in_reply_to(), None);
         }
-        assert_eq!(ReplyFields::of(&body(r#"{"type":7}"#)).kind(), None);
+        assert_eq!(ReplyFields::parse(&body(r#"{"type":7}"#)).kind(), None);
     }
 
     #[test]
-    fn an_escaped_field_name_is_the_field() {
+    fn unescapes_field_names() {
         let body = body(r#"{"t\u0079pe":"re\u0061d_ok","messa\u0067es":[]}"#);
-        assert_eq!(LIST.field(&ReplyFields::of(&body)).unwrap().get(), "[]");
+        assert_eq!(LIST.field(&ReplyFields::parse(&body)).unwrap().get(), "[]");
     }
 }

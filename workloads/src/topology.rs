@@ -1,10 +1,10 @@
-//! Who is whose neighbour.
+//! Network topologies: the neighbors that the `topology` request assigns to each node.
 //!
-//! A [`Shape`] is what a user asks for (`grid`, `random-regular(4)`); built for a
-//! number of nodes it is a [`Topology`]. Nodes are indices here; names come in
-//! only in files and in the `topology` request. Every shape is connected and
-//! symmetric; a topology from a file may be neither.
+//! A [`Shape`], such as `grid` or `random-regular(4)`, is built into a [`Topology`] for a number of
+//! nodes. Nodes are identified by index; names only appear in files and in the `topology` request.
+//! Every shape is connected and symmetric. A topology from a file need not be either.
 
+mod error;
 mod file;
 mod random;
 mod shape;
@@ -15,112 +15,110 @@ use petgraph::visit::Bfs;
 use serde::{Serialize, Serializer};
 use swelkie_protocol::{Body, NodeId};
 
+pub use error::{SizeError, TopologyError, UnknownNode};
 pub use shape::Shape;
 
-/// The neighbours of every node.
+/// The neighbors of every node.
 #[derive(Clone, Debug)]
 pub struct Topology {
     graph: Graph,
 }
 
-/// Directed, one edge per (node, neighbour), neighbours ascending in one array.
+/// A directed graph with an edge from each node to each of its neighbors, in ascending order.
 type Graph = Csr<(), (), Directed, usize>;
 
-/// An invalid topology name, shape or file. The message says what was expected.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct TopologyError(String);
-
-/// Whether a text names a file with a topology, and not a [`Shape`].
+/// Returns `true` if a topology argument is the path of a file rather than a [`Shape`].
 #[must_use]
 pub fn is_file(text: &str) -> bool {
     text.ends_with(".json") || text.contains('/')
 }
 
 impl Topology {
-    /// `n` nodes; each link makes its two ends neighbours of each other.
+    /// Creates a topology of `n` nodes from undirected links.
     fn symmetric(n: usize, links: impl IntoIterator<Item = (usize, usize)>) -> Topology {
         let both = links.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]);
         Topology::directed(n, both.collect())
     }
 
-    /// `n` nodes; each edge makes its second end a neighbour of its first.
+    /// Creates a topology of `n` nodes from `(node, neighbor)` pairs.
     fn directed(n: usize, edges: Vec<(usize, usize)>) -> Topology {
         let graph = directed_graph(n, edges);
         Topology { graph }
     }
 
-    /// Reads a topology from a file's JSON, `{"n0": ["n1", "n2"], "n1": []}`: one key
-    /// per member, and a list of its neighbours. What n0 lists need not list n0.
+    /// Parses adjacency lists such as `{"n0": ["n1", "n2"], "n1": [], "n2": []}`.
+    ///
+    /// There must be one key per member. The neighbor relation need not be symmetric.
     ///
     /// # Errors
-    /// If it is not JSON of that shape, or a name is unknown, missing or given twice.
-    pub fn from_lists(json: &str, members: &[NodeId]) -> Result<Topology, TopologyError> {
-        let edges = file::edges(json, members)?;
+    /// Returns an error if `json` has another shape, if a name is unknown, missing or repeated, or
+    /// if a node lists itself.
+    pub fn from_json(json: &str, members: &[NodeId]) -> Result<Topology, TopologyError> {
+        let edges = file::parse_edges(json, members)?;
         Ok(Topology::directed(members.len(), edges))
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     #[must_use]
     pub fn len(&self) -> usize {
         self.graph.node_count()
     }
 
-    /// How many hops the farthest node that can be reached is from the first.
+    /// Returns the number of hops from the first node to the farthest node that it can reach.
     #[must_use]
-    pub fn reach(&self) -> usize {
+    pub fn eccentricity(&self) -> usize {
         let mut seen = vec![false; self.len()];
-        let mut border: Vec<usize> = (0..self.len().min(1)).collect();
+        let mut frontier: Vec<usize> = (0..self.len().min(1)).collect();
         let mut hops = 0;
-        while !border.is_empty() {
-            border.iter().for_each(|&node| seen[node] = true);
-            let next = border.iter().flat_map(|&node| self.neighbours(node));
-            let new = |&node: &usize| !std::mem::replace(&mut seen[node], true);
-            border = next.copied().filter(new).collect();
-            hops += usize::from(!border.is_empty());
+        while !frontier.is_empty() {
+            frontier.iter().for_each(|&node| seen[node] = true);
+            let next = frontier.iter().flat_map(|&node| self.neighbors(node));
+            let is_new = |&node: &usize| !std::mem::replace(&mut seen[node], true);
+            frontier = next.copied().filter(is_new).collect();
+            hops += usize::from(!frontier.is_empty());
         }
         hops
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no nodes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The neighbours of a node, ascending.
+    /// Returns the neighbors of `node`, in ascending order.
     ///
     /// # Panics
-    /// If there is no such node.
+    /// Panics if `node` is out of range.
     #[must_use]
-    pub fn neighbours(&self, node: usize) -> &[usize] {
+    pub fn neighbors(&self, node: usize) -> &[usize] {
         self.graph.neighbors_slice(node)
     }
 
-    /// Whether every node reaches every other from neighbour to neighbour. Never
-    /// false for a [`Shape`].
+    /// Returns `true` if the topology is strongly connected, as every [`Shape`] is.
     #[must_use]
     pub fn is_connected(&self) -> bool {
-        let backwards = (0..self.len()).flat_map(|node| {
-            let neighbours = self.neighbours(node).iter();
-            neighbours.map(move |&neighbour| (neighbour, node))
+        let reversed = (0..self.len()).flat_map(|node| {
+            let neighbors = self.neighbors(node).iter();
+            neighbors.map(move |&neighbor| (neighbor, node))
         });
-        let backwards = directed_graph(self.len(), backwards.collect());
-        reaches_all(&self.graph) && reaches_all(&backwards)
+        let reversed = directed_graph(self.len(), reversed.collect());
+        reaches_all(&self.graph) && reaches_all(&reversed)
     }
 
-    /// The body of the `topology` request. `members` names the nodes; every one
-    /// has its key, with an empty list if it has no neighbours.
+    /// Returns the body of the `topology` request, with the names in `members`.
+    ///
+    /// Every node has an entry, which is an empty list if the node has no neighbors.
     #[must_use]
     pub fn body(&self, members: &[NodeId]) -> Body {
         #[derive(Serialize)]
         struct Request<'a> {
             r#type: &'static str,
-            topology: Named<'a>,
+            topology: NamedTopology<'a>,
         }
         Body::encode(&Request {
             r#type: "topology",
-            topology: Named {
+            topology: NamedTopology {
                 topology: self,
                 members,
             },
@@ -131,14 +129,14 @@ impl Topology {
 fn directed_graph(n: usize, mut edges: Vec<(usize, usize)>) -> Graph {
     edges.sort_unstable();
     edges.dedup();
-    let mut graph = Graph::from_sorted_edges(&edges).expect("edges in order");
+    let mut graph = Graph::from_sorted_edges(&edges).expect("the edges are sorted");
     while graph.node_count() < n {
         graph.add_node(());
     }
     graph
 }
 
-/// Whether all nodes are reached from the first one.
+/// Returns `true` if every node is reachable from the first one.
 fn reaches_all(graph: &Graph) -> bool {
     if graph.node_count() == 0 {
         return true;
@@ -148,18 +146,18 @@ fn reaches_all(graph: &Graph) -> bool {
     reached == graph.node_count()
 }
 
-/// A topology as JSON, with names for indices.
-struct Named<'a> {
+/// Serializes a topology with node names instead of indices.
+struct NamedTopology<'a> {
     topology: &'a Topology,
     members: &'a [NodeId],
 }
 
-impl Serialize for Named<'_> {
+impl Serialize for NamedTopology<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let named = |&index: &usize| &self.members[index];
         serializer.collect_map(self.members.iter().enumerate().map(|(index, name)| {
-            let neighbours = self.topology.neighbours(index).iter();
-            (name, neighbours.map(named).collect::<Vec<_>>())
+            let neighbors = self.topology.neighbors(index).iter();
+            (name, neighbors.map(named).collect::<Vec<_>>())
         }))
     }
 }

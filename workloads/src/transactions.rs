@@ -1,33 +1,32 @@
-//! `txn-list-append` and `txn-rw-register`: transactions that read and write a few keys.
+//! The `txn-list-append` and `txn-rw-register` workloads: transactions over a few keys.
 //!
-//! `txn {txn: [["r", 1, null], ["append", 1, 3]]}` → `txn_ok {txn: [["r", 1, [1, 2]], ["append",
-//! 1, 3]]}`: the same steps, with what reads saw. Registers have `["w", 1, 3]`, and reads see one
-//! value. Half of the steps read; a key that was never written to reads null.
+//! The request `txn {txn: [["r", 1, null], ["append", 1, 3]]}` has the reply
+//! `txn_ok {txn: [["r", 1, [1, 2]], ["append", 1, 3]]}`: the same steps, with the result of each
+//! read. For registers, a write is `["w", 1, 3]` and a read returns one value. A key that was never
+//! written reads as null. Half of the steps are reads.
 //!
-//! ```text
-//!   most steps   the keys of --key-count, each for --max-writes-per-key
-//!   one in 16    keys that last: what is wrong only with long lists, or old keys, shows there
-//!   in the end   every key is read once, the nodes taking turns
-//! ```
+//! Most steps use keys that are retired after `--max-writes-per-key` writes. One step in 16 uses a
+//! long-lived key, to expose bugs that only affect long lists or old keys. In the final phase,
+//! every key is read once, with the keys distributed round-robin over the nodes.
 
 use rand::RngExt;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::transactions::{self, Data, Model};
-use swelkie_checkers::{Elements, History, Operation, Outcome, Phase, Value, Verdict, stats};
+use swelkie_checkers::transactions::{self, DataType, Model};
+use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 use swelkie_protocol::text::short;
 
 use crate::json::{items, tuple};
-use crate::keys::{KeyRange, Keys};
+use crate::keys::{KeyConfig, KeyPool};
 use crate::recorded::Schema;
 use crate::registry::Options;
-use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+use crate::reply::ReplyFormat;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
-/// One in so many steps concerns a key that lasts, for so many writes.
-const LASTING: u32 = 16;
-const LONGEST: u64 = 1_000;
+/// One in this many steps uses a long-lived key, which is retired after this many writes.
+const LONG_LIVED_ONE_IN: u32 = 16;
+const LONG_LIVED_MAX_WRITES: u64 = 1_000;
 
 const TXN: &str = "txn";
 
@@ -36,79 +35,85 @@ const READ: &str = r#""r""#;
 
 /// A workload of transactions.
 pub(crate) struct Transactions {
-    data: Data,
-    done: Form,
+    data: DataType,
+    reply_format: ReplyFormat,
     models: Vec<Model>,
-    /// The most steps of a transaction.
-    length: usize,
-    keys: Keys,
-    lasting: Option<Keys>,
+    /// The maximum number of steps per transaction.
+    max_length: usize,
+    keys: KeyPool,
+    long_lived: Option<KeyPool>,
     nodes: usize,
 }
 
-/// Transactions on lists.
+/// Creates the `txn-list-append` workload.
 pub(crate) fn list_append(options: &Options) -> Transactions {
-    let phrase = "a `txn_ok` with `txn`, the same steps, in which reads have a list or null";
-    Transactions::new(Data::Lists, phrase, options)
+    let description =
+        "a `txn_ok` with the requested steps in `txn`, and a list or null in each read";
+    Transactions::new(DataType::Lists, description, options)
 }
 
-/// Transactions on registers.
+/// Creates the `txn-rw-register` workload.
 pub(crate) fn rw_register(options: &Options) -> Transactions {
-    let phrase = "a `txn_ok` with `txn`, the same steps, in which reads have a value or null";
-    Transactions::new(Data::Registers, phrase, options)
+    let description =
+        "a `txn_ok` with the requested steps in `txn`, and a value or null in each read";
+    Transactions::new(DataType::Registers, description, options)
 }
 
 impl Transactions {
-    fn new(data: Data, phrase: &'static str, options: &Options) -> Transactions {
-        // Few keys are asked for to have transactions meet on them.
-        let lasting = options.keys.count / 5;
-        let range = |count, writes| KeyRange { count, writes };
-        let keys = range(options.keys.count - lasting, options.keys.writes);
+    fn new(data: DataType, description: &'static str, options: &Options) -> Transactions {
+        // A small key count is meant to create contention, so it gets no long-lived keys.
+        let long_lived = options.keys.count / 5;
+        let config = |count, writes| KeyConfig {
+            count,
+            max_writes: writes,
+        };
+        let keys = config(options.keys.count - long_lived, options.keys.max_writes);
         Transactions {
             data,
-            done: Form {
+            reply_format: ReplyFormat {
                 kind: "txn_ok",
                 field: Some(TXN),
-                phrase,
+                description,
             },
             models: options.transactions.models.clone(),
-            length: options.transactions.length.max(1),
-            keys: Keys::new(keys),
-            lasting: (lasting > 0).then(|| Keys::new(range(lasting, LONGEST))),
+            max_length: options.transactions.max_length.max(1),
+            keys: KeyPool::new(keys),
+            long_lived: (long_lived > 0)
+                .then(|| KeyPool::new(config(long_lived, LONG_LIVED_MAX_WRITES))),
             nodes: 1,
         }
     }
 
-    /// A read or a write of some key. Keys that last have odd numbers where there are any.
-    fn step(&mut self, turn: &mut Turn) -> String {
-        let lasts = self.lasting.is_some() && turn.rng.random_ratio(1, LASTING);
-        let keys = match &mut self.lasting {
-            Some(lasting) if lasts => lasting,
+    /// Generates a read or a write. If there are long-lived keys, they are odd and the others even.
+    fn generate_step(&mut self, cx: &mut GeneratorContext) -> String {
+        let is_long_lived = self.long_lived.is_some() && cx.rng.random_ratio(1, LONG_LIVED_ONE_IN);
+        let keys = match &mut self.long_lived {
+            Some(long_lived) if is_long_lived => long_lived,
             _ => &mut self.keys,
         };
-        let (key, written) = match turn.rng.random_bool(0.5) {
-            true => (keys.pick(turn.rng), None),
+        let (key, written) = match cx.rng.random_bool(0.5) {
+            true => (keys.pick(cx.rng), None),
             false => {
-                let (key, value) = keys.write(turn.rng);
+                let (key, value) = keys.next_write(cx.rng);
                 (key, Some(value))
             }
         };
-        let key = match self.lasting {
-            Some(_) => 2 * key + u64::from(lasts),
+        let key = match self.long_lived {
+            Some(_) => 2 * key + u64::from(is_long_lived),
             None => key,
         };
         match written {
-            Some(value) => format!("[\"{}\",{key},{value}]", self.data.write()),
+            Some(value) => format!("[\"{}\",{key},{value}]", self.data.write_name()),
             None => format!("[\"r\",{key},null]"),
         }
     }
 
-    /// The keys that were ever in use, one after the other.
-    fn key(&self, index: u64) -> Option<u64> {
-        let lasting = self.lasting.as_ref().map(Keys::used);
-        match lasting {
-            Some(lasting) if index < lasting => Some(2 * index + 1),
-            Some(lasting) => Some(index - lasting)
+    /// Returns the key at `index` among all keys that were ever active, long-lived keys first.
+    fn nth_key(&self, index: u64) -> Option<u64> {
+        let long_lived = self.long_lived.as_ref().map(KeyPool::used);
+        match long_lived {
+            Some(long_lived) if index < long_lived => Some(2 * index + 1),
+            Some(long_lived) => Some(index - long_lived)
                 .filter(|&key| key < self.keys.used())
                 .map(|key| 2 * key),
             None => Some(index).filter(|&key| key < self.keys.used()),
@@ -121,12 +126,12 @@ fn requested_step(step: &str) -> Option<[&str; 3]> {
     tuple(step).or_else(|| tuple(step).map(|[name, key]| [name, key, "null"]))
 }
 
-/// Returns whether a transaction, as canonical JSON, has a write step.
-pub(crate) fn writes(steps: &str) -> bool {
+/// Returns `true` if a transaction, as canonical JSON, has a write step.
+pub(crate) fn has_write(steps: &str) -> bool {
     parse_steps(steps).any(|[name, ..]| name != READ)
 }
 
-/// Returns whether a transaction, as canonical JSON, writes `value` to any key.
+/// Returns `true` if a transaction, as canonical JSON, writes `value` to any key.
 pub(crate) fn writes_value(steps: &str, value: &str) -> bool {
     parse_steps(steps).any(|[name, _, written]| name != READ && written == value)
 }
@@ -172,7 +177,7 @@ pub enum ReplyError {
         requested: usize,
     },
     /// A step differs from the requested step in more than the value read.
-    #[error("{step} came back as {result}")]
+    #[error("step {step} was returned as {result}")]
     StepMismatch {
         /// The requested step.
         step: String,
@@ -182,8 +187,8 @@ pub enum ReplyError {
 }
 
 /// Checks that canonical JSON is a list of reads and writes.
-pub(crate) fn validate_request(data: Data, steps: &str) -> Result<(), RequestError> {
-    let write = data.write();
+pub(crate) fn validate_request(data: DataType, steps: &str) -> Result<(), RequestError> {
+    let write = data.write_name();
     let is_valid = |[name, _, value]: [&str; 3]| {
         name == READ || (name.trim_matches('"') == write && value != "null")
     };
@@ -200,8 +205,8 @@ pub(crate) fn validate_request(data: Data, steps: &str) -> Result<(), RequestErr
 
 /// Checks that `reply` repeats the steps of the valid `request`, with a result in each read.
 /// Both are canonical JSON.
-pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(), ReplyError> {
-    let mut requested = items(request).expect("a valid request");
+pub(crate) fn validate_reply(data: DataType, request: &str, reply: &str) -> Result<(), ReplyError> {
+    let mut requested = items(request).expect("the request was validated");
     let mut returned = items(reply).ok_or_else(|| ReplyError::NotAList(short(reply)))?;
     loop {
         let (step, result) = match (requested.next(), returned.next()) {
@@ -215,14 +220,14 @@ pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(
                 });
             }
         };
-        let fits = match requested_step(step) {
+        let matches = match requested_step(step) {
             Some([READ, key, _]) => tuple(result).is_some_and(|[name, read_key, value]| {
                 let is_list = value.starts_with('[') || value == "null";
-                (name, read_key) == (READ, key) && (is_list || data == Data::Registers)
+                (name, read_key) == (READ, key) && (is_list || data == DataType::Registers)
             }),
             _ => step == result,
         };
-        if !fits {
+        if !matches {
             return Err(ReplyError::StepMismatch {
                 step: short(step),
                 result: short(result),
@@ -234,54 +239,54 @@ pub(crate) fn validate_reply(data: Data, request: &str, reply: &str) -> Result<(
 impl Workload for Transactions {
     fn name(&self) -> &'static str {
         match self.data {
-            Data::Lists => "txn-list-append",
-            Data::Registers => "txn-rw-register",
+            DataType::Lists => "txn-list-append",
+            DataType::Registers => "txn-rw-register",
         }
     }
 
-    fn generate(&mut self, turn: &mut Turn) -> Option<Invocation> {
-        self.nodes = turn.nodes;
-        let count = turn.rng.random_range(1..=self.length);
-        let steps: Vec<String> = (0..count).map(|_| self.step(turn)).collect();
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        self.nodes = cx.nodes;
+        let count = cx.rng.random_range(1..=self.max_length);
+        let steps: Vec<String> = (0..count).map(|_| self.generate_step(cx)).collect();
         Some(invocation(&steps))
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
-        let first = ((step * self.nodes + node) * self.length) as u64;
-        let keys = (first..first + self.length as u64).map_while(|index| self.key(index));
+        let first = ((step * self.nodes + node) * self.max_length) as u64;
+        let keys = (first..first + self.max_length as u64).map_while(|index| self.nth_key(index));
         let steps: Vec<String> = keys.map(|key| format!("[\"r\",{key},null]")).collect();
         (!steps.is_empty()).then(|| invocation(&steps))
     }
 
-    fn request(&self, invocation: &Invocation, elements: &Elements) -> Option<Body> {
-        let steps = invocation.json(elements);
+    fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {
+        let steps = invocation.json(values);
         Some(Body::concat(&["{\"type\":\"txn\",\"txn\":", &steps, "}"]))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
-        let answered = self.done.canonical_field(reply.body)?;
-        let asked = reply.invocation.json(reply.elements);
-        if let Err(error) = validate_reply(self.data, &asked, &answered) {
-            return Err(Malformed {
-                expected: self.done.phrase.to_owned(),
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        let returned = self.reply_format.canonical_field(reply.body)?;
+        let requested = reply.invocation.json(reply.values);
+        if let Err(error) = validate_reply(self.data, &requested, &returned) {
+            return Err(MalformedReply {
+                expected: self.reply_format.description.to_owned(),
                 found: error.to_string(),
             });
         }
         Ok(ReplyValue {
-            value: Value::Json(answered.as_ref().into()),
-            json: answered,
+            value: Value::Json(returned.as_ref().into()),
+            json: returned,
         })
     }
 
-    fn answer(&self, _f: &str) -> Option<&'static str> {
-        self.done.field
+    fn result_field(&self, _f: &str) -> Option<&'static str> {
+        self.reply_format.field
     }
 
-    fn only_reads(&self, invocation: &Invocation) -> bool {
-        matches!(&invocation.input, Value::Json(steps) if !writes(steps))
+    fn is_read_only(&self, invocation: &Invocation) -> bool {
+        matches!(&invocation.input, Value::Json(steps) if !has_write(steps))
     }
 
-    /// What was not read in the end is asked for once more.
+    /// Returns `true` if every final read since the main phase succeeded.
     fn recovered(&self, history: &History) -> bool {
         let last = history.operations.iter().rev();
         let mut last = last.take_while(|operation| operation.phase != Phase::Main);
@@ -294,7 +299,7 @@ impl Workload for Transactions {
 
     fn role(&self, operation: &Operation) -> Role {
         let has_step = |name: &str| matches!(&operation.input, Value::Json(steps) if steps.contains(&format!("[\"{name}\"")));
-        match (has_step("r"), has_step(self.data.write())) {
+        match (has_step("r"), has_step(self.data.write_name())) {
             (true, true) => Role::ReadWrite,
             (false, true) => Role::Write,
             (_, false) => Role::Read,
@@ -305,9 +310,9 @@ impl Workload for Transactions {
         transactions::check(history, self.data, &self.models)
     }
 
-    fn figures(&self, catalogue: &mut Catalogue) {
-        stats::names(catalogue, &[TXN]);
-        transactions::names(catalogue);
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &[TXN]);
+        transactions::register_metrics(catalog);
     }
 }
 

@@ -1,26 +1,26 @@
-//! `unique-ids`: no two requests ever get the same id.
+//! The `unique-ids` workload: no two requests may return the same id.
 //!
 //! `generate` → `generate_ok {id: any}`. Any JSON value is an id.
 
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Elements, History, Operation, Value, Verdict, stats, unique_ids};
+use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, stats, unique_ids};
 use swelkie_protocol::Body;
 
 use crate::recorded::Schema;
-use crate::reply::Form;
-use crate::workload::{Invocation, Malformed, Reply, ReplyValue, Turn, Workload};
+use crate::reply::ReplyFormat;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
-const GENERATED: Form = Form {
+const GENERATE_OK: ReplyFormat = ReplyFormat {
     kind: "generate_ok",
     field: Some("id"),
-    phrase: "a `generate_ok` with `id`",
+    description: "a `generate_ok` with `id`",
 };
 
-/// A workload that asks for ids.
+/// A workload that sends `generate` requests.
 pub(crate) struct UniqueIds;
 
 impl Workload for UniqueIds {
@@ -28,33 +28,33 @@ impl Workload for UniqueIds {
         "unique-ids"
     }
 
-    fn generate(&mut self, _turn: &mut Turn) -> Option<Invocation> {
+    fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
         Some(Invocation {
             f: "generate",
             input: Value::Nothing,
         })
     }
 
-    fn request(&self, _invocation: &Invocation, _elements: &Elements) -> Option<Body> {
+    fn request(&self, _invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
         Some(Body::from_json(Bytes::from_static(
             br#"{"type":"generate"}"#,
         )))
     }
 
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed> {
-        let text = GENERATED.field(reply.body)?;
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        let text = GENERATE_OK.field(reply.body)?;
         Ok(ReplyValue {
-            value: Value::Element(GENERATED.element(text, reply.elements)?),
+            value: Value::Interned(GENERATE_OK.intern(text, reply.values)?),
             json: Cow::Borrowed(text.get()),
         })
     }
 
-    fn answer(&self, _f: &str) -> Option<&'static str> {
-        GENERATED.field
+    fn result_field(&self, _f: &str) -> Option<&'static str> {
+        GENERATE_OK.field
     }
 
-    /// A request that failed may have used up an id.
-    fn only_reads(&self, _invocation: &Invocation) -> bool {
+    /// A request that timed out may have consumed an id.
+    fn is_read_only(&self, _invocation: &Invocation) -> bool {
         false
     }
 
@@ -70,8 +70,8 @@ impl Workload for UniqueIds {
         unique_ids::check(history)
     }
 
-    fn figures(&self, catalogue: &mut Catalogue) {
-        stats::names(catalogue, &["generate"]);
-        unique_ids::names(catalogue);
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &["generate"]);
+        unique_ids::register_metrics(catalog);
     }
 }

@@ -1,146 +1,147 @@
-//! The trait every workload implements.
+//! The [`Workload`] trait and its argument types.
 
 use std::borrow::Cow;
-use std::fmt;
 use std::time::Duration;
 
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Elements, History, Operation, Value, Verdict};
+use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
 
 use crate::recorded::Schema;
 
-/// What a client does next.
+/// An operation that a client is about to invoke.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Invocation {
-    /// The operation's name in histories: `broadcast`, `read`, `add`, …
+    /// The name of the operation in histories, such as `broadcast`, `read` or `add`.
     pub f: &'static str,
-    /// Its argument.
+    /// The argument of the operation.
     pub input: Value,
 }
 
 impl Invocation {
-    /// The argument as JSON text, for `history.jsonl`.
+    /// Returns the argument as JSON text, as it appears in `history.jsonl`.
     #[must_use]
-    pub fn json<'a>(&'a self, elements: &'a Elements) -> Cow<'a, str> {
+    pub fn json<'a>(&'a self, values: &'a ValueTable) -> Cow<'a, str> {
         match &self.input {
-            Value::Nothing | Value::View(_) => "null".into(),
+            Value::Nothing | Value::ReadDiff(_) => "null".into(),
             Value::Int(number) => number.to_string().into(),
-            Value::Element(element) => elements.text(*element).into(),
+            Value::Interned(id) => values.text(*id).into(),
             Value::Json(text) => text.as_str().into(),
         }
     }
 }
 
-/// A client process asks what to do.
-pub struct Turn<'a> {
-    /// The process that is free.
+/// The context in which a workload generates an operation for an idle process.
+pub struct GeneratorContext<'a> {
+    /// The idle process.
     pub process: u64,
-    /// Which of the run's client slots it is, in `0..concurrency`; a slot stays
-    /// with its node, its process number changes after an `info`.
+    /// The client slot of the process, in `0..slots`. A slot is always bound to the same node, but
+    /// gets a new process after an `info`.
     pub slot: usize,
-    /// The node it is bound to, as an index.
+    /// The index of the node that the slot is bound to.
     pub node: usize,
-    /// How many nodes there are.
+    /// The number of nodes.
     pub nodes: usize,
-    /// How many client slots there are.
+    /// The number of client slots.
     pub slots: usize,
-    /// The elements of the run.
-    pub elements: &'a mut Elements,
-    /// The workload's random stream.
+    /// The interned values of the run.
+    pub values: &'a mut ValueTable,
+    /// The workload's random number generator.
     pub rng: &'a mut Rng,
 }
 
-/// A reply to interpret. Its body's `type` is not `error`: those the engine
-/// handles for every workload alike.
+/// A reply for a workload to interpret. Its `type` is never `error`, because the engine handles
+/// errors for all workloads.
 ///
-/// `'b` is the body's lifetime alone, so that a [`ReplyValue`] may borrow from the
-/// body while the history grows.
+/// `'b` is the lifetime of the body alone, so that a [`ReplyValue`] can borrow from the body while
+/// the history grows.
 pub struct Reply<'a, 'b> {
-    /// The node that was asked, as an index.
+    /// The index of the node that the request was sent to.
     pub node: usize,
-    /// What was asked.
+    /// The operation that the reply belongs to.
     pub invocation: &'a Invocation,
-    /// What came back.
+    /// The fields of the reply.
     pub body: &'a crate::ReplyFields<'b>,
-    /// The elements of the run.
-    pub elements: &'a mut Elements,
+    /// The interned values of the run.
+    pub values: &'a mut ValueTable,
 }
 
-/// What a reply returned.
+/// The result of an operation, parsed from its reply.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReplyValue<'a> {
-    /// For the checkers.
+    /// The result in the form that the checkers use.
     pub value: Value,
-    /// As JSON text for `history.jsonl`, borrowed from the reply where it can be.
+    /// The result as JSON text for `history.jsonl`, borrowed from the reply if possible.
     pub json: Cow<'a, str>,
 }
 
-/// A reply that does not have the shape the protocol asks for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Malformed {
-    /// What was expected, a phrase: ``a `read_ok` with `messages`, a list``.
+/// A reply that does not have the format that the protocol requires.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected {expected}, but {found}")]
+pub struct MalformedReply {
+    /// A noun phrase for the expected reply, such as ``a `read_ok` with a list in `messages` ``.
     pub expected: String,
-    /// What is wrong: ``type is `broadcast_ok` ``, `messages is missing`, …
+    /// A clause that describes the problem, such as `` `messages` is missing``.
     pub found: String,
 }
 
-impl fmt::Display for Malformed {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(f, "expected {}, but {}", self.expected, self.found)
-    }
-}
-
-/// What clients do, and what it means. See the crate's page for who calls what.
+/// A generator of client operations, with the protocol and the checker for them.
+///
+/// See the [crate documentation](crate) for the order in which the engine calls these methods.
 pub trait Workload: Send {
-    /// Its name on the command line.
+    /// Returns the name of the workload on the command line.
     fn name(&self) -> &'static str;
 
-    /// Whether nodes are told a topology after `init`.
+    /// Returns `true` if nodes receive a `topology` request after `init`.
     fn uses_topology(&self) -> bool {
         false
     }
 
-    /// How many clients each node gets unless the user says otherwise.
+    /// Returns the default number of clients per node.
     fn clients_per_node(&self) -> usize {
         1
     }
 
-    /// How long a client waits for a reply if the network is fast and the user says nothing.
-    fn patience(&self) -> Duration {
+    /// Returns the default client timeout on a network without significant latency.
+    fn default_timeout(&self) -> Duration {
         Duration::from_secs(5)
     }
 
-    /// Whether its elements travel from node to node, so that their paths can be followed.
-    fn spreads(&self) -> bool {
+    /// Returns `true` if values propagate from node to node, so that their paths can be traced.
+    fn propagates(&self) -> bool {
         false
     }
 
-    /// What a free client process does next; none if it has nothing to do now.
-    fn generate(&mut self, turn: &mut Turn) -> Option<Invocation>;
+    /// Returns the next operation for an idle process, or `None` if it has nothing to do now.
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation>;
 
-    /// What every node is asked after recovery, step by step, each when the last one is
-    /// answered; none where there is no more, which must come to pass even if a node never
-    /// shows what is waited for. Without a first step there is no final phase.
+    /// Returns operation number `step` of the final phase on `node`, or `None` if there are no
+    /// more.
+    ///
+    /// Each step is invoked after the previous one completes. The sequence must be finite, even if
+    /// the node never returns the expected data. If step 0 is `None`, there is no final phase.
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
         let _ = (node, step);
         None
     }
 
-    /// The body of the request, with its `type` and without `msg_id`; none for what the client
-    /// does by itself, which is ok at once.
-    fn request(&self, invocation: &Invocation, elements: &Elements) -> Option<Body>;
+    /// Returns the request body, with `type` but without `msg_id`.
+    ///
+    /// Returns `None` for an operation that is local to the client, which completes `ok` at once.
+    fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body>;
 
-    /// Whether the client of an operation of this name forgets all it knows: it goes on as
-    /// another, with a new address.
-    fn ends_client(&self, f: &str) -> bool {
+    /// Returns `true` if an operation named `f` makes the client discard its state and continue as
+    /// a new client with a new id.
+    fn resets_client(&self, f: &str) -> bool {
         let _ = f;
         false
     }
 
-    /// A second request of an operation that was answered well, which then ends ok whatever
-    /// becomes of it: a consumer tells how far it has read.
+    /// Returns a second request to send after a successful reply, such as a consumer's offset
+    /// commit.
+    ///
+    /// The operation completes `ok` regardless of the outcome of that request.
     fn follow_up(&mut self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
         let _ = (invocation, output);
         None
@@ -150,60 +151,60 @@ pub trait Workload: Send {
     ///
     /// # Errors
     /// Returns an error if the reply has the wrong type.
-    fn validate_follow_up(&self, body: &crate::ReplyFields) -> Result<(), Malformed> {
+    fn validate_follow_up(&self, body: &crate::ReplyFields) -> Result<(), MalformedReply> {
         let _ = body;
         Ok(())
     }
 
-    /// Reads a reply. Extra fields are ignored, null is an empty list.
+    /// Parses the result of an operation from its reply. Extra fields are ignored, and null is
+    /// accepted as an empty list.
     ///
     /// # Errors
-    /// If the reply has the wrong type, or a field is missing or of the wrong shape.
-    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, Malformed>;
+    /// Returns an error if the reply has the wrong type, or if a field is missing or malformed.
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply>;
 
-    /// Describes what a well-formed reply claims that cannot be true, as a phrase that follows the
-    /// node's name. This is a protocol violation; the operation still succeeds.
+    /// Describes a claim in a well-formed reply that cannot be true, as a phrase that follows the
+    /// node's name. This is a protocol violation, but the operation still succeeds.
     fn inconsistency(&self, invocation: &Invocation, body: &crate::ReplyFields) -> Option<String> {
         let _ = (invocation, body);
         None
     }
 
-    /// An operation has ended: for workloads whose next operations depend on it.
+    /// Notifies the workload that an operation has completed, so that the generator can adapt.
     fn completed(&mut self, operation: &Operation) {
         let _ = operation;
     }
 
-    /// The field in which a good reply to an operation of this name says something; none if
-    /// its type says it all.
-    fn answer(&self, f: &str) -> Option<&'static str>;
+    /// Returns the field that holds the result in a successful reply to an operation named `f`, or
+    /// `None` if the reply is a plain acknowledgment.
+    fn result_field(&self, f: &str) -> Option<&'static str>;
 
     /// Classifies a completed operation for [`coverage`](swelkie_checkers::coverage).
     fn role(&self, operation: &Operation) -> Role;
 
-    /// Whether an operation only reads: a failed one is then `fail`, never `info`.
-    fn only_reads(&self, invocation: &Invocation) -> bool;
+    /// Returns `true` if the operation has no side effects. It then completes `fail`, never `info`.
+    fn is_read_only(&self, invocation: &Invocation) -> bool;
 
-    /// Whether the operations of [`Phase::Final`](swelkie_checkers::Phase::Final)
-    /// satisfy the final rule, so that waiting longer changes nothing.
+    /// Returns `true` if the operations of [`Phase::Final`](swelkie_checkers::Phase::Final) show
+    /// that the cluster has converged, so that there is no need to wait and read again.
     fn recovered(&self, history: &History) -> bool {
         let _ = history;
         true
     }
 
-    /// Whether nodes that satisfy the final rule may break it by what is still on its way,
-    /// a retry that is counted or listed once more: it must then hold for a while.
-    fn may_fall_out_of_agreement(&self) -> bool {
+    /// Returns `true` if messages that are still in flight can make a converged cluster invalid,
+    /// for example a retry that is applied twice. Convergence must then persist for some time.
+    fn may_diverge_after_recovery(&self) -> bool {
         false
     }
 
-    /// Returns the shape of its operations in a recorded history.
+    /// Returns the schema of the workload's operations in a recorded history.
     fn schema(&self) -> Schema;
 
-    /// Looks for anomalies. The caller checks that the history exercised the workload.
+    /// Checks the history for anomalies. The caller checks that it exercised the workload.
     fn check(&self, history: &History) -> Verdict;
 
-    /// Lists the figures that [`check`](Workload::check) and the statistics of this
-    /// workload's operations may set, so that an assertion on a figure that does not
-    /// exist is refused before a node starts.
-    fn figures(&self, catalogue: &mut Catalogue);
+    /// Registers the metrics that [`check`](Workload::check) and the operation statistics can set,
+    /// so that an assertion on an unknown metric is rejected before any node starts.
+    fn register_metrics(&self, catalog: &mut MetricCatalog);
 }

@@ -1,69 +1,74 @@
-//! The workloads as the engine sees them: what they generate, what they send,
-//! which replies they accept.
+//! Tests the workloads through the interface that the engine uses: generated operations, encoded
+//! requests and accepted replies.
 
 use bytes::Bytes;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::{
-    Cause, Elements, History, NodeRecord, Operation, Outcome, Phase, Validity, Value, Verdict,
-    View, stats,
+    Cause, History, NodeRecord, Operation, Outcome, Phase, ReadDiff, Validity, Value, ValueTable,
+    Verdict, stats,
 };
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{Body, Priority, Rng, Seed, Sensitivity};
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::{self, Options};
-use swelkie_workloads::{Invocation, Malformed, Reply, ReplyFields, Turn, Workload};
+use swelkie_workloads::{
+    GeneratorContext, Invocation, MalformedReply, Reply, ReplyFields, Workload,
+};
 
-/// A workload with what it is called with.
-struct Run {
+/// A workload, with the state that the engine passes to it.
+struct Fixture {
     workload: Box<dyn Workload>,
-    elements: Elements,
+    values: ValueTable,
     rng: Rng,
 }
 
-impl Run {
-    fn of(name: &str) -> Run {
-        Run {
+impl Fixture {
+    fn new(name: &str) -> Fixture {
+        Fixture {
             workload: registry::build(name, &Options::default()).unwrap(),
-            elements: Elements::default(),
+            values: ValueTable::default(),
             rng: Seed(7).fork("workload"),
         }
     }
 
     fn generate(&mut self) -> Invocation {
-        let mut turn = Turn {
+        let mut cx = GeneratorContext {
             process: 0,
             slot: 0,
             node: 0,
             nodes: 1,
             slots: 1,
-            elements: &mut self.elements,
+            values: &mut self.values,
             rng: &mut self.rng,
         };
-        self.workload.generate(&mut turn).expect("something to do")
+        self.workload
+            .generate(&mut cx)
+            .expect("the workload generates an operation")
     }
 
     fn request(&self, invocation: &Invocation) -> String {
-        let body = self.workload.request(invocation, &self.elements);
-        let body = body.expect("a request");
+        let body = self.workload.request(invocation, &self.values);
+        let body = body.expect("the operation sends a request");
         String::from_utf8(body.as_bytes().to_vec()).unwrap()
     }
 
-    /// The first generated invocation of this name.
+    /// Returns the next generated invocation named `f`.
     fn invocation(&mut self, f: &str) -> Invocation {
         std::iter::repeat_with(|| self.generate())
             .find(|invocation| invocation.f == f)
             .unwrap()
     }
 
-    /// The value and the JSON of node 0's reply to an operation of this name.
-    fn interpret(&mut self, f: &str, reply: &str) -> Result<(Value, String), Malformed> {
+    /// Interprets `reply` as node 0's reply to an operation named `f`. Returns the value and its
+    /// JSON.
+    fn interpret(&mut self, f: &str, reply: &str) -> Result<(Value, String), MalformedReply> {
         let invocation = self.invocation(f);
         let body = body(reply);
         let output = self.workload.interpret(Reply {
             node: 0,
             invocation: &invocation,
-            body: &ReplyFields::of(&body),
-            elements: &mut self.elements,
+            body: &ReplyFields::parse(&body),
+            values: &mut self.values,
         })?;
         Ok((output.value, output.json.into_owned()))
     }
@@ -73,14 +78,14 @@ fn body(text: &str) -> Body {
     Body::from_json(Bytes::copy_from_slice(text.as_bytes()))
 }
 
-/// 10,000 invocations of a workload.
-fn generated(name: &str) -> (Run, Vec<Invocation>) {
-    let mut run = Run::of(name);
-    let invocations = (0..10_000).map(|_| run.generate()).collect();
-    (run, invocations)
+/// Generates 10,000 invocations of a workload.
+fn generated(name: &str) -> (Fixture, Vec<Invocation>) {
+    let mut fixture = Fixture::new(name);
+    let invocations = (0..10_000).map(|_| fixture.generate()).collect();
+    (fixture, invocations)
 }
 
-/// A fair coin thrown 10,000 times shows this many heads, 5 standard deviations allowed.
+/// Asserts that `count` is within 5 standard deviations of half of 10,000 fair coin flips.
 fn assert_half(count: usize) {
     assert!(
         (4750..=5250).contains(&count),
@@ -89,7 +94,7 @@ fn assert_half(count: usize) {
 }
 
 #[test]
-fn broadcast_and_g_set_add_the_integers_in_order_half_of_the_time_and_read_otherwise() {
+fn set_workloads_add_consecutive_integers() {
     for (name, f, request) in [
         (
             "broadcast",
@@ -98,22 +103,22 @@ fn broadcast_and_g_set_add_the_integers_in_order_half_of_the_time_and_read_other
         ),
         ("g-set", "add", r#"{"type":"add","element":41}"#),
     ] {
-        let (run, invocations) = generated(name);
+        let (fixture, invocations) = generated(name);
         let adds: Vec<_> = invocations
             .iter()
             .filter(|invocation| invocation.f == f)
             .collect();
         assert_half(adds.len());
         for (index, add) in adds.iter().enumerate() {
-            assert_eq!(add.json(&run.elements), index.to_string());
+            assert_eq!(add.json(&fixture.values), index.to_string());
         }
-        assert_eq!(run.request(adds[41]), request);
+        assert_eq!(fixture.request(adds[41]), request);
         let read = invocations
             .iter()
             .find(|invocation| invocation.f == "read")
             .unwrap();
-        assert_eq!(run.request(read), r#"{"type":"read"}"#);
-        assert_eq!(run.workload.final_invocation(0, 0).as_ref(), Some(read));
+        assert_eq!(fixture.request(read), r#"{"type":"read"}"#);
+        assert_eq!(fixture.workload.final_invocation(0, 0).as_ref(), Some(read));
         let reads = invocations
             .iter()
             .filter(|&invocation| invocation == read)
@@ -123,9 +128,9 @@ fn broadcast_and_g_set_add_the_integers_in_order_half_of_the_time_and_read_other
 }
 
 #[test]
-fn counters_add_every_delta_equally_often_half_of_the_time_and_read_otherwise() {
+fn counter_deltas_are_uniform() {
     for (name, deltas) in [("g-counter", 0..=4), ("pn-counter", -5..=4)] {
-        let (run, invocations) = generated(name);
+        let (fixture, invocations) = generated(name);
         let add = |invocation: &Invocation| match invocation.input {
             Value::Int(delta) => Some(delta),
             _ => None,
@@ -138,36 +143,39 @@ fn counters_add_every_delta_equally_often_half_of_the_time_and_read_otherwise() 
             let count = adds.iter().filter(|&&found| found == delta).count();
             assert!(
                 count.abs_diff(fair) < 150,
-                "{name}: {delta} came {count} times, not about {fair}"
+                "{name}: {delta} occurred {count} times, expected about {fair}"
             );
         }
         let (f, input) = ("add", Value::Int(-3));
         assert_eq!(
-            run.request(&Invocation { f, input }),
+            fixture.request(&Invocation { f, input }),
             r#"{"type":"add","delta":-3}"#
         );
-        assert!(run.workload.final_invocation(0, 0).is_some());
+        assert!(fixture.workload.final_invocation(0, 0).is_some());
     }
 }
 
 #[test]
-fn echo_asks_for_one_of_128_strings_and_unique_ids_for_an_id() {
-    let (run, invocations) = generated("echo");
-    let mut requests: Vec<String> = invocations.iter().map(|echo| run.request(echo)).collect();
+fn echo_and_unique_ids_encode_requests() {
+    let (fixture, invocations) = generated("echo");
+    let mut requests: Vec<String> = invocations
+        .iter()
+        .map(|echo| fixture.request(echo))
+        .collect();
     requests.sort_unstable();
     requests.dedup();
     assert_eq!(requests.len(), 128);
     assert!(requests.contains(&r#"{"type":"echo","echo":"Please echo 42"}"#.to_owned()));
-    assert_eq!(run.workload.final_invocation(0, 0), None);
+    assert_eq!(fixture.workload.final_invocation(0, 0), None);
 
-    let mut run = Run::of("unique-ids");
-    let generate = run.generate();
-    assert_eq!(run.request(&generate), r#"{"type":"generate"}"#);
-    assert_eq!(run.workload.final_invocation(0, 0), None);
+    let mut fixture = Fixture::new("unique-ids");
+    let generate = fixture.generate();
+    assert_eq!(fixture.request(&generate), r#"{"type":"generate"}"#);
+    assert_eq!(fixture.workload.final_invocation(0, 0), None);
 }
 
 #[test]
-fn only_what_changes_nothing_only_reads_and_only_broadcast_wants_a_topology() {
+fn reports_read_only_operations_and_topology() {
     for (name, reads, changes) in [
         ("echo", Some("echo"), None),
         ("unique-ids", None, Some("generate")),
@@ -176,27 +184,31 @@ fn only_what_changes_nothing_only_reads_and_only_broadcast_wants_a_topology() {
         ("g-counter", Some("read"), Some("add")),
         ("pn-counter", Some("read"), Some("add")),
     ] {
-        let workload = Run::of(name).workload;
-        let only_reads = |f| {
-            workload.only_reads(&Invocation {
+        let workload = Fixture::new(name).workload;
+        let is_read_only = |f| {
+            workload.is_read_only(&Invocation {
                 f,
                 input: Value::Nothing,
             })
         };
-        assert!(reads.is_none_or(only_reads), "{name}");
-        assert!(changes.is_none_or(|f| !only_reads(f)), "{name}");
+        assert!(reads.is_none_or(is_read_only), "{name}");
+        assert!(changes.is_none_or(|f| !is_read_only(f)), "{name}");
         assert_eq!(workload.uses_topology(), name == "broadcast");
     }
 }
 
 #[test]
-fn a_transaction_without_a_write_only_reads() {
+fn transaction_without_writes_is_read_only() {
     for (name, write) in [("txn-list-append", "append"), ("txn-rw-register", "w")] {
-        let (run, invocations) = generated(name);
-        let reads = |one: &&Invocation| run.workload.only_reads(one);
+        let (fixture, invocations) = generated(name);
+        let reads = |invocation: &&Invocation| fixture.workload.is_read_only(invocation);
         let (reading, writing): (Vec<_>, Vec<_>) = invocations.iter().partition(reads);
         assert!(reading.len() > 10 && writing.len() > 10, "{name}");
-        let writes = |one: &&Invocation| run.request(one).contains(&format!("[\"{write}\","));
+        let writes = |invocation: &&Invocation| {
+            fixture
+                .request(invocation)
+                .contains(&format!("[\"{write}\","))
+        };
         assert!(
             writing.iter().all(writes) && !reading.iter().any(writes),
             "{name}"
@@ -204,7 +216,7 @@ fn a_transaction_without_a_write_only_reads() {
     }
 }
 
-/// The keys that a transaction reads or writes.
+/// Returns the keys that a transaction reads or writes.
 fn keys(invocation: &Invocation) -> Vec<u64> {
     let Value::Json(text) = &invocation.input else {
         panic!("{invocation:?}")
@@ -214,36 +226,36 @@ fn keys(invocation: &Invocation) -> Vec<u64> {
 }
 
 #[test]
-fn transactions_keep_to_their_length_and_in_the_end_every_key_is_read_once() {
-    let (run, invocations) = generated("txn-list-append");
+fn final_transactions_read_every_key_once() {
+    let (fixture, invocations) = generated("txn-list-append");
     assert!(
         invocations
             .iter()
-            .all(|one| (1..=4).contains(&keys(one).len()))
+            .all(|invocation| (1..=4).contains(&keys(invocation).len()))
     );
-    let steps = (0..).map_while(|step| run.workload.final_invocation(0, step));
-    let mut read: Vec<u64> = steps.flat_map(|one| keys(&one)).collect();
+    let steps = (0..).map_while(|step| fixture.workload.final_invocation(0, step));
+    let mut read: Vec<u64> = steps.flat_map(|invocation| keys(&invocation)).collect();
     let count = read.len();
     read.sort_unstable();
     read.dedup();
     assert_eq!(read.len(), count, "a key is read twice");
     let used = invocations.iter().flat_map(keys);
     assert!(used.clone().all(|key| read.binary_search(&key).is_ok()));
-    // Most keys make room for others; two stay.
+    // Most keys are retired, but the two long-lived keys are used throughout.
     let used: Vec<u64> = used.collect();
     let (early, late) = used.split_at(used.len() / 2);
-    let lasting: Vec<&u64> = read
+    let long_lived: Vec<&u64> = read
         .iter()
         .filter(|key| early.contains(key) && late.contains(key))
         .collect();
     assert!(
-        count > 20 && lasting.contains(&&1) && lasting.contains(&&3),
-        "{lasting:?}"
+        count > 20 && long_lived.contains(&&1) && long_lived.contains(&&3),
+        "{long_lived:?}"
     );
 }
 
 #[test]
-fn well_formed_replies_are_accepted_with_whatever_else_they_carry() {
+fn accepts_well_formed_replies() {
     let number = |number| Value::Int(number);
     let json = |text: &str| Value::Json(text.into());
     for (name, f, reply, value, text) in [
@@ -311,17 +323,17 @@ fn well_formed_replies_are_accepted_with_whatever_else_they_carry() {
             "null",
         ),
     ] {
-        let output = Run::of(name).interpret(f, reply);
+        let output = Fixture::new(name).interpret(f, reply);
         assert_eq!(output, Ok((value, text.to_owned())), "{name}: {reply}");
     }
 }
 
 #[test]
-fn any_json_is_an_id_and_equal_ids_are_equal_elements() {
-    let mut run = Run::of("unique-ids");
+fn ids_are_compared_as_json() {
+    let mut fixture = Fixture::new("unique-ids");
     let mut id = |text: &str| {
         let reply = format!(r#"{{"type":"generate_ok","id":{text}}}"#);
-        run.interpret("generate", &reply).unwrap().0
+        fixture.interpret("generate", &reply).unwrap().0
     };
     let distinct = [
         r#""8f-1""#,
@@ -333,46 +345,46 @@ fn any_json_is_an_id_and_equal_ids_are_equal_elements() {
         r#"{"n":1,"s":"x"}"#,
     ]
     .map(&mut id);
-    for (index, one) in distinct.iter().enumerate() {
+    for (index, value) in distinct.iter().enumerate() {
         assert!(
-            distinct[..index].iter().all(|other| other != one),
-            "{one:?}"
+            distinct[..index].iter().all(|other| other != value),
+            "{value:?}"
         );
     }
     assert_eq!(id(r#"{ "s": "\u0078", "n": 1 }"#), distinct[6]);
 }
 
 #[test]
-fn reads_of_a_set_become_views_relative_to_the_nodes_last_read() {
+fn set_reads_are_stored_as_diffs() {
     for (name, field) in [("broadcast", "messages"), ("g-set", "value")] {
-        let mut run = Run::of(name);
-        run.elements.intern_int(0);
-        run.elements.intern_int(1);
-        run.elements.intern_int(2);
+        let mut fixture = Fixture::new(name);
+        fixture.values.intern_int(0);
+        fixture.values.intern_int(1);
+        fixture.values.intern_int(2);
         let mut read = |list: &str| {
             let reply = format!(r#"{{"type":"read_ok","{field}":{list}}}"#);
-            let (value, json) = run.interpret("read", &reply).unwrap();
+            let (value, json) = fixture.interpret("read", &reply).unwrap();
             assert_eq!(json, list);
             match value {
-                Value::View(view) => *view,
+                Value::ReadDiff(diff) => *diff,
                 other => panic!("{other:?}"),
             }
         };
-        let view = |len, added: &[u32], removed: &[u32], repeated: &[u32]| View {
+        let diff = |len, added: &[u32], removed: &[u32], repeated: &[u32]| ReadDiff {
             len,
             added: added.to_vec(),
             removed: removed.to_vec(),
             repeated: repeated.to_vec(),
         };
-        assert_eq!(read("[1, 0]"), view(2, &[1, 0], &[], &[]), "{name}");
-        assert_eq!(read("[0,2,1,2]"), view(4, &[2], &[], &[2]), "{name}");
-        assert_eq!(read("null"), view(0, &[], &[0, 1, 2], &[]), "{name}");
-        assert_eq!(read("[]"), view(0, &[], &[], &[]), "{name}");
+        assert_eq!(read("[1, 0]"), diff(2, &[1, 0], &[], &[]), "{name}");
+        assert_eq!(read("[0,2,1,2]"), diff(4, &[2], &[], &[2]), "{name}");
+        assert_eq!(read("null"), diff(0, &[], &[0, 1, 2], &[]), "{name}");
+        assert_eq!(read("[]"), diff(0, &[], &[], &[]), "{name}");
     }
 }
 
 #[test]
-fn a_malformed_reply_says_what_was_expected_and_what_was_found() {
+fn describes_malformed_replies() {
     for (name, f, reply, message) in [
         (
             "broadcast",
@@ -396,25 +408,25 @@ fn a_malformed_reply_says_what_was_expected_and_what_was_found() {
             "broadcast",
             "read",
             r#"{"type":"read_ok"}"#,
-            "expected a `read_ok` with `messages`, a list, but `messages` is missing",
+            "expected a `read_ok` with a list in `messages`, but `messages` is missing",
         ),
         (
             "broadcast",
             "read",
             r#"{"type":"read_ok","messages":3}"#,
-            "expected a `read_ok` with `messages`, a list, but `messages` is 3",
+            "expected a `read_ok` with a list in `messages`, but `messages` is 3",
         ),
         (
             "broadcast",
             "read",
             r#"{"type":"read_ok","messages":{"0":1}}"#,
-            r#"expected a `read_ok` with `messages`, a list, but `messages` is {"0":1}"#,
+            r#"expected a `read_ok` with a list in `messages`, but `messages` is {"0":1}"#,
         ),
         (
             "broadcast",
             "read",
             r#"{"type":"read_ok","value":[1]}"#,
-            "expected a `read_ok` with `messages`, a list, but `messages` is missing",
+            "expected a `read_ok` with a list in `messages`, but `messages` is missing",
         ),
         (
             "g-set",
@@ -426,31 +438,31 @@ fn a_malformed_reply_says_what_was_expected_and_what_was_found() {
             "g-set",
             "read",
             r#"{"type":"read_ok","value":"[1]"}"#,
-            r#"expected a `read_ok` with `value`, a list, but `value` is "[1]""#,
+            r#"expected a `read_ok` with a list in `value`, but `value` is "[1]""#,
         ),
         (
             "g-counter",
             "read",
             r#"{"type":"read_ok","value":null}"#,
-            "expected a `read_ok` with `value`, an integer, but `value` is null",
+            "expected a `read_ok` with an integer in `value`, but `value` is null",
         ),
         (
             "g-counter",
             "read",
             r#"{"type":"read_ok","value":1.5}"#,
-            "expected a `read_ok` with `value`, an integer, but `value` is 1.5",
+            "expected a `read_ok` with an integer in `value`, but `value` is 1.5",
         ),
         (
             "g-counter",
             "read",
             r#"{"type":"read_ok","value":"5"}"#,
-            r#"expected a `read_ok` with `value`, an integer, but `value` is "5""#,
+            r#"expected a `read_ok` with an integer in `value`, but `value` is "5""#,
         ),
         (
             "pn-counter",
             "read",
             r#"{"type":"read_ok","value":9223372036854775808}"#,
-            "expected a `read_ok` with `value`, an integer, but `value` is 9223372036854775808, more than 64 bits hold",
+            "expected a `read_ok` with an integer in `value`, but `value` is 9223372036854775808, which does not fit in 64 bits",
         ),
         (
             "unique-ids",
@@ -471,33 +483,33 @@ fn a_malformed_reply_says_what_was_expected_and_what_was_found() {
             "expected an `echo_ok` with `echo`, but `type` is \"\\u{9b}2Jx\"",
         ),
     ] {
-        let error = Run::of(name).interpret(f, reply).unwrap_err();
+        let error = Fixture::new(name).interpret(f, reply).unwrap_err();
         assert_eq!(error.to_string(), message, "{name}: {reply}");
     }
 }
 
-/// The verdict on a run in which one client of one node asked for these operations,
-/// each answered like this, the last one in the final phase, and the run's history.
-fn judged(name: &str, replies: &[(&str, &str)]) -> (Verdict, History, Run) {
-    let mut run = Run::of(name);
+/// Builds and checks the history of one client from pairs of an operation name and a reply. The
+/// last operation is in the final phase.
+fn check_replies(name: &str, replies: &[(&str, &str)]) -> (Verdict, History, Fixture) {
+    let mut fixture = Fixture::new(name);
     let mut history = History {
         nodes: vec![NodeRecord {
             name: "n0".to_owned(),
-            judged: true,
-            served: u64::MAX,
+            checked: true,
+            last_served: u64::MAX,
         }],
         ..History::default()
     };
     for (index, (f, reply)) in replies.iter().enumerate() {
-        let invocation = run.invocation(f);
+        let invocation = fixture.invocation(f);
         let text = body(reply);
         let reply = Reply {
             node: 0,
             invocation: &invocation,
-            body: &ReplyFields::of(&text),
-            elements: &mut run.elements,
+            body: &ReplyFields::parse(&text),
+            values: &mut fixture.values,
         };
-        let output = run.workload.interpret(reply).unwrap().value;
+        let output = fixture.workload.interpret(reply).unwrap().value;
         let last = index + 1 == replies.len();
         history.operations.push(Operation {
             process: 0,
@@ -508,7 +520,7 @@ fn judged(name: &str, replies: &[(&str, &str)]) -> (Verdict, History, Run) {
             f: invocation.f,
             input: invocation.input,
             invoked: index as u64 * 10,
-            after: index,
+            prior_completions: index,
             completed: Some(index as u64 * 10 + 5),
             outcome: Outcome::Ok,
             output,
@@ -516,27 +528,27 @@ fn judged(name: &str, replies: &[(&str, &str)]) -> (Verdict, History, Run) {
         });
         history.completions.push(index);
     }
-    history.elements = run.elements.clone();
-    (run.workload.check(&history), history, run)
+    history.values = fixture.values.clone();
+    (fixture.workload.check(&history), history, fixture)
 }
 
 #[test]
-fn each_workload_is_judged_by_its_own_rule_and_recovers_by_it() {
+fn workloads_check_validity_and_recovery() {
     let ack = r#"{"type":"broadcast_ok"}"#;
-    let shown = r#"{"type":"read_ok","messages":[0]}"#;
+    let present = r#"{"type":"read_ok","messages":[0]}"#;
     let empty = r#"{"type":"read_ok","messages":[]}"#;
     let twice = r#"{"type":"read_ok","messages":[0,0]}"#;
     let id = r#"{"type":"generate_ok","id":"a"}"#;
     let other = r#"{"type":"generate_ok","id":"b"}"#;
     let added = r#"{"type":"add_ok"}"#;
     let set = |value: &str| format!(r#"{{"type":"read_ok","value":{value}}}"#);
-    // The first delta that seed 7 draws for a g-counter is 1.
-    let (in_set, not_in_set, sum, beyond) = (set("[0]"), set("[]"), set("1"), set("5000"));
+    // With seed 7, the first delta of a g-counter is 1.
+    let (in_set, not_in_set, sum, too_large) = (set("[0]"), set("[]"), set("1"), set("5000"));
     let (valid, invalid) = (Validity::Valid, Validity::Invalid);
     for (name, replies, validity, recovered) in [
         (
             "broadcast",
-            vec![("broadcast", ack), ("read", shown)],
+            vec![("broadcast", ack), ("read", present)],
             valid,
             true,
         ),
@@ -584,13 +596,13 @@ fn each_workload_is_judged_by_its_own_rule_and_recovers_by_it() {
         ),
         (
             "g-counter",
-            vec![("add", added), ("read", &*beyond)],
+            vec![("add", added), ("read", &*too_large)],
             invalid,
             false,
         ),
         (
             "pn-counter",
-            vec![("add", added), ("read", &*beyond)],
+            vec![("add", added), ("read", &*too_large)],
             invalid,
             false,
         ),
@@ -601,62 +613,63 @@ fn each_workload_is_judged_by_its_own_rule_and_recovers_by_it() {
             true,
         ),
     ] {
-        let (verdict, history, run) = judged(name, &replies);
+        let (verdict, history, fixture) = check_replies(name, &replies);
         assert_eq!(
             verdict.validity, validity,
             "{name} {replies:?}: {verdict:?}"
         );
         assert_eq!(
-            run.workload.recovered(&history),
+            fixture.workload.recovered(&history),
             recovered,
             "{name} {replies:?}"
         );
 
-        let mut catalogue = Catalogue::default();
-        run.workload.figures(&mut catalogue);
-        let statistics = stats::figures(&history);
-        for figure in verdict.figures.0.keys().chain(statistics.0.keys()) {
+        let mut catalog = MetricCatalog::default();
+        fixture.workload.register_metrics(&mut catalog);
+        let statistics = stats::metrics(&history);
+        for metric in verdict.metrics.0.keys().chain(statistics.0.keys()) {
             assert!(
-                catalogue.find(figure).is_some(),
-                "{name}: {figure} is not listed"
+                catalog.find(metric).is_some(),
+                "{name}: {metric} is not in the catalog"
             );
         }
     }
 }
 
-/// 25 nodes in teams of 3 and departments of 9, one client each.
-fn labelled(labels: impl FnOnce(&mut Labels)) -> Vec<(usize, String, Option<Vec<usize>>)> {
-    let mut drawn = Labels {
+/// Generates labeled broadcasts on 25 nodes, in teams of 3 and departments of 9. Returns the
+/// origin, JSON and audience of each value.
+fn labeled_values(configure: impl FnOnce(&mut Labels)) -> Vec<(usize, String, Option<Vec<usize>>)> {
+    let mut config = Labels {
         priorities: Vec::new(),
         sensitivities: Vec::new(),
         shape: HierarchyShape::default(),
         members: (0..25).map(|node| format!("n{node}").into()).collect(),
     };
-    labels(&mut drawn);
+    configure(&mut config);
     let options = Options {
-        labels: Some(drawn),
+        labels: Some(config),
         ..Options::default()
     };
-    let mut run = Run {
+    let mut fixture = Fixture {
         workload: registry::build("broadcast", &options).unwrap(),
-        elements: Elements::default(),
+        values: ValueTable::default(),
         rng: Seed(7).fork("workload"),
     };
     let mut added = Vec::new();
-    for turn in 0..2_000 {
-        let node = turn % 25;
-        let mut turn = Turn {
+    for round in 0..2_000 {
+        let node = round % 25;
+        let mut cx = GeneratorContext {
             process: 0,
             slot: 0,
             node,
             nodes: 25,
             slots: 25,
-            elements: &mut run.elements,
-            rng: &mut run.rng,
+            values: &mut fixture.values,
+            rng: &mut fixture.rng,
         };
-        let invocation = run.workload.generate(&mut turn).unwrap();
+        let invocation = fixture.workload.generate(&mut cx).unwrap();
         if invocation.f == "broadcast" {
-            let text = invocation.json(&run.elements).into_owned();
+            let text = invocation.json(&fixture.values).into_owned();
             let value: serde_json::Value = serde_json::from_str(&text).unwrap();
             assert_eq!(value["id"], added.len());
             let audience = value["audience"].as_array().map(|names| {
@@ -670,8 +683,8 @@ fn labelled(labels: impl FnOnce(&mut Labels)) -> Vec<(usize, String, Option<Vec<
 }
 
 #[test]
-fn labels_are_drawn_evenly_and_a_value_names_the_team_or_department_of_its_node() {
-    let added = labelled(|labels| {
+fn labels_are_uniform_and_match_the_hierarchy() {
+    let added = labeled_values(|labels| {
         labels.priorities = vec![Priority::Urgent, Priority::Bulk, Priority::Bulk];
         labels.sensitivities = vec![
             Sensitivity::Team,
@@ -679,18 +692,18 @@ fn labels_are_drawn_evenly_and_a_value_names_the_team_or_department_of_its_node(
             Sensitivity::Level(3),
         ];
     });
-    let share = |word: &str| {
-        let with = added.iter().filter(|(_, text, _)| text.contains(word));
-        with.count() as f64 / added.len() as f64
+    let fraction = |needle: &str| {
+        let matching = added.iter().filter(|(_, text, _)| text.contains(needle));
+        matching.count() as f64 / added.len() as f64
     };
-    for (word, expected) in [
+    for (needle, expected) in [
         ("\"priority\":\"urgent\"", 1.0 / 3.0),
         ("\"priority\":\"bulk\"", 2.0 / 3.0),
         ("\"priority\":\"normal\"", 0.0),
         ("\"sensitivity\":\"team\"", 1.0 / 3.0),
         ("\"sensitivity\":3", 1.0 / 3.0),
     ] {
-        assert!((share(word) - expected).abs() < 0.08, "{word}");
+        assert!((fraction(needle) - expected).abs() < 0.08, "{needle}");
     }
     for (node, text, audience) in added {
         let expected = if text.contains("team") {
@@ -709,28 +722,28 @@ fn labels_are_drawn_evenly_and_a_value_names_the_team_or_department_of_its_node(
 }
 
 #[test]
-fn a_label_that_is_not_drawn_is_not_there() {
-    let added = labelled(|labels| labels.priorities = vec![Priority::Normal]);
+fn unconfigured_labels_are_omitted() {
+    let added = labeled_values(|labels| labels.priorities = vec![Priority::Normal]);
     assert_eq!(added[3].1, r#"{"id":3,"priority":"normal"}"#);
-    let added = labelled(|labels| labels.sensitivities = vec![Sensitivity::Everyone]);
+    let added = labeled_values(|labels| labels.sensitivities = vec![Sensitivity::Everyone]);
     assert_eq!(added[3].1, r#"{"id":3,"sensitivity":"everyone"}"#);
 }
 
 #[test]
-fn a_node_that_answers_nothing_any_more_is_silent_in_every_workload() {
+fn every_workload_detects_unresponsive_nodes() {
     for name in registry::WORKLOADS.iter().map(|entry| entry.name) {
-        let mut run = Run::of(name);
+        let mut fixture = Fixture::new(name);
         let mut history = History {
             nodes: vec![NodeRecord {
                 name: "n0".to_owned(),
-                judged: true,
-                served: 0,
+                checked: true,
+                last_served: 0,
             }],
             ..History::default()
         };
         for index in 0..3 {
-            let invocation = run.generate();
-            let reads = run.workload.only_reads(&invocation);
+            let invocation = fixture.generate();
+            let reads = fixture.workload.is_read_only(&invocation);
             history.operations.push(Operation {
                 process: index,
                 client: 0,
@@ -740,23 +753,26 @@ fn a_node_that_answers_nothing_any_more_is_silent_in_every_workload() {
                 f: invocation.f,
                 input: invocation.input,
                 invoked: 1 + index * 5,
-                after: index as usize,
+                prior_completions: index as usize,
                 completed: Some(6 + index * 5),
                 outcome: if reads { Outcome::Fail } else { Outcome::Info },
                 output: Value::Nothing,
                 cause: Some(Box::new(Cause {
                     kind: "timeout".to_owned(),
                     text: String::new(),
-                    touched: false,
+                    affected: false,
                 })),
             });
             history.completions.push(index as usize);
         }
-        history.elements = run.elements.clone();
-        let verdict = run.workload.check(&history);
-        let silent = verdict.anomalies.iter().any(|one| one.kind == "silent");
+        history.values = fixture.values.clone();
+        let verdict = fixture.workload.check(&history);
+        let unresponsive = verdict
+            .anomalies
+            .iter()
+            .any(|anomaly| anomaly.kind == "unresponsive");
         assert!(
-            silent && verdict.validity == Validity::Invalid,
+            unresponsive && verdict.validity == Validity::Invalid,
             "{name}: {verdict:?}"
         );
     }

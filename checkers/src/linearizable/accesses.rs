@@ -1,111 +1,117 @@
-//! The operations of a history of registers, read once: who asked which key for what.
+//! Parses the operations of a history into register accesses.
 
 use serde_json::value::RawValue;
 
 use super::chains::INITIAL;
 use super::models::Access;
 use super::{Call, Position};
-use crate::elements::{Element, Elements};
 use crate::history::{History, Operation, Outcome, Value};
+use crate::value_table::{ValueId, ValueTable};
 use crate::verdict::Findings;
 
-/// What says that a key has no value, or another one than the cas expected.
-const MISSING: &str = "key-does-not-exist";
-const OTHER: &str = "precondition-failed";
+/// The errors that reveal something about a register's value: codes 20 and 22.
+const KEY_DOES_NOT_EXIST: &str = "key-does-not-exist";
+const PRECONDITION_FAILED: &str = "precondition-failed";
 
-/// The key of a single register, as JSON.
+/// The key, as JSON, that is used for a history of a single register without keys.
 pub(super) const NO_KEY: &str = "null";
 
 /// An operation on one key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyAccess {
-    /// Its key.
-    pub key: Element,
-    /// Its place in [`History::operations`].
+    pub key: ValueId,
+    /// The index in [`History::operations`].
     pub operation: u32,
-    /// What it says about the value.
     pub call: Call<Access>,
-    /// Whether it was refused for what the register holds.
-    pub refused: bool,
+    /// `true` if the operation failed with an error that reveals something about the value.
+    pub rejected: bool,
 }
 
-/// What a history says about its registers.
+/// The register accesses of a history.
 pub(super) struct Accesses {
-    /// In the order of invocation.
+    /// The accesses, in invocation order until the checker sorts them by key.
     pub entries: Vec<KeyAccess>,
-    /// The names of keys and values.
-    pub keys: Elements,
-    pub values: Elements,
-    /// Operations that cannot be understood.
-    pub unreadable: Findings<usize>,
+    /// The interned JSON of the keys and of the values.
+    pub keys: ValueTable,
+    pub values: ValueTable,
+    /// The indices of the operations that could not be parsed.
+    pub malformed: Findings<usize>,
 }
 
 impl Accesses {
-    /// Reads a history whose registers start with the JSON value `initial`.
-    pub(super) fn of(history: &History, initial: &str) -> Accesses {
+    /// Parses a history whose registers start with the JSON value `initial`.
+    pub(super) fn parse(history: &History, initial: &str) -> Accesses {
         let mut accesses = Accesses {
             entries: Vec::with_capacity(history.operations.len()),
-            keys: Elements::default(),
-            values: Elements::default(),
-            unreadable: Findings::default(),
+            keys: ValueTable::default(),
+            values: ValueTable::default(),
+            malformed: Findings::default(),
         };
         let initial = accesses
             .values
             .intern(initial)
             .expect("the initial value is JSON");
         assert_eq!(initial, INITIAL);
-        let mut ended = vec![None; history.operations.len()];
+        let mut completions = vec![None; history.operations.len()];
         for (rank, &index) in (0..).zip(&history.completions) {
-            ended[index] = Some(2 * rank + 3);
+            completions[index] = Some(2 * rank + 3);
         }
         for (index, operation) in history.operations.iter().enumerate() {
-            match accesses.read(operation) {
+            match accesses.parse_operation(operation) {
                 Some(None) => {}
                 Some(Some((key, access))) => accesses.entries.push(KeyAccess {
                     key,
                     operation: index as u32,
-                    refused: operation.outcome == Outcome::Fail,
+                    rejected: operation.outcome == Outcome::Fail,
                     call: Call {
                         operation: access,
-                        begin: 2 * operation.after as Position + 2,
-                        end: ended[index].filter(|_| operation.outcome != Outcome::Info),
+                        begin: 2 * operation.prior_completions as Position + 2,
+                        end: completions[index].filter(|_| operation.outcome != Outcome::Info),
                     },
                 }),
-                None => accesses.unreadable.push(index),
+                None => accesses.malformed.push(index),
             }
         }
         accesses
     }
 
-    /// What an operation says, if anything; none if it cannot be understood.
-    fn read(&mut self, operation: &Operation) -> Option<Option<(Element, Access)>> {
-        let refused = |kinds: &[&str]| {
+    /// Parses an operation into a key and an access.
+    ///
+    /// Returns `None` if the operation is malformed, and `Some(None)` if it neither changes nor
+    /// reveals the value.
+    fn parse_operation(&mut self, operation: &Operation) -> Option<Option<(ValueId, Access)>> {
+        let failed_with = |kinds: &[&str]| {
             let cause = operation.cause.as_ref();
             cause.is_some_and(|cause| kinds.contains(&&*cause.kind))
         };
-        let definite = operation.outcome == Outcome::Ok;
+        let succeeded = operation.outcome == Outcome::Ok;
         let failed = operation.outcome == Outcome::Fail;
-        let (key, asked) = keyed(operation.f, &operation.input)?;
+        let (key, argument) = split_key(operation.f, &operation.input)?;
         let access = match operation.f {
-            "read" if definite => {
-                let (_, value) = keyed(operation.f, &operation.output)?;
+            "read" if succeeded => {
+                let (_, value) = split_key(operation.f, &operation.output)?;
                 Access::Read(self.values.intern(value).ok()?)
             }
-            "read" if failed && refused(&[MISSING]) => {
+            "read" if failed && failed_with(&[KEY_DOES_NOT_EXIST]) => {
                 Access::Read(self.values.intern("null").ok()?)
             }
             "read" => return Some(None),
             "write" if failed => return Some(None),
-            "write" => Access::Write(self.values.intern(asked).ok()?),
+            "write" => Access::Write(self.values.intern(argument).ok()?),
             "cas" => {
-                let (from, to) = split(asked)?;
+                let (from, to) = split_pair(argument)?;
                 let from = self.values.intern(from).ok()?;
                 match failed {
-                    // The value was null, as it should be: that is another quarrel.
-                    true if self.values.text(from) == "null" && refused(&[MISSING]) => {
+                    // A missing key reads as null, so this error does not imply that the value was
+                    // different from the expected one.
+                    true if self.values.text(from) == "null"
+                        && failed_with(&[KEY_DOES_NOT_EXIST]) =>
+                    {
                         return Some(None);
                     }
-                    true if refused(&[MISSING, OTHER]) => Access::Not(from),
+                    true if failed_with(&[KEY_DOES_NOT_EXIST, PRECONDITION_FAILED]) => {
+                        Access::FailedCas(from)
+                    }
                     true => return Some(None),
                     false => Access::Cas(from, self.values.intern(to).ok()?),
                 }
@@ -116,27 +122,28 @@ impl Accesses {
     }
 }
 
-/// The key and what is said of its value: `[7,3]`, `[7,[3,4]]`. A history of a single register names
-/// no key: `3`, `[3,4]`.
-fn keyed<'a>(f: &str, value: &'a Value) -> Option<(&'a str, &'a str)> {
+/// Splits `[7,3]` or `[7,[3,4]]` into the key and the argument. In a history of a single register
+/// there is no key (`3` or `[3,4]`), and the result has [`NO_KEY`].
+fn split_key<'a>(f: &str, value: &'a Value) -> Option<(&'a str, &'a str)> {
     let Value::Json(text) = value else {
         return None;
     };
-    let pair = split(text).filter(|(_, second)| f != "cas" || second.starts_with('['));
+    let pair = split_pair(text).filter(|(_, second)| f != "cas" || second.starts_with('['));
     pair.or(Some((NO_KEY, text)))
 }
 
-/// The two entries of a list, as JSON texts.
-fn split(text: &str) -> Option<(&str, &str)> {
-    let inside = text
+/// Splits a JSON array of two elements into the JSON text of each.
+fn split_pair(text: &str) -> Option<(&str, &str)> {
+    let contents = text
         .strip_prefix('[')
         .and_then(|text| text.strip_suffix(']'));
-    let plain = inside.and_then(|inside| inside.split_once(','));
-    if let Some((first, second)) = plain
+    let at_comma = contents.and_then(|contents| contents.split_once(','));
+    if let Some((first, second)) = at_comma
         && first.bytes().all(|byte| byte.is_ascii_digit())
         && !first.is_empty()
     {
-        // If there is more, it is no JSON, and whoever reads it will see.
+        // If the array has more elements, `second` is invalid JSON and the caller fails to parse
+        // it.
         return Some((first, second));
     }
     let (first, second): (&RawValue, &RawValue) = serde_json::from_str(text).ok()?;

@@ -4,9 +4,9 @@
 //! the state, the open calls that have taken effect, and the indeterminate calls that were used.
 //!
 //! ```text
-//!   write 1  |----------|                   at the first end: {1 done, state 1}, {2 and 1 done, state 1}
-//!   write 2     |-----------|               at the second:    {both done, state 2}, {both done, state 1}
-//!   read 1                     |-----|      at the third:     {all done, state 1}
+//!   write 1  |----------|             1st completion: {1 done, state 1}, {both done, state 1}
+//!   write 2     |-----------|         2nd completion: {both done, state 2}, {both done, state 1}
+//!   read 1                   |-----|  3rd completion: {all done, state 1}
 //! ```
 //!
 //! Calls are linearized just in time (Lowe, 2017), read-only calls as early as possible. A
@@ -18,7 +18,7 @@ use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
 
-use super::search::{Answer, Search};
+use super::search::{Search, SearchResult};
 use super::slots::{Event, Slots, events};
 use super::{Call, Model, Position};
 
@@ -44,7 +44,7 @@ pub(super) fn start<'a, M: Model>(
 struct Configuration<S, const W: usize> {
     state: S,
     /// The open calls that have yet to take effect, and the indeterminate calls that were used.
-    burden: Slots<W>,
+    marked: Slots<W>,
 }
 
 /// Configurations of which none dominates another.
@@ -76,16 +76,16 @@ impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
 
     /// Adds `new` unless it is dominated, and removes the configurations that it dominates.
     fn add(&mut self, new: Configuration<S, W>, updates: &Slots<W>, steps: &mut u64) {
-        let key = new.burden.and(updates);
+        let key = new.marked.intersection(updates);
         if self.all.len() < Self::UNINDEXED {
             *steps += Self::COMPARISON * (1 + self.all.len() as u64 / 2);
             for entry in &mut self.all {
                 let Some(old) = entry else { continue };
-                if old.state == new.state && old.burden.and(updates) == key {
-                    if old.burden.is_subset(&new.burden) {
+                if old.state == new.state && old.marked.intersection(updates) == key {
+                    if old.marked.is_subset(&new.marked) {
                         return;
                     }
-                    if new.burden.is_subset(&old.burden) {
+                    if new.marked.is_subset(&old.marked) {
                         *entry = None;
                     }
                 }
@@ -97,7 +97,7 @@ impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
             *steps += Self::LOOKUP * self.all.len() as u64;
             for (index, old) in (0..).zip(&self.all) {
                 if let Some(old) = old {
-                    let key = (old.state.clone(), old.burden.and(updates));
+                    let key = (old.state.clone(), old.marked.intersection(updates));
                     self.index.entry(key).or_default().push(index);
                 }
             }
@@ -107,13 +107,13 @@ impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
         for &old in &*comparable {
             *steps += Self::COMPARISON;
             let old = self.all[old as usize].as_ref().expect("indexed");
-            if old.burden.is_subset(&new.burden) {
+            if old.marked.is_subset(&new.marked) {
                 return;
             }
         }
         *steps += Self::COMPARISON * comparable.len() as u64;
         comparable.retain(|&old| {
-            let dominated = self.all[old as usize].take_if(|old| new.burden.is_subset(&old.burden));
+            let dominated = self.all[old as usize].take_if(|old| new.marked.is_subset(&old.marked));
             dominated.is_none()
         });
         comparable.push(self.all.len() as u32);
@@ -128,7 +128,7 @@ struct BreadthFirst<'a, M: Model, const W: usize> {
     /// The index of the current event.
     event: usize,
     /// The configurations before the current event that are not in a front yet.
-    possible: VecDeque<Configuration<M::State, W>>,
+    frontier: VecDeque<Configuration<M::State, W>>,
     /// The configurations in which the call that completes has not, and has, taken effect.
     waiting: Front<M::State, W>,
     done: Front<M::State, W>,
@@ -145,17 +145,21 @@ struct BreadthFirst<'a, M: Model, const W: usize> {
 }
 
 impl<M: Model, const W: usize> Search for BreadthFirst<'_, M, W> {
-    fn advance(&mut self, steps: &mut u64) -> Option<Answer> {
+    fn advance(&mut self, steps: &mut u64) -> Option<SearchResult> {
         let Some(event) = self.events.get(self.event) else {
-            return Some(Answer::Linearizable);
+            return Some(SearchResult::Linearizable);
         };
         let (call, slot, position) = (event.call, event.slot, event.position);
         *steps += 1;
         let Some(expanded) = self.expanded else {
-            *steps += self.possible.len() as u64;
+            *steps += self.frontier.len() as u64;
             if event.is_invocation {
                 self.invoke(call, slot);
-            } else if self.possible.iter().any(|one| one.burden.has(slot)) {
+            } else if self
+                .frontier
+                .iter()
+                .any(|configuration| configuration.marked.contains(slot))
+            {
                 self.expanded = Some(0);
             } else {
                 self.complete(slot);
@@ -164,10 +168,10 @@ impl<M: Model, const W: usize> Search for BreadthFirst<'_, M, W> {
         };
         let count = self.waiting.all.len() + self.done.all.len();
         if count * size_of::<Option<Configuration<M::State, W>>>() > MEMORY {
-            return Some(Answer::Unknown { before: position });
+            return Some(SearchResult::Unknown { before: position });
         }
-        if let Some(configuration) = self.possible.pop_front() {
-            let front = match configuration.burden.has(slot) {
+        if let Some(configuration) = self.frontier.pop_front() {
+            let front = match configuration.marked.contains(slot) {
                 true => &mut self.waiting,
                 false => &mut self.done,
             };
@@ -178,9 +182,11 @@ impl<M: Model, const W: usize> Search for BreadthFirst<'_, M, W> {
                 self.expand(&configuration, slot, steps);
             }
         } else {
-            self.possible.extend(self.done.all.drain(..).flatten());
-            if self.possible.is_empty() {
-                return Some(Answer::Not { at: position });
+            self.frontier.extend(self.done.all.drain(..).flatten());
+            if self.frontier.is_empty() {
+                return Some(SearchResult::NotLinearizable {
+                    prefix_end: position,
+                });
             }
             self.waiting.clear();
             self.done.clear();
@@ -200,20 +206,20 @@ impl<'a, M: Model, const W: usize> BreadthFirst<'a, M, W> {
     fn new(model: &'a M, calls: &'a [Call<M::Operation>], events: Vec<Event>) -> Self {
         let initial = Configuration {
             state: model.init(),
-            burden: Slots::NONE,
+            marked: Slots::EMPTY,
         };
         BreadthFirst {
             model,
             calls,
             events,
             event: 0,
-            possible: VecDeque::from([initial]),
+            frontier: VecDeque::from([initial]),
             waiting: Front::new(),
             done: Front::new(),
             expanded: None,
             open: vec![0; 64 * W],
-            updates: Slots::NONE,
-            reads: Slots::NONE,
+            updates: Slots::EMPTY,
+            reads: Slots::EMPTY,
             indeterminate: BTreeMap::new(),
         }
     }
@@ -222,16 +228,16 @@ impl<'a, M: Model, const W: usize> BreadthFirst<'a, M, W> {
         self.event += 1;
         self.open[slot as usize] = call;
         let Call { operation, end, .. } = &self.calls[call as usize];
-        let read_only = self.model.only_looks(operation);
+        let read_only = self.model.is_read_only(operation);
         match (end, read_only) {
             (None, true) => return,
             (None, false) => return self.indeterminate.entry(operation).or_default().push(slot),
-            (Some(_), true) => self.reads.add(slot),
-            (Some(_), false) => self.updates.add(slot),
+            (Some(_), true) => self.reads.insert(slot),
+            (Some(_), false) => self.updates.insert(slot),
         }
-        for configuration in &mut self.possible {
+        for configuration in &mut self.frontier {
             if !read_only || self.model.step(&configuration.state, operation).is_none() {
-                configuration.burden.add(slot);
+                configuration.marked.insert(slot);
             }
         }
     }
@@ -248,33 +254,33 @@ impl<'a, M: Model, const W: usize> BreadthFirst<'a, M, W> {
         let mut scanned = W as u64;
         let unused = self.indeterminate.values().filter_map(|slots| {
             let mut slots = slots.iter().copied().inspect(|_| scanned += 1);
-            slots.find(|&slot| !from.burden.has(slot))
+            slots.find(|&slot| !from.marked.contains(slot))
         });
-        for slot in from.burden.and(&self.updates).iter().chain(unused) {
+        for slot in from.marked.intersection(&self.updates).iter().chain(unused) {
             *steps += 1;
             let Some(state) = self.model.step(&from.state, operation(slot)) else {
                 continue;
             };
-            let mut burden = from.burden;
-            if burden.has(slot) {
-                burden.remove(slot);
+            let mut marked = from.marked;
+            if marked.contains(slot) {
+                marked.remove(slot);
             } else if state == from.state {
                 continue;
             } else {
-                burden.add(slot);
+                marked.insert(slot);
             }
             *steps += W as u64;
-            for read in burden.and(&self.reads).iter() {
+            for read in marked.intersection(&self.reads).iter() {
                 *steps += 1;
                 if self.model.step(&state, operation(read)).is_some() {
-                    burden.remove(read);
+                    marked.remove(read);
                 }
             }
-            let front = match burden.has(target) {
+            let front = match marked.contains(target) {
                 true => &mut self.waiting,
                 false => &mut self.done,
             };
-            front.add(Configuration { state, burden }, &self.updates, steps);
+            front.add(Configuration { state, marked }, &self.updates, steps);
         }
         *steps += scanned;
     }

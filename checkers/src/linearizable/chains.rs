@@ -1,67 +1,68 @@
-//! A register whose values are all different, in n log n (after Gibbons and Korach, 1997).
+//! Checks a register with unique values in O(n log n) time, following Gibbons and Korach (1997).
 //!
-//! Each value is there once, from its write to the next one. A cas joins it to the value that it
-//! replaced, so values form chains that nothing can come between. What is known of a chain is its
-//! zone, from the earliest end to the latest start of its operations:
+//! The register holds each value for one interval, from its write until the next write. A cas links
+//! its new value to the value that it replaces, so the values form *chains* that no other write can
+//! interrupt. The *zone* of a chain lies between the earliest completion and the latest invocation
+//! of its operations:
 //!
 //! ```text
-//!   write 1 |------|                             1 is there from the end of its write to the start
-//!   read 1             |-----|                   of its last read, at least: a zone that is forward
+//!   write 1 |------|                    Forward zone: the register holds 1 at least from the
+//!   read 1             |-----|          completion of the write to the invocation of the read.
 //!                  <--->
-//!   write 2          |-----------|               2 need not be there longer than a moment, which
-//!   read 2              |----|                   can be anywhere in its zone: that one is backward
+//!   write 2          |-----------|      Backward zone: the register only needs to hold 2 for an
+//!   read 2              |----|          instant, anywhere in the zone.
 //!                       <---->
 //! ```
 //!
-//! There is an order if each chain can be put in one, no two forward zones overlap and no
-//! backward one lies within a forward one. A write that was never answered counts if an answered
-//! operation needs its value, directly or through other cas; otherwise it need not have happened.
+//! The history is linearizable if the order within each chain agrees with real time, no two forward
+//! zones overlap, and no backward zone lies within a forward zone. An indeterminate write is
+//! included only if a completed operation needs its value, directly or through a sequence of cas.
 //!
-//! A refused cas says that the value was another one. Nearly all of them fit into the order that the zones
-//! give, or into one that differs from it around them, where an unanswered write that nothing else needs may
-//! help. What remains is left to the searches.
+//! A rejected cas implies that the register held a different value. Nearly all rejections fit into
+//! the order that the zones give, or into a local variation of it, which may use an otherwise
+//! unneeded indeterminate write. The remaining cases require a full search.
 
-mod refusals;
+mod rejections;
 mod sessions;
 
-pub use sessions::Promise;
+pub(crate) use sessions::Guarantee;
 
 use super::models::{Access, Value};
 use super::{Call, Position};
 
 /// The result of comparing the zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Finding {
+pub(crate) enum ZoneResult {
     /// The history is linearizable.
     Linearizable,
     /// The history is not linearizable.
-    Not,
-    /// The history is linearizable without its refusals. Checking the refusals takes a search.
-    Open,
+    NotLinearizable,
+    /// The history is linearizable without its rejected cas. Checking those requires a search.
+    Inconclusive,
 }
 
-/// The value that a register has at first.
-pub const INITIAL: Value = 0;
+/// The initial value of a register.
+pub(crate) const INITIAL: Value = 0;
 
 const NONE: u32 = u32::MAX;
 
-/// What is known of one value.
+/// The operations on one value.
 #[derive(Clone, Copy)]
 struct ValueFacts {
-    /// The call that wrote it.
+    /// The index of the call that wrote the value, or [`NONE`].
     writer: u32,
-    /// Whether an answered operation needs it.
+    /// `true` if a completed operation depends on the value having been written.
     needed: bool,
-    /// The value that a cas replaced it with, and the one that it replaced.
+    /// The value's successor and predecessor in its chain, or [`NONE`].
     next: Value,
     previous: Value,
-    /// Of its reads.
+    /// The earliest completion and the latest invocation among the reads of the value.
     first_end: Position,
     last_begin: Position,
 }
 
-/// A value or a chain is there at least from `from` to `to` if it is forward, and in some moment
-/// between `to` and `from` if it is backward.
+/// The zone of a value or chain. If the zone is forward, the register holds the value at least from
+/// `from` to `to`. If it is backward, the register holds it at some point between `to` and `from`.
 #[derive(Clone, Copy, Debug)]
 struct Zone {
     from: Position,
@@ -74,24 +75,26 @@ impl Zone {
     }
 }
 
-/// The history of one register. Values are numbers below `values`, the first one is
-/// [`INITIAL`]; places begin with 1.
-pub struct Chains<'a> {
+/// The history of one register with unique values, grouped into chains.
+pub(crate) struct Chains<'a> {
     calls: &'a [Call<Access>],
     values: Vec<ValueFacts>,
-    /// Of each value.
+    /// The zone of each value.
     zones: Vec<Zone>,
-    /// Of chains, in order.
+    /// The forward zones of the chains, sorted by start.
     forward: Vec<Zone>,
-    /// Where chains get into each other's way.
+    /// The intervals in which the zones of different chains conflict.
     conflicts: Vec<Zone>,
 }
 
 impl<'a> Chains<'a> {
-    /// None if some value was written, or may have been, more than once.
+    /// Indexes `calls`. Returns `None` if some value was, or may have been, written more than once.
+    ///
+    /// `calls` must be in invocation order, with positions starting at 1. All values must be less
+    /// than `values`, and the register starts with [`INITIAL`].
     #[must_use]
-    pub fn new(calls: &'a [Call<Access>], values: usize) -> Option<Chains<'a>> {
-        let unknown = ValueFacts {
+    pub(crate) fn new(calls: &'a [Call<Access>], values: usize) -> Option<Chains<'a>> {
+        let unwritten = ValueFacts {
             writer: NONE,
             needed: false,
             next: NONE,
@@ -99,10 +102,10 @@ impl<'a> Chains<'a> {
             first_end: Position::MAX,
             last_begin: 0,
         };
-        let mut known = vec![unknown; values.max(1)];
+        let mut facts = vec![unwritten; values.max(1)];
         for (index, call) in (0..).zip(calls) {
             if let Access::Write(value) | Access::Cas(_, value) = call.operation {
-                let writer = &mut known[value as usize].writer;
+                let writer = &mut facts[value as usize].writer;
                 if value == INITIAL || *writer != NONE {
                     return None;
                 }
@@ -111,36 +114,37 @@ impl<'a> Chains<'a> {
         }
         Some(Chains {
             calls,
-            values: known,
+            values: facts,
             zones: Vec::new(),
             forward: Vec::new(),
             conflicts: Vec::new(),
         })
     }
 
-    /// Checks the history. The local searches around refusals subtract their steps from `budget`.
+    /// Checks the history. The local searches around rejected cas subtract their steps from
+    /// `budget`.
     #[must_use]
-    pub fn check(mut self, budget: &mut u64) -> Finding {
+    pub(crate) fn check(mut self, budget: &mut u64) -> ZoneResult {
         if self.has_conflict() {
-            Finding::Not
-        } else if self.refusals_fit(budget) {
-            Finding::Linearizable
+            ZoneResult::NotLinearizable
+        } else if self.rejections_fit(budget) {
+            ZoneResult::Linearizable
         } else {
-            Finding::Open
+            ZoneResult::Inconclusive
         }
     }
 
-    /// Returns the end of a short prefix that is not linearizable, by bisection. The finding for
-    /// `calls` must be [`Finding::Not`].
+    /// Returns the end of a short prefix that is not linearizable, by bisection. The result for
+    /// `calls` must be [`ZoneResult::NotLinearizable`].
     pub(super) fn locate_conflict(calls: &[Call<Access>], values: usize) -> Position {
         let mut ends: Vec<Position> = calls.iter().filter_map(|call| call.end).collect();
         ends.sort_unstable();
         let mut prefix = Vec::new();
-        let first = ends.partition_point(|&at| {
-            let invoked = calls.iter().take_while(|call| call.begin < at);
+        let first = ends.partition_point(|&prefix_end| {
+            let invoked = calls.iter().take_while(|call| call.begin < prefix_end);
             prefix.clear();
             prefix.extend(invoked.map(|call| Call {
-                end: call.end.filter(|&end| end <= at),
+                end: call.end.filter(|&end| end <= prefix_end),
                 ..*call
             }));
             let mut chains = Chains::new(&prefix, values).expect("values are unique");
@@ -149,28 +153,32 @@ impl<'a> Chains<'a> {
         ends[first]
     }
 
-    /// Computes the zones, and returns whether they rule out every order.
+    /// Computes the zones, and returns `true` if they rule out every order.
     fn has_conflict(&mut self) -> bool {
-        self.join().and_then(|()| self.place()).is_none() || self.has_impossible_refusal()
+        self.link_chains()
+            .and_then(|()| self.compare_zones())
+            .is_none()
+            || self.has_impossible_rejection()
     }
 
-    /// Finds out which values are needed and joins them by cas; none if that cannot be.
-    fn join(&mut self) -> Option<()> {
+    /// Marks the needed values and links them into chains. Returns `None` if a needed value was
+    /// never written, or if two cas replaced the same value.
+    fn link_chains(&mut self) -> Option<()> {
         let mut possible = Some(());
         for call in self.calls.iter().filter(|call| call.end.is_some()) {
             if let Access::Read(value) | Access::Cas(value, _) = call.operation {
-                possible = possible.and(self.need(value));
+                possible = possible.and(self.mark_needed(value));
             }
         }
         for index in 0..self.calls.len() {
             let call = &self.calls[index];
             match call.operation {
                 Access::Read(value) if call.end.is_some() => {
-                    let known = &mut self.values[value as usize];
-                    known.first_end = known.first_end.min(call.end.unwrap_or(Position::MAX));
-                    known.last_begin = known.last_begin.max(call.begin);
+                    let facts = &mut self.values[value as usize];
+                    facts.first_end = facts.first_end.min(call.end.unwrap_or(Position::MAX));
+                    facts.last_begin = facts.last_begin.max(call.begin);
                 }
-                Access::Cas(from, to) if self.counts(call) => {
+                Access::Cas(from, to) if self.took_effect(call) => {
                     if self.values[from as usize].next != NONE {
                         possible = None;
                     }
@@ -183,8 +191,9 @@ impl<'a> Chains<'a> {
         possible
     }
 
-    /// An answered operation needs this value; none if nobody wrote it.
-    fn need(&mut self, mut value: Value) -> Option<()> {
+    /// Marks `value` as needed, along with the values that precede it in its chain. Returns `None`
+    /// if one of them was never written.
+    fn mark_needed(&mut self, mut value: Value) -> Option<()> {
         while !std::mem::replace(&mut self.values[value as usize].needed, true) && value != INITIAL
         {
             let writer = self.values[value as usize].writer;
@@ -197,47 +206,47 @@ impl<'a> Chains<'a> {
         Some(())
     }
 
-    /// Whether a write or cas has happened, for all that we have to know.
-    fn counts(&self, call: &Call<Access>) -> bool {
+    /// Returns `true` if `call` must have taken effect: it completed, or its value is needed.
+    fn took_effect(&self, call: &Call<Access>) -> bool {
         match call.operation {
             Access::Write(value) | Access::Cas(_, value) => {
                 call.end.is_some() || self.values[value as usize].needed
             }
-            Access::Read(_) | Access::Not(_) => call.end.is_some(),
+            Access::Read(_) | Access::FailedCas(_) => call.end.is_some(),
         }
     }
 
-    /// Puts every chain in order and compares their zones; none if there is no order.
-    fn place(&mut self) -> Option<()> {
-        let never = Zone {
+    /// Computes and compares the zones of all chains. Returns `None` if they rule out every order.
+    fn compare_zones(&mut self) -> Option<()> {
+        let empty = Zone {
             from: Position::MAX,
             to: 0,
         };
-        self.zones = vec![never; self.values.len()];
+        self.zones = vec![empty; self.values.len()];
         let mut backward = Vec::new();
         let mut chain = Vec::new();
-        let (mut there, mut placed) = (0, 0);
+        let (mut present, mut visited) = (0, 0);
         for head in 0..self.values.len() as Value {
-            let known = &self.values[head as usize];
-            let counts = match self.calls.get(known.writer as usize) {
-                Some(writer) => self.counts(writer),
+            let facts = &self.values[head as usize];
+            let is_present = match self.calls.get(facts.writer as usize) {
+                Some(writer) => self.took_effect(writer),
                 None => head == INITIAL,
             };
-            there += usize::from(counts);
-            if !counts || known.previous != NONE {
+            present += usize::from(is_present);
+            if !is_present || facts.previous != NONE {
                 continue;
             }
             chain.clear();
-            let zone = self.order(head, &mut chain)?;
-            placed += chain.len();
+            let zone = self.chain_zone(head, &mut chain)?;
+            visited += chain.len();
             if zone.is_forward() {
                 self.forward.push(zone);
             } else {
                 backward.push(zone);
             }
         }
-        // Those that no walk from a head came to are joined in a circle.
-        if placed < there {
+        // Values that are not reachable from the head of a chain form a cycle of cas.
+        if visited < present {
             return None;
         }
         self.forward.sort_unstable_by_key(|zone| zone.from);
@@ -261,35 +270,36 @@ impl<'a> Chains<'a> {
         last.filter(|zone| end < zone.to)
     }
 
-    /// The zone of the chain that begins with this value; none if its order breaks that of time.
-    fn order(&mut self, head: Value, chain: &mut Vec<Value>) -> Option<Zone> {
+    /// Computes the zone of the chain that starts at `head`, and appends its values to `chain`.
+    /// Returns `None` if the order of the chain contradicts real time.
+    fn chain_zone(&mut self, head: Value, chain: &mut Vec<Value>) -> Option<Zone> {
         let mut value = head;
         let mut last_begin = 0;
         while value != NONE {
             chain.push(value);
-            let known = self.values[value as usize];
-            if let Some(writer) = self.calls.get(known.writer as usize) {
+            let facts = self.values[value as usize];
+            if let Some(writer) = self.calls.get(facts.writer as usize) {
                 let end = writer.end.unwrap_or(Position::MAX);
                 if end < last_begin {
                     return None;
                 }
                 last_begin = last_begin.max(writer.begin);
-                // The value before ends when this one begins.
-                if known.previous != NONE {
-                    self.zones[known.previous as usize].to = last_begin;
+                // The previous value lasts until this one is written.
+                if facts.previous != NONE {
+                    self.zones[facts.previous as usize].to = last_begin;
                 }
                 self.zones[value as usize].from = end;
             } else {
                 self.zones[value as usize].from = 0;
             }
-            if known.first_end < last_begin {
+            if facts.first_end < last_begin {
                 return None;
             }
-            last_begin = last_begin.max(known.last_begin);
+            last_begin = last_begin.max(facts.last_begin);
             let zone = &mut self.zones[value as usize];
-            zone.from = zone.from.min(known.first_end);
+            zone.from = zone.from.min(facts.first_end);
             zone.to = last_begin;
-            value = known.next;
+            value = facts.next;
         }
         let mut first_end = Position::MAX;
         for &value in chain.iter().rev() {

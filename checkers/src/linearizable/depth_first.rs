@@ -1,7 +1,7 @@
 //! A depth-first search for one linearization of a register (Wing and Gong, 1993), with Lowe's
 //! just-in-time linearization and memoization (2017).
 //!
-//! A [`Configuration`] stands at the completion of a call that has not taken effect yet, the
+//! A [`Configuration`] is positioned at the completion of a call that has not taken effect yet, the
 //! *target*. A move linearizes one open call. These rules keep the number of moves small:
 //!
 //! - A read takes effect as soon as the register holds a value that it accepts.
@@ -10,8 +10,8 @@
 //! - Equal indeterminate calls form a [`Pool`]. They are used only as a [`Bridge`] to a value that
 //!   an open call needs.
 //!
-//! A configuration that fails is memoized with a [`Shortage`]: the use of the pools that the failure
-//! depends on. Without that, the search would repeat each failure for every combination of
+//! A configuration that fails is memoized with a [`Shortage`]: the use of the pools that the
+//! failure depends on. Without that, the search would repeat each failure for every combination of
 //! indeterminate calls that can lead to it.
 
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::models::{Access, Value};
-use super::search::{Answer, Search};
+use super::search::{Search, SearchResult};
 use super::slots::{Event, Slots, events};
 use super::{Call, Position};
 
@@ -69,10 +69,10 @@ pub(super) fn start<'a>(
 struct Timeline {
     calls: Vec<Call<Access>>,
     optional: Vec<bool>,
-    /// By call: the last invocation before its completion that writes the value it expects.
+    /// For each call, the last invocation before its completion that writes the value it expects.
     last_writer: Vec<Position>,
     events: Vec<Event>,
-    /// By slot: the call that is open at the cursor.
+    /// For each slot, the call that is open at the cursor.
     open: Vec<u32>,
     cursor: usize,
 }
@@ -134,14 +134,15 @@ struct Pool {
 }
 
 impl Pool {
-    fn is_available(&self, at: Position) -> bool {
+    fn is_available(&self, position: Position) -> bool {
         let next = self.invocations.get(self.used as usize);
-        next.is_some_and(|&invocation| invocation <= at)
+        next.is_some_and(|&invocation| invocation <= position)
     }
 }
 
 /// The condition of a failure, as pairs of a pool and a count: the failure recurs whenever at least
-/// that many calls of each pool are used. An empty shortage means that the failure is unconditional.
+/// that many calls of each pool are used. An empty shortage means that the failure is
+/// unconditional.
 type Shortage = Vec<(usize, u32)>;
 
 struct Pools {
@@ -177,7 +178,7 @@ impl Pools {
         &self,
         from: Value,
         bridge: &Bridge,
-        at: Position,
+        position: Position,
         steps: &mut u64,
     ) -> Result<Vec<usize>, Shortage> {
         let mut shortage = Shortage::new();
@@ -194,7 +195,7 @@ impl Pools {
                 if bridge.avoid.contains(&index) {
                     continue;
                 }
-                if !pool.is_available(at) {
+                if !pool.is_available(position) {
                     shortage.extend((pool.used > 0).then_some((index, pool.used)));
                     continue;
                 }
@@ -228,7 +229,11 @@ struct Configuration<const W: usize> {
 impl<const W: usize> Configuration<W> {
     /// Returns the memo key. Dominance is tested only among configurations with equal keys.
     fn key(&self) -> (usize, Value, Slots<W>) {
-        (self.event, self.value, self.required.and(&self.usable))
+        (
+            self.event,
+            self.value,
+            self.required.intersection(&self.usable),
+        )
     }
 }
 
@@ -245,7 +250,7 @@ enum Move {
     /// Lets an optional target complete without effect.
     Skip,
     Bridge(Bridge),
-    /// Stands for a bridge to each value that one indeterminate call can write next.
+    /// Expands to a bridge to each value that one indeterminate call can write next.
     AnyBridge,
 }
 
@@ -281,8 +286,8 @@ enum Priority {
 
 struct Frame<const W: usize> {
     configuration: Configuration<W>,
-    /// Whether the last move was a write that nothing has observed. Overwriting it is pointless, so
-    /// the frame tries only some moves, and its failure must not be memoized.
+    /// `true` if the last move was a write that nothing has observed. Overwriting it is pointless,
+    /// so the frame tries only some moves, and its failure must not be memoized.
     unobserved: bool,
     /// The index in [`DepthFirst::moves`] of the frame's untried moves.
     moves: usize,
@@ -311,7 +316,7 @@ struct DepthFirst<const W: usize> {
 }
 
 impl<const W: usize> Search for DepthFirst<W> {
-    fn advance(&mut self, steps: &mut u64) -> Option<Answer> {
+    fn advance(&mut self, steps: &mut u64) -> Option<SearchResult> {
         *steps += LOOKUP + W as u64;
         if let Some(initial) = self.initial.take() {
             return self.enter(initial, false, steps);
@@ -319,11 +324,13 @@ impl<const W: usize> Search for DepthFirst<W> {
         let size = size_of_val(&self.stack[..]) + size_of_val(&self.moves[..]);
         if size + self.shortages_size > STACK_MEMORY {
             let before = self.reached;
-            return Some(Answer::Unknown { before });
+            return Some(SearchResult::Unknown { before });
         }
         let Some(frame) = self.stack.last() else {
-            let at = self.horizon.max(self.reached);
-            return Some(Answer::Not { at });
+            let position = self.horizon.max(self.reached);
+            return Some(SearchResult::NotLinearizable {
+                prefix_end: position,
+            });
         };
         if self.moves.len() == frame.moves {
             self.backtrack(steps);
@@ -388,8 +395,8 @@ impl<const W: usize> DepthFirst<W> {
             initial: Some(Configuration {
                 event: 0,
                 value: initial,
-                required: Slots::NONE,
-                usable: Slots::NONE,
+                required: Slots::EMPTY,
+                usable: Slots::EMPTY,
             }),
             stack: Vec::new(),
             moves: Vec::new(),
@@ -401,7 +408,7 @@ impl<const W: usize> DepthFirst<W> {
         }
     }
 
-    /// Linearizes the write or cas in `slot`. Returns whether a read observes the new value.
+    /// Linearizes the write or cas in `slot`. Returns `true` if a read observes the new value.
     fn apply(&self, next: &mut Configuration<W>, slot: u32, steps: &mut u64) -> bool {
         let operation = self.timeline.operation(slot);
         next.required.remove(slot);
@@ -410,7 +417,7 @@ impl<const W: usize> DepthFirst<W> {
         self.store(next, value, matches!(operation, Access::Write(_)), steps)
     }
 
-    /// Sets the value and linearizes the reads that accept it. Returns whether there are any.
+    /// Sets the value and linearizes the reads that accept it. Returns `true` if there are any.
     fn store(
         &self,
         next: &mut Configuration<W>,
@@ -438,23 +445,23 @@ impl<const W: usize> DepthFirst<W> {
         mut next: Configuration<W>,
         unobserved: bool,
         steps: &mut u64,
-    ) -> Option<Answer> {
+    ) -> Option<SearchResult> {
         let timeline = &mut self.timeline;
         loop {
             *steps += 2;
             let Some(event) = timeline.events.get(next.event) else {
-                return Some(Answer::Linearizable);
+                return Some(SearchResult::Linearizable);
             };
             if event.is_invocation {
                 timeline.open[event.slot as usize] = event.call;
                 let operation = timeline.operation(event.slot);
                 if operation.written().is_some() {
-                    next.usable.add(event.slot);
+                    next.usable.insert(event.slot);
                 }
                 if !timeline.optional[event.call as usize] && !observes(operation, next.value) {
-                    next.required.add(event.slot);
+                    next.required.insert(event.slot);
                 }
-            } else if next.required.has(event.slot) || next.usable.has(event.slot) {
+            } else if next.required.contains(event.slot) || next.usable.contains(event.slot) {
                 self.reached = self.reached.max(event.position);
                 break;
             }
@@ -462,7 +469,7 @@ impl<const W: usize> DepthFirst<W> {
         }
         timeline.cursor = next.event;
         match self
-            .recall(&next, steps)
+            .memoized_failure(&next, steps)
             .or_else(|| self.look_ahead(&next, steps))
         {
             Some(shortage) => self.fail_move(shortage, steps),
@@ -481,7 +488,7 @@ impl<const W: usize> DepthFirst<W> {
     }
 
     /// Returns the shortage of a memoized failure that dominates `next`.
-    fn recall(&self, next: &Configuration<W>, steps: &mut u64) -> Option<Shortage> {
+    fn memoized_failure(&self, next: &Configuration<W>, steps: &mut u64) -> Option<Shortage> {
         let dominates = |failure: &&Failure<W>| {
             *steps += 1 + W as u64 / 8;
             let mut shortage = failure.shortage.iter().inspect(|_| *steps += 1);
@@ -531,10 +538,13 @@ impl<const W: usize> DepthFirst<W> {
         // makes the other optional.
         let call = |slot| {
             let operation = timeline.operation(slot);
-            let optional = !is_write(operation) && !from.required.has(slot);
+            let optional = !is_write(operation) && !from.required.contains(slot);
             (operation, optional, timeline.deadline(slot), slot)
         };
-        let reads = from.required.iter().filter(|&slot| !from.usable.has(slot));
+        let reads = from
+            .required
+            .iter()
+            .filter(|&slot| !from.usable.contains(slot));
         let mut calls: Vec<_> = from.usable.iter().chain(reads).map(call).collect();
         *steps += LOOKUP + 6 * calls.len() as u64;
         calls.sort_unstable();
@@ -545,7 +555,7 @@ impl<const W: usize> DepthFirst<W> {
         let is_needed = |value| needed.binary_search(&value).is_ok();
         let goal = timeline.operation(target);
         let mut moves = Vec::with_capacity(calls.len() + 1);
-        if !from.required.has(target) && !unobserved {
+        if !from.required.contains(target) && !unobserved {
             let priority = match goal.written().is_some_and(is_needed) {
                 true => Priority::SkipNeeded,
                 false => Priority::SkipUnneeded,
@@ -574,7 +584,7 @@ impl<const W: usize> DepthFirst<W> {
                 _ if self.pools.all.is_empty() => continue,
                 Access::Cas(value, _) => (bridge, Move::bridge(value, Some(slot))),
                 Access::Read(value) => (bridge, Move::bridge(value, None)),
-                Access::Not(_) => (bridge, Move::AnyBridge),
+                Access::FailedCas(_) => (bridge, Move::AnyBridge),
             };
             moves.push((priority, deadline, next));
         }
@@ -638,11 +648,11 @@ impl<const W: usize> DepthFirst<W> {
     }
 }
 
-/// Returns whether `operation` is read-only and accepts `value`.
+/// Returns `true` if `operation` is read-only and accepts `value`.
 fn observes(operation: Access, value: Value) -> bool {
     match operation {
         Access::Read(read) => read == value,
-        Access::Not(excluded) => excluded != value,
+        Access::FailedCas(excluded) => excluded != value,
         Access::Write(_) | Access::Cas(..) => false,
     }
 }

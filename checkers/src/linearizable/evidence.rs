@@ -2,122 +2,139 @@
 
 use std::fmt::Write as _;
 
-use swelkie_protocol::text::{counted, either, short};
-use swelkie_protocol::units::moment;
+use swelkie_protocol::text::{alternatives, counted, short};
+use swelkie_protocol::units::timestamp;
 
 use super::Position;
 use super::accesses::{Accesses, KeyAccess, NO_KEY};
-use super::chains::{INITIAL, Promise};
+use super::chains::{Guarantee, INITIAL};
 use super::excerpt::Excerpt;
-use super::keys::{Refusals, Violation};
+use super::keys::{Rejections, Violation};
 use super::models::{Access, Value};
-use crate::elements::Element;
 use crate::history::{History, Operation};
+use crate::value_table::ValueId;
 use crate::verdict::Anomaly;
 
-/// No order of the operations explains their answers.
-pub(super) const KIND: &str = "not-linearizable";
-/// Only what was refused has no explanation.
-const REFUSAL: &str = "wrongly-refused";
+/// The anomaly kind for a history that no order of its operations explains.
+pub(super) const NOT_LINEARIZABLE: &str = "not-linearizable";
+/// The anomaly kind for a history that is linearizable only without its rejected operations.
+const WRONGLY_REJECTED: &str = "wrongly-rejected";
 
-/// Values and operations that are named.
-const NAMED: usize = 4;
-/// Operations that are drawn, and how wide one event is.
-const DRAWN: usize = 16;
-const STEP: usize = 3;
+/// The maximum number of possible values that a message lists.
+const MAX_LISTED_VALUES: usize = 4;
+/// The maximum number of operations in a diagram, and the width of one event in columns.
+const MAX_DRAWN_OPERATIONS: usize = 16;
+const EVENT_WIDTH: usize = 3;
 
 /// Returns the anomaly for a violation. Its operations are a counterexample on their own, and the
 /// first one is the operation that the text blames.
 pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Violation) -> Anomaly {
-    let story = Counterexample {
+    let counterexample = Counterexample {
         history,
         accesses,
-        entries: of_key(accesses, violation.key),
+        entries: key_entries(accesses, violation.key),
     };
     let relevant = |entry: &&KeyAccess| {
-        let ignored = entry.refused && violation.refusals == Refusals::Irrelevant;
-        entry.call.begin < violation.at && !ignored
+        let ignored = entry.rejected && violation.rejections == Rejections::Irrelevant;
+        entry.call.begin < violation.prefix_end && !ignored
     };
-    let entries: Vec<&KeyAccess> = story.entries.iter().filter(relevant).collect();
+    let entries: Vec<&KeyAccess> = counterexample.entries.iter().filter(relevant).collect();
     let calls: Vec<_> = entries.iter().map(|entry| entry.call.clone()).collect();
-    let excerpt = Excerpt::new(&calls, violation.at);
+    let excerpt = Excerpt::new(&calls, violation.prefix_end);
     let shown: Vec<&KeyAccess> = excerpt.calls.iter().map(|&index| entries[index]).collect();
     let failing = entries[excerpt.blamed];
-    let mut text = story.said(failing);
+    let mut text = counterexample.describe(failing);
     if excerpt.possible.is_empty() {
-        text.push_str(", but no valid order allows that");
+        text.push_str(", but no linearization allows this");
     } else {
-        let named = excerpt.possible.iter().take(NAMED);
-        let named: Vec<String> = named.map(|&value| story.value(value)).collect();
-        let named = either(named.iter().map(String::as_str), "");
-        let _ = write!(text, ", but the value could only be {named} by then");
-        if excerpt.possible.len() > NAMED {
-            let _ = write!(text, ", or one of {} more", excerpt.possible.len() - NAMED);
+        let listed = excerpt.possible.iter().take(MAX_LISTED_VALUES);
+        let listed: Vec<String> = listed.map(|&value| counterexample.value(value)).collect();
+        let listed = alternatives(listed.iter().map(String::as_str), "");
+        let _ = write!(text, ", but the value at that point could only be {listed}");
+        if excerpt.possible.len() > MAX_LISTED_VALUES {
+            let _ = write!(
+                text,
+                ", or one of {} more",
+                excerpt.possible.len() - MAX_LISTED_VALUES
+            );
         }
     }
     text.push_str(", given the operations below and ");
     if excerpt.any_initial_value {
         text.push_str("any initial value");
     } else {
-        let _ = write!(text, "the initial value {}", story.value(INITIAL));
+        let _ = write!(text, "the initial value {}", counterexample.value(INITIAL));
     }
     if let Some(expected) = failing.call.operation.expected()
         && expected != INITIAL
-        && !story.has_writer(expected, failing)
+        && !counterexample.has_writer(expected, failing)
     {
-        let _ = write!(text, "; nobody had written {}", story.value(expected));
+        let _ = write!(
+            text,
+            "; no other operation had written {}",
+            counterexample.value(expected)
+        );
     }
-    let by_refusal = violation.refusals == Refusals::Essential;
-    if by_refusal {
-        text.push_str(". Maelstrom would accept this history: it does not judge refusals");
-    } else if let Some(kept) = story.kept() {
+    let caused_by_rejection = violation.rejections == Rejections::Essential;
+    if caused_by_rejection {
+        text.push_str(
+            ". Maelstrom would accept this history: it does not check rejected operations",
+        );
+    } else if let Some(guarantees) = counterexample.weaker_guarantees() {
         text.push_str(". ");
-        text.push_str(&kept);
+        text.push_str(&guarantees);
     }
-    let hidden = shown.len().saturating_sub(DRAWN);
+    let hidden = shown.len().saturating_sub(MAX_DRAWN_OPERATIONS);
     if hidden > 0 {
         let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
-        let _ = write!(text, "\n  ({hidden} not drawn; the JSON results list all)");
+        let _ = write!(text, "\n  ({hidden} not shown; see the JSON results)");
     }
-    text.push_str(&story.drawn(&shown[hidden..]));
+    text.push_str(&counterexample.draw(&shown[hidden..]));
     let blamed = failing.operation as usize;
     let others = shown.iter().map(|entry| entry.operation as usize);
-    let operation = story.operation(failing);
-    Anomaly::new(if by_refusal { REFUSAL } else { KIND }, text)
-        .of(accesses.keys.text(violation.key))
-        .on(history, operation.node)
-        .when(operation.completed.unwrap_or(operation.invoked))
-        .shown_by(std::iter::once(blamed).chain(others.filter(|&index| index != blamed)))
+    let operation = counterexample.operation(failing);
+    Anomaly::new(
+        if caused_by_rejection {
+            WRONGLY_REJECTED
+        } else {
+            NOT_LINEARIZABLE
+        },
+        text,
+    )
+    .with_value(accesses.keys.text(violation.key))
+    .with_node(history, operation.node)
+    .with_time(operation.completed.unwrap_or(operation.invoked))
+    .with_operations(std::iter::once(blamed).chain(others.filter(|&index| index != blamed)))
 }
 
-/// A key whose search was given up.
+/// Returns the anomaly for a key whose search ran out of budget at position `before`.
 pub(super) fn undecided(
     history: &History,
     accesses: &Accesses,
-    key: Element,
+    key: ValueId,
     before: Position,
 ) -> Anomaly {
-    let entries = of_key(accesses, key);
-    let settled = (entries.iter()).filter(|entry| entry.call.end.is_some_and(|end| end < before));
-    let settled = settled.count() as u64;
+    let entries = key_entries(accesses, key);
+    let linearized =
+        (entries.iter()).filter(|entry| entry.call.end.is_some_and(|end| end < before));
+    let linearized = linearized.count() as u64;
     let last = entries.iter().find(|entry| entry.call.end == Some(before));
-    let at = last.and_then(|entry| history.operations[entry.operation as usize].completed);
+    let time = last.and_then(|entry| history.operations[entry.operation as usize].completed);
     let name = accesses.keys.text(key);
     let text = format!(
-        "key {}: too many operations happened at once to try all their orders; {} of {} {} an order",
+        "key {}: too many concurrent operations to search all orders; linearized {} of {}",
         short(name),
-        settled,
+        linearized,
         counted(entries.len() as u64, "operation", "operations"),
-        if settled == 1 { "has" } else { "have" },
     );
-    let anomaly = Anomaly::new("undecided", text).of(name);
-    match at {
-        Some(at) => anomaly.when(at),
+    let anomaly = Anomaly::new("undecided", text).with_value(name);
+    match time {
+        Some(time) => anomaly.with_time(time),
         None => anomaly,
     }
 }
 
-fn of_key(accesses: &Accesses, key: Element) -> &[KeyAccess] {
+fn key_entries(accesses: &Accesses, key: ValueId) -> &[KeyAccess] {
     let entries = &accesses.entries;
     let begin = entries.partition_point(|entry| entry.key < key);
     let end = entries.partition_point(|entry| entry.key <= key);
@@ -127,7 +144,7 @@ fn of_key(accesses: &Accesses, key: Element) -> &[KeyAccess] {
 struct Counterexample<'a> {
     history: &'a History,
     accesses: &'a Accesses,
-    /// Of the key, in the order of invocation.
+    /// The accesses of the key, in invocation order.
     entries: &'a [KeyAccess],
 }
 
@@ -140,71 +157,76 @@ impl<'a> Counterexample<'a> {
         short(self.accesses.values.text(value))
     }
 
-    /// Which weaker promises were kept, if that can be said: clients may only have been late.
-    fn kept(&self) -> Option<String> {
-        let answered = || self.entries.iter().filter(|entry| !entry.refused);
-        let calls: Vec<_> = answered().map(|entry| entry.call.clone()).collect();
-        let processes: Vec<u64> = answered()
+    /// Describes which weaker guarantees hold. Returns `None` if the values are not unique.
+    fn weaker_guarantees(&self) -> Option<String> {
+        let accepted = || self.entries.iter().filter(|entry| !entry.rejected);
+        let calls: Vec<_> = accepted().map(|entry| entry.call.clone()).collect();
+        let processes: Vec<u64> = accepted()
             .map(|entry| self.operation(entry).process)
             .collect();
         let values = self.accesses.values.len();
-        let holds = |promise: Promise| promise.holds(&calls, &processes, values);
-        if holds(Promise::Sequential)? {
-            let late = "Whoever looks at each client alone finds an order: answers were late, not wrong (sequential consistency holds)";
-            return Some(late.to_owned());
+        let holds = |guarantee: Guarantee| guarantee.holds(&calls, &processes, values);
+        if holds(Guarantee::Sequential)? {
+            let description =
+                "The history is sequentially consistent, so only real-time order is violated";
+            return Some(description.to_owned());
         }
-        let mut story = "Sequential consistency does not hold either".to_owned();
-        if !holds(Promise::MonotonicReads)? {
-            story.push_str(": a client read an older value after a newer one (no monotonic reads)");
+        let mut description = "The history is not sequentially consistent either".to_owned();
+        if !holds(Guarantee::MonotonicReads)? {
+            description.push_str(
+                "; a client read an older value after a newer one (violates monotonic reads)",
+            );
         }
-        if !holds(Promise::ReadYourWrites)? {
-            story.push_str(": a client did not read what it had written (no read-your-writes)");
+        if !holds(Guarantee::ReadYourWrites)? {
+            description
+                .push_str("; a client did not observe its own write (violates read-your-writes)");
         }
-        Some(story)
+        Some(description)
     }
 
-    /// What an operation did, in a few words.
-    fn deed(&self, entry: &KeyAccess) -> String {
+    /// Returns a short label for an operation in the diagram.
+    fn label(&self, entry: &KeyAccess) -> String {
         match entry.call.operation {
             Access::Read(value) => format!("read {}", self.value(value)),
             Access::Write(value) => format!("write {}", self.value(value)),
             Access::Cas(from, to) => format!("cas {} to {}", self.value(from), self.value(to)),
-            Access::Not(from) => format!("cas {} refused", self.value(from)),
+            Access::FailedCas(from) => format!("cas {} rejected", self.value(from)),
         }
     }
 
-    fn said(&self, entry: &KeyAccess) -> String {
+    fn describe(&self, entry: &KeyAccess) -> String {
         let operation = self.operation(entry);
         let node = &self.history.nodes[operation.node].name;
         let key = match self.accesses.keys.text(entry.key) {
             NO_KEY => "the register".to_owned(),
             key => format!("key {}", short(key)),
         };
-        let asked = match entry.call.operation {
-            Access::Read(_) if entry.refused => format!("said that {key} does not exist"),
+        let action = match entry.call.operation {
+            Access::Read(_) if entry.rejected => format!("reported that {key} does not exist"),
             Access::Read(value) => {
-                format!("answered a read of {key} with {}", self.value(value))
+                format!("returned {} for a read of {key}", self.value(value))
             }
             Access::Write(value) => format!("wrote {} to {key}", self.value(value)),
             Access::Cas(from, to) => {
                 let (from, to) = (self.value(from), self.value(to));
                 format!("set {key} from {from} to {to}")
             }
-            Access::Not(from) => {
+            Access::FailedCas(from) => {
                 format!(
-                    "refused a cas of {key} because it was not {}",
+                    "rejected a cas of {key} because the value was not {}",
                     self.value(from)
                 )
             }
         };
         format!(
-            "{node} {asked} (asked at {}, answered at {})",
-            moment(operation.invoked),
-            moment(operation.completed.unwrap_or(operation.invoked)),
+            "{node} {action} (invoked at {}, completed at {})",
+            timestamp(operation.invoked),
+            timestamp(operation.completed.unwrap_or(operation.invoked)),
         )
     }
 
-    /// Returns whether another operation that writes `value` was invoked before `reader` completed.
+    /// Returns `true` if another operation that writes `value` was invoked before `reader`
+    /// completed.
     fn has_writer(&self, value: Value, reader: &KeyAccess) -> bool {
         self.entries.iter().any(|entry| {
             entry.call.operation.written() == Some(value)
@@ -213,20 +235,20 @@ impl<'a> Counterexample<'a> {
         })
     }
 
-    /// Operations as tracks of their clients: a column for each beginning and each end, in order.
-    fn drawn(&self, shown: &[&KeyAccess]) -> String {
+    /// Draws one row per operation, with a column for each invocation and completion in order.
+    fn draw(&self, shown: &[&KeyAccess]) -> String {
         let ends = shown.iter().filter_map(|entry| entry.call.end);
-        let mut places: Vec<Position> = shown
+        let mut positions: Vec<Position> = shown
             .iter()
             .map(|entry| entry.call.begin)
             .chain(ends)
             .collect();
-        places.sort_unstable();
-        places.dedup();
-        let column = |place| places.partition_point(|&one| one < place) * STEP;
+        positions.sort_unstable();
+        positions.dedup();
+        let column = |position| positions.partition_point(|&other| other < position) * EVENT_WIDTH;
         let labels = shown
             .iter()
-            .map(|entry| format!("c{} {}", self.operation(entry).client, self.deed(entry)));
+            .map(|entry| format!("c{} {}", self.operation(entry).client, self.label(entry)));
         let labels: Vec<String> = labels.collect();
         let width = labels
             .iter()
@@ -238,7 +260,7 @@ impl<'a> Counterexample<'a> {
             let begin = column(entry.call.begin);
             let track = match entry.call.end {
                 Some(end) => format!("|{}|", "-".repeat(column(end) - begin - 1)),
-                None => format!("|{}", "·".repeat(places.len() * STEP - begin - 1)),
+                None => format!("|{}", "·".repeat(positions.len() * EVENT_WIDTH - begin - 1)),
             };
             let _ = write!(text, "\n  {label:width$}  {:begin$}{track}", "");
         }

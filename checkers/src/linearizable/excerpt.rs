@@ -8,7 +8,8 @@
 //!   that completed before the anchor are dropped, and those that overlap it become optional.
 //!
 //! If the weakened history has no linearization, its required operations contradict each other
-//! whatever the optional ones do. They stay a counterexample together with any of the optional ones.
+//! whatever the optional ones do. They stay a counterexample together with any of the optional
+//! ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use rustc_hash::FxHashSet;
 
 use super::chains::INITIAL;
 use super::models::{Access, Value};
-use super::search::{Answer, interleave, with_limit};
+use super::search::{SearchResult, interleave, with_limit};
 use super::{Call, Position, depth_first};
 
 /// The search steps for each stage of one reduction, and for one attempt within a stage. When they
@@ -25,30 +26,30 @@ const STAGE_BUDGET: u64 = 30_000_000;
 const ATTEMPT_BUDGET: u64 = 3_000_000;
 /// The cost in steps of preparing one call for a search.
 const SETUP: u64 = 16;
-/// The number of optional writes shown only because they could explain a refused cas.
-const BYSTANDERS: usize = 4;
+/// The number of optional writes shown only because they could explain a rejected cas.
+const MAX_UNRELATED_WRITES: usize = 4;
 
 /// Calls that are not linearizable on their own, as indices.
 pub(super) struct Excerpt {
     /// The calls, in invocation order.
     pub calls: Vec<usize>,
-    /// The call to blame: the last failed cas if the contradiction needs one, and otherwise the last
-    /// read or cas.
+    /// The call to blame: the last failed cas if the contradiction needs one, and otherwise the
+    /// last read or cas.
     pub blamed: usize,
     /// A superset of the values that the other calls allow the blamed one to observe. Empty if
     /// unknown.
     pub possible: Vec<Value>,
-    /// Whether the calls are a counterexample from any initial value, not only from null.
+    /// `true` if the calls are a counterexample from any initial value, not only from null.
     pub any_initial_value: bool,
 }
 
 impl Excerpt {
-    /// Reduces `calls`, which are in invocation order and not linearizable up to the event `at`.
-    pub fn new(calls: &[Call<Access>], at: Position) -> Excerpt {
-        let window = Window::anchored(calls, at, &mut { STAGE_BUDGET });
-        let mut window = window.unwrap_or_else(|| Window::new(calls, None, at));
+    /// Reduces `calls`, which are in invocation order and not linearizable up to `prefix_end`.
+    pub(super) fn new(calls: &[Call<Access>], prefix_end: Position) -> Excerpt {
+        let window = Window::anchored(calls, prefix_end, &mut { STAGE_BUDGET });
+        let mut window = window.unwrap_or_else(|| Window::new(calls, None, prefix_end));
         window.minimize(&mut { STAGE_BUDGET });
-        window.drop_bystanders();
+        window.drop_unrelated();
         let blamed = (window.required.iter().copied())
             .filter(|&index| !matches!(calls[index].operation, Access::Write(_)))
             .max_by_key(|&index| {
@@ -64,7 +65,7 @@ impl Excerpt {
         // For context, show where a stale value came from.
         if let Some(stale) = calls[blamed].operation.expected() {
             let is_source = |&index: &usize| {
-                calls[index].operation.written() == Some(stale) && calls[index].begin < at
+                calls[index].operation.written() == Some(stale) && calls[index].begin < prefix_end
             };
             if !shown.iter().any(is_source) {
                 shown.extend((0..calls.len()).rfind(is_source));
@@ -91,11 +92,11 @@ pub(super) fn refute_locally(
 ) -> Option<Position> {
     // The depth-first search looks ahead, so any open call can be the obstacle.
     let invoked = calls.iter().filter(|call| call.begin < position);
-    let at = invoked.filter_map(|call| call.end).max()?;
+    let prefix_end = invoked.filter_map(|call| call.end).max()?;
     with_limit(budget, STAGE_BUDGET, |steps| {
-        Window::anchored(calls, at, steps)
+        Window::anchored(calls, prefix_end, steps)
     })
-    .map(|_| at)
+    .map(|_| prefix_end)
 }
 
 /// A weakened history, as indices into `calls`.
@@ -109,15 +110,19 @@ struct Window<'a> {
 }
 
 impl<'a> Window<'a> {
-    /// Returns the window from `anchor`, or from the start of the history, to the event `at`.
-    fn new(calls: &'a [Call<Access>], anchor: Option<usize>, at: Position) -> Window<'a> {
+    /// Returns the window from `anchor`, or from the start of the history, to `prefix_end`.
+    fn new(calls: &'a [Call<Access>], anchor: Option<usize>, prefix_end: Position) -> Window<'a> {
         let (mut required, mut optional) = (Vec::new(), Vec::new());
         let (begin, end) = anchor.map_or((0, None), |index| (calls[index].begin, calls[index].end));
-        for (index, call) in calls.iter().take_while(|call| call.begin < at).enumerate() {
+        for (index, call) in calls
+            .iter()
+            .take_while(|call| call.begin < prefix_end)
+            .enumerate()
+        {
             if Some(index) == anchor || call.end.is_some_and(|end| end < begin) {
                 continue;
             }
-            if end < Some(call.begin) && call.end.is_some_and(|end| end <= at) {
+            if end < Some(call.begin) && call.end.is_some_and(|end| end <= prefix_end) {
                 required.push(index);
             } else if call.operation.written().is_some() {
                 optional.push(index);
@@ -132,8 +137,14 @@ impl<'a> Window<'a> {
     }
 
     /// Returns a window that is not linearizable, trying ever earlier anchors.
-    fn anchored(calls: &'a [Call<Access>], at: Position, budget: &mut u64) -> Option<Window<'a>> {
-        let last = calls.iter().rposition(|call| call.end == Some(at))?;
+    fn anchored(
+        calls: &'a [Call<Access>],
+        prefix_end: Position,
+        budget: &mut u64,
+    ) -> Option<Window<'a>> {
+        let last = calls
+            .iter()
+            .rposition(|call| call.end == Some(prefix_end))?;
         let mut anchors = (0..last).rev().filter(|&index| {
             let precedes = calls[index].end.is_some_and(|end| end < calls[last].begin);
             precedes && calls[index].operation.result().is_some()
@@ -144,7 +155,7 @@ impl<'a> Window<'a> {
             let anchor = anchors.nth((1 << (attempts / 2)) / 4)?;
             attempts += 1;
             *budget = budget.saturating_sub(last as u64);
-            let window = Window::new(calls, Some(anchor), at);
+            let window = Window::new(calls, Some(anchor), prefix_end);
             if window.is_refuted(budget) {
                 return Some(window);
             }
@@ -206,12 +217,12 @@ impl<'a> Window<'a> {
         required.any(|&index| self.operation(index).excluded().is_some())
     }
 
-    /// Drops the optional calls that a reader does not need to see.
-    fn drop_bystanders(&mut self) {
+    /// Drops the optional calls that are irrelevant to the counterexample.
+    fn drop_unrelated(&mut self) {
         let (mut kept, mut others) = self.split_optional();
         if self.has_failed_cas() {
             others.sort_unstable();
-            kept.extend(others.iter().rev().take(BYSTANDERS));
+            kept.extend(others.iter().rev().take(MAX_UNRELATED_WRITES));
         }
         self.optional = kept;
     }
@@ -221,7 +232,7 @@ impl<'a> Window<'a> {
         anchored.unwrap_or(INITIAL)
     }
 
-    /// Returns whether a search shows that the window is not linearizable.
+    /// Returns `true` if a search shows that the window is not linearizable.
     fn is_refuted(&self, budget: &mut u64) -> bool {
         // Only a failed cas can be explained by a value that nothing mentions.
         let optional = match self.has_failed_cas() {
@@ -229,7 +240,10 @@ impl<'a> Window<'a> {
             false => self.split_optional().0,
         };
         let required = self.required.iter().map(|&index| &self.calls[index]);
-        matches!(self.search(required, &optional, budget), Answer::Not { .. })
+        matches!(
+            self.search(required, &optional, budget),
+            SearchResult::NotLinearizable { .. }
+        )
     }
 
     /// Returns the values that `blamed` could have observed, or `None` if the budget runs out.
@@ -250,9 +264,9 @@ impl<'a> Window<'a> {
             let others = self.required.iter().filter(|&&index| index != blamed);
             let required = others.map(|&index| &self.calls[index]).chain([&probe]);
             match self.search(required, &self.optional, budget) {
-                Answer::Linearizable => possible.push(value),
-                Answer::Not { .. } => {}
-                Answer::Unknown { .. } => return None,
+                SearchResult::Linearizable => possible.push(value),
+                SearchResult::NotLinearizable { .. } => {}
+                SearchResult::Unknown { .. } => return None,
             }
         }
         Some(possible)
@@ -263,7 +277,7 @@ impl<'a> Window<'a> {
         required: impl Iterator<Item = &'a Call<Access>>,
         optional: &[usize],
         budget: &mut u64,
-    ) -> Answer {
+    ) -> SearchResult {
         let size = (self.required.len() + self.optional.len()) as u64;
         *budget = budget.saturating_sub(SETUP * size);
         let optional = optional.iter().map(|&index| (&self.calls[index], true));

@@ -1,25 +1,28 @@
-//! The history of a map of registers, key by key.
+//! Checks the history of a map of registers, one key at a time.
 //!
-//! A set of registers is linearizable if each of them is. A key has no value, null, until it is
-//! written. Operations are `read`, `write` and `cas`, their values `[key, value]`, and
-//! `[key, [from, to]]` for cas.
+//! Linearizability is compositional: the map is linearizable if each register is. A key is null
+//! until it is written. The value of a `read` or `write` is `[key, value]`, and that of a `cas` is
+//! `[key, [from, to]]`.
 //!
-//! What a node refuses is judged, too: a read with error 20 says that the value was null, a cas with
-//! error 20 or 22 that it was not `from`. Where only that is wrong, the anomaly says so.
+//! Rejected operations are checked too. A read that fails with error 20 implies that the value was
+//! null, and a cas that fails with error 20 or 22 implies that the value was not `from`. If the
+//! history is linearizable without them, the anomaly is `wrongly-rejected` instead of
+//! `not-linearizable`.
 //!
-//! Figures: `lin-kv.key-count`, and how many keys are not linearizable (`.invalid-key-count`).
+//! Sets the metrics `lin-kv.key-count` and `lin-kv.invalid-key-count`, the number of keys that are
+//! not linearizable.
 
 use swelkie_protocol::text::counted;
 
 use super::accesses::{Accesses, KeyAccess};
-use super::chains::{Chains, Finding, INITIAL};
+use super::chains::{Chains, INITIAL, ZoneResult};
 use super::models::{Access, Value};
 use super::search::{search_register, with_limit};
-use super::{Answer, Call, Position, evidence, excerpt, stale};
-use crate::catalogue::{Catalogue, Quantity};
-use crate::elements::Element;
+use super::{Call, Position, SearchResult, evidence, excerpt, stale};
+use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::History;
-use crate::silence;
+use crate::liveness;
+use crate::value_table::ValueId;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The search steps available to a history of any length: a few seconds.
@@ -29,15 +32,15 @@ const BUDGET_PER_OPERATION: u64 = 1_000;
 
 /// A key whose history is not linearizable.
 pub(super) struct Violation {
-    pub key: Element,
+    pub key: ValueId,
     /// The end of a prefix that is not linearizable.
-    pub at: Position,
-    pub refusals: Refusals,
+    pub prefix_end: Position,
+    pub rejections: Rejections,
 }
 
-/// The part that refused operations have in a violation.
+/// The role of rejected operations in a violation.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refusals {
+pub(super) enum Rejections {
     /// The prefix is not linearizable even without them.
     Irrelevant,
     /// The history is linearizable without them.
@@ -65,121 +68,141 @@ pub fn check(history: &History) -> Verdict {
 #[must_use]
 pub fn check_from(history: &History, initial: &str) -> Verdict {
     let operations = history.operations.len() as u64;
-    check_within(history, initial, BUDGET + BUDGET_PER_OPERATION * operations)
+    check_with_budget(history, initial, BUDGET + BUDGET_PER_OPERATION * operations)
 }
 
 /// Like [`check_from`], with a budget of `budget` search steps.
-pub(super) fn check_within(history: &History, initial: &str, mut budget: u64) -> Verdict {
-    let mut accesses = Accesses::of(history, initial);
-    let mut local = ValueNumbers::new(accesses.values.len());
-    let mut broken = Findings::default();
+pub(super) fn check_with_budget(history: &History, initial: &str, mut budget: u64) -> Verdict {
+    let mut accesses = Accesses::parse(history, initial);
+    let mut numbering = DenseValues::new(accesses.values.len());
+    let mut violations = Findings::default();
     let mut undecided = Findings::default();
     let mut keys = 0;
-    // Within a key the order of invocation stays.
+    // The sort is stable, so each key's accesses stay in invocation order.
     let sorted = accesses.entries.is_sorted_by_key(|entry| entry.key);
     if !sorted {
         accesses.entries.sort_by_key(|entry| entry.key);
     }
     let reserved = budget / 2 / accesses.keys.len().max(1) as u64;
-    for of_key in accesses.entries.chunk_by(|one, next| one.key == next.key) {
-        let key = of_key[0].key;
+    for entries in accesses
+        .entries
+        .chunk_by(|entry, next| entry.key == next.key)
+    {
+        let key = entries[0].key;
         // Few keys are hard, so each may use its reserved steps and half of the unreserved ones.
         let later = (accesses.keys.len() - keys - 1) as u64;
         let spare = budget.saturating_sub(reserved * (later + 1));
         let limit = reserved + if later == 0 { spare } else { spare / 2 };
         keys += 1;
-        match with_limit(&mut budget, limit, |steps| local.check(of_key, steps)) {
-            (Answer::Linearizable, _) => {}
-            (Answer::Not { at }, refusals) => broken.push(Violation { key, at, refusals }),
-            (Answer::Unknown { before }, _) => undecided.push((key, before)),
+        match with_limit(&mut budget, limit, |steps| numbering.check(entries, steps)) {
+            (SearchResult::Linearizable, _) => {}
+            (SearchResult::NotLinearizable { prefix_end }, rejections) => {
+                violations.push(Violation {
+                    key,
+                    prefix_end,
+                    rejections,
+                })
+            }
+            (SearchResult::Unknown { before }, _) => undecided.push((key, before)),
         }
     }
     let mut verdict = Verdict::valid();
-    for one in &broken.first {
-        verdict.blame(
+    for violation in &violations.examples {
+        verdict.add_anomaly(
             Validity::Invalid,
-            evidence::violation(history, &accesses, one),
+            evidence::violation(history, &accesses, violation),
         );
     }
     let name = "lin-kv.invalid-key-count";
-    verdict.blame_more(Validity::Invalid, evidence::KIND, broken.more(), name);
-    for &(key, place) in &undecided.first {
-        verdict.blame(
+    verdict.add_omitted(
+        Validity::Invalid,
+        evidence::NOT_LINEARIZABLE,
+        violations.omitted(),
+        name,
+    );
+    for &(key, position) in &undecided.examples {
+        verdict.add_anomaly(
             Validity::Unknown,
-            evidence::undecided(history, &accesses, key, place),
+            evidence::undecided(history, &accesses, key, position),
         );
     }
-    if let Some(&index) = accesses.unreadable.first.first() {
-        let story = format!(
-            "{} cannot be understood; expected read, write or cas with [key, value]",
-            counted(accesses.unreadable.count as u64, "operation", "operations")
+    if let Some(&index) = accesses.malformed.examples.first() {
+        let description = format!(
+            "{} could not be parsed: expected a read, write or cas with [key, value]",
+            counted(accesses.malformed.count as u64, "operation", "operations")
         );
-        verdict.blame(
+        verdict.add_anomaly(
             Validity::Unknown,
-            Anomaly::new("unreadable", story).shown_by([index]),
+            Anomaly::new("unreadable", description).with_operations([index]),
         );
     }
-    verdict.figures.count("lin-kv.key-count", keys);
-    verdict.figures.count(name, broken.count);
-    silence::blame(history, false, &mut verdict);
+    verdict.metrics.count("lin-kv.key-count", keys);
+    verdict.metrics.count(name, violations.count);
+    liveness::check(history, false, &mut verdict);
     verdict
 }
 
-/// The figures that [`check`] sets.
-pub fn names(catalogue: &mut Catalogue) {
+/// Registers the metrics that [`check`] sets.
+pub fn register_metrics(catalog: &mut MetricCatalog) {
     let counts = ["key-count", "invalid-key-count"];
-    catalogue.add_all(Quantity::Count, "lin-kv", &counts);
+    catalog.add_all(MetricKind::Count, "lin-kv", &counts);
 }
 
 /// Checks one register. `calls` are in invocation order, and their values are below `values`.
-pub(super) fn decide(calls: &[Call<Access>], values: usize, budget: &mut u64) -> Answer {
-    let finding = Chains::new(calls, values)
+pub(super) fn check_register(
+    calls: &[Call<Access>],
+    values: usize,
+    budget: &mut u64,
+) -> SearchResult {
+    let zone_result = Chains::new(calls, values)
         .map(|chains| with_limit(budget, *budget / 2, |steps| chains.check(steps)));
-    if finding == Some(Finding::Linearizable) {
-        Answer::Linearizable
-    } else if let Some(at) = stale::first_stale_read(calls, values) {
-        Answer::Not { at }
-    } else if finding == Some(Finding::Not) {
-        let at = Chains::locate_conflict(calls, values);
-        Answer::Not { at }
+    if zone_result == Some(ZoneResult::Linearizable) {
+        SearchResult::Linearizable
+    } else if let Some(prefix_end) = stale::first_stale_read(calls, values) {
+        SearchResult::NotLinearizable { prefix_end }
+    } else if zone_result == Some(ZoneResult::NotLinearizable) {
+        let prefix_end = Chains::locate_conflict(calls, values);
+        SearchResult::NotLinearizable { prefix_end }
     } else {
         // A short attempt comes first, so that a local contradiction is found early.
         match with_limit(budget, *budget / 64, |steps| search(calls, steps)) {
-            Answer::Unknown { .. } => search(calls, budget),
+            SearchResult::Unknown { .. } => search(calls, budget),
             definite => definite,
         }
     }
 }
 
 /// Searches the whole history, and then the calls around the point where that search got stuck.
-fn search(calls: &[Call<Access>], budget: &mut u64) -> Answer {
+fn search(calls: &[Call<Access>], budget: &mut u64) -> SearchResult {
     let limit = *budget - *budget / 4;
-    let answer = with_limit(budget, limit, |steps| {
+    let result = with_limit(budget, limit, |steps| {
         search_register(INITIAL, calls, steps)
     });
-    let Answer::Unknown { before } = answer else {
-        return answer;
+    let SearchResult::Unknown { before } = result else {
+        return result;
     };
-    excerpt::refute_locally(calls, before, budget).map_or(answer, |at| Answer::Not { at })
+    excerpt::refute_locally(calls, before, budget).map_or(result, |prefix_end| {
+        SearchResult::NotLinearizable { prefix_end }
+    })
 }
 
-/// Numbers the values of one key after the other from [`INITIAL`], so that what is known of them
-/// takes no more room than they are many.
-struct ValueNumbers {
-    of_value: Vec<Value>,
-    values: Vec<Element>,
+/// Renumbers the values of one key densely from [`INITIAL`], so that tables indexed by value grow
+/// with the number of values of that key, not of the whole history.
+struct DenseValues {
+    numbers: Vec<Value>,
+    values: Vec<ValueId>,
 }
 
-impl ValueNumbers {
-    fn new(values: usize) -> ValueNumbers {
-        ValueNumbers {
-            of_value: vec![Value::MAX; values],
+impl DenseValues {
+    fn new(values: usize) -> DenseValues {
+        DenseValues {
+            numbers: vec![Value::MAX; values],
             values: Vec::new(),
         }
     }
 
-    fn number(&mut self, value: Element) -> Value {
-        let number = &mut self.of_value[value as usize];
+    fn number(&mut self, value: ValueId) -> Value {
+        let number = &mut self.numbers[value as usize];
         if *number == Value::MAX {
             *number = self.values.len() as Value;
             self.values.push(value);
@@ -187,38 +210,39 @@ impl ValueNumbers {
         *number
     }
 
-    fn check(&mut self, entries: &[KeyAccess], budget: &mut u64) -> (Answer, Refusals) {
+    fn check(&mut self, entries: &[KeyAccess], budget: &mut u64) -> (SearchResult, Rejections) {
         self.number(INITIAL);
         let number = |entry: &KeyAccess| {
             let mut call = entry.call.clone();
             call.operation = match call.operation {
                 Access::Read(value) => Access::Read(self.number(value)),
                 Access::Write(value) => Access::Write(self.number(value)),
-                Access::Not(value) => Access::Not(self.number(value)),
+                Access::FailedCas(value) => Access::FailedCas(self.number(value)),
                 Access::Cas(from, to) => Access::Cas(self.number(from), self.number(to)),
             };
             call
         };
         let calls: Vec<Call<Access>> = entries.iter().map(number).collect();
         let values = self.values.len();
-        let has_refusals = entries.iter().any(|entry| entry.refused);
+        let has_rejections = entries.iter().any(|entry| entry.rejected);
         // Keep some steps for the second check, which can succeed where the first one does not.
-        let limit = *budget - if has_refusals { *budget / 4 } else { 0 };
-        let mut answer = with_limit(budget, limit, |steps| decide(&calls, values, steps));
-        let mut refusals = Refusals::Irrelevant;
-        if has_refusals && answer != Answer::Linearizable {
-            // Prefer a violation that Maelstrom, which ignores refusals, would also report.
+        let limit = *budget - if has_rejections { *budget / 4 } else { 0 };
+        let mut result = with_limit(budget, limit, |steps| check_register(&calls, values, steps));
+        let mut rejections = Rejections::Irrelevant;
+        if has_rejections && result != SearchResult::Linearizable {
+            // Prefer a violation that Maelstrom, which ignores rejected operations, would also
+            // report.
             let accepted = calls.into_iter().zip(entries);
-            let accepted = accepted.filter_map(|(call, entry)| (!entry.refused).then_some(call));
-            match decide(&accepted.collect::<Vec<_>>(), values, budget) {
-                Answer::Linearizable => refusals = Refusals::Essential,
-                violation @ Answer::Not { .. } => answer = violation,
-                Answer::Unknown { .. } => refusals = Refusals::Undecided,
+            let accepted = accepted.filter_map(|(call, entry)| (!entry.rejected).then_some(call));
+            match check_register(&accepted.collect::<Vec<_>>(), values, budget) {
+                SearchResult::Linearizable => rejections = Rejections::Essential,
+                violation @ SearchResult::NotLinearizable { .. } => result = violation,
+                SearchResult::Unknown { .. } => rejections = Rejections::Undecided,
             }
         }
         for value in self.values.drain(..) {
-            self.of_value[value as usize] = Value::MAX;
+            self.numbers[value as usize] = Value::MAX;
         }
-        (answer, refusals)
+        (result, rejections)
     }
 }

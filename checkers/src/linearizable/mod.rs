@@ -1,11 +1,11 @@
-//! Linearizability: every operation seems to happen at one moment between its invocation and
-//! its completion (Herlihy and Wing, 1990).
+//! Checks linearizability: every operation appears to take effect atomically at some point between
+//! its invocation and its completion (Herlihy and Wing, 1990).
 //!
 //! ```text
-//!   c1  |---write 1---|                       fits: write 1, write 2, read 2, read 2
-//!   c2      |----write 2 ·······                    (write 2 was never answered, and happened)
-//!   c3                   |-read 2-|
-//!   c4                              |-read 1-|    does not fit: 1 was gone when it was asked
+//!   c1  |---write 1---|
+//!   c2      |----write 2 ·······                 indeterminate
+//!   c3                   |-read 2-|              valid: write 1, write 2, read 2
+//!   c4                              |-read 1-|   invalid: 1 was overwritten before the read
 //! ```
 //!
 //! A [`Model`] specifies an object, and [`search()`] checks a history against any model. [`keys`]
@@ -13,17 +13,17 @@
 //!
 //! 1. [`chains`], which takes O(n log n) time if no value is written twice;
 //! 2. a scan for reads of values that were never written, or were certainly overwritten;
-//! 3. a depth-first and a breadth-first search, interleaved, until one has an answer;
+//! 3. a depth-first and a breadth-first search, interleaved, until one has a result;
 //! 4. if both are stuck, a search of only the calls around that point.
 //!
 //! The problem is NP-complete, so the searches share a budget of steps and have memory limits.
 //!
-//! A [`Call`] knows its place among all events of the history, not its time: two events can have
-//! the same time, and then it matters which came first.
+//! A [`Call`] records positions in the sequence of events instead of timestamps, because the order
+//! of two events matters even if their timestamps are equal.
 
 mod accesses;
 mod breadth_first;
-pub mod chains;
+pub(crate) mod chains;
 mod depth_first;
 mod evidence;
 mod excerpt;
@@ -36,44 +36,48 @@ mod stale;
 #[cfg(test)]
 mod tests;
 
-pub use search::{Answer, search};
+pub use search::{SearchResult, search};
 
-/// A place among the events of a history.
-pub type Position = u32;
+/// The position of an event in a history. Later events have greater positions.
+pub(crate) type Position = u32;
 
-/// An operation, with what it returned, and when it can have happened.
+/// An operation and the interval in which it can have taken effect.
+///
+/// Operations that definitely had no effect and revealed nothing are not represented.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call<O> {
-    /// What was asked and returned.
+    /// The operation, including its result.
     pub operation: O,
-    /// Where it was invoked.
+    /// The position of the invocation.
     pub begin: Position,
-    /// Where it completed; none if it may have happened, may happen yet. What did not happen
-    /// is no call.
+    /// The position of the completion, or `None` if the operation is indeterminate: it may take
+    /// effect at any point after its invocation, or never.
     pub end: Option<Position>,
 }
 
-/// What an object does, one operation after the other.
+/// The sequential specification of an object.
 pub trait Model {
-    /// An operation with what it returned.
+    /// An operation, including its result.
     type Operation: Clone + Ord;
-    /// What the object remembers.
+    /// The state of the object.
     type State: Clone + Ord + std::hash::Hash;
 
-    /// What it remembers at first.
+    /// Returns the initial state.
     fn init(&self) -> Self::State;
 
-    /// What it remembers after this operation; none if it would not have returned that.
+    /// Returns the state after `operation`, or `None` if its result is impossible in `state`.
     fn step(&self, state: &Self::State, operation: &Self::Operation) -> Option<Self::State>;
 
-    /// Whether an operation never changes anything, whatever the state.
-    fn only_looks(&self, operation: &Self::Operation) -> bool {
+    /// Returns `true` if `operation` never changes the state. The default is `false`.
+    fn is_read_only(&self, operation: &Self::Operation) -> bool {
         let _ = operation;
         false
     }
 
-    /// Which part of the object it concerns: parts that know nothing of each other are judged
-    /// one by one, which is much faster and says the same.
+    /// Returns the independent part of the object that `operation` acts on, such as a key.
+    ///
+    /// Partitions are checked separately, which is much faster and gives the same result. By
+    /// default there is a single partition.
     fn partition(&self, operation: &Self::Operation) -> u64 {
         let _ = operation;
         0

@@ -1,23 +1,23 @@
-//! What some objects do.
+//! Sequential specifications of common objects.
 
 use std::collections::VecDeque;
 
 use super::Model;
 
-/// A value of a register, numbered by whoever asks.
+/// The value of a register, as an id that the caller assigns.
 pub type Value = u32;
 
-/// What a register was asked and what it said.
+/// An operation on a [`Register`], including its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Access {
-    /// It had this value.
+    /// A read that returned this value.
     Read(Value),
-    /// It has this value now.
+    /// A write of this value.
     Write(Value),
-    /// It had the first value and has the second now.
+    /// A successful compare-and-set from the first value to the second.
     Cas(Value, Value),
-    /// It had another value: what a refused cas says.
-    Not(Value),
+    /// A compare-and-set that was rejected because the register did not hold this value.
+    FailedCas(Value),
 }
 
 impl Access {
@@ -25,7 +25,7 @@ impl Access {
     pub(super) fn expected(self) -> Option<Value> {
         match self {
             Access::Read(value) | Access::Cas(value, _) => Some(value),
-            Access::Write(_) | Access::Not(_) => None,
+            Access::Write(_) | Access::FailedCas(_) => None,
         }
     }
 
@@ -33,7 +33,7 @@ impl Access {
     pub(super) fn written(self) -> Option<Value> {
         match self {
             Access::Write(value) | Access::Cas(_, value) => Some(value),
-            Access::Read(_) | Access::Not(_) => None,
+            Access::Read(_) | Access::FailedCas(_) => None,
         }
     }
 
@@ -45,16 +45,16 @@ impl Access {
     /// Returns the value that a failed cas rules out.
     pub(super) fn excluded(self) -> Option<Value> {
         match self {
-            Access::Not(value) => Some(value),
+            Access::FailedCas(value) => Some(value),
             _ => None,
         }
     }
 }
 
-/// A register: read, write, compare and set.
+/// A register that supports read, write and compare-and-set.
 #[derive(Clone, Copy, Debug)]
-pub struct Register {
-    /// Its value at first.
+pub(crate) struct Register {
+    /// The initial value.
     pub initial: Value,
 }
 
@@ -66,157 +66,156 @@ impl Model for Register {
         self.initial
     }
 
-    fn step(&self, &now: &Value, operation: &Access) -> Option<Value> {
+    fn step(&self, &current: &Value, operation: &Access) -> Option<Value> {
         match *operation {
-            Access::Read(value) => (value == now).then_some(now),
+            Access::Read(value) => (value == current).then_some(current),
             Access::Write(value) => Some(value),
-            Access::Cas(from, to) => (from == now).then_some(to),
-            Access::Not(value) => (value != now).then_some(now),
+            Access::Cas(from, to) => (from == current).then_some(to),
+            Access::FailedCas(value) => (value != current).then_some(current),
         }
     }
 
-    fn only_looks(&self, operation: &Access) -> bool {
-        matches!(operation, Access::Read(_) | Access::Not(_))
+    fn is_read_only(&self, operation: &Access) -> bool {
+        matches!(operation, Access::Read(_) | Access::FailedCas(_))
     }
 }
 
-/// What a set was asked about one element, and what it said.
+/// An operation on one element of a [`Set`], including its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Membership {
-    /// The element is in it now.
+pub enum SetOp {
+    /// Adds the element.
     Add(u64),
-    /// The element is not in it now.
+    /// Removes the element.
     Remove(u64),
-    /// Whether the element was in it.
+    /// A membership test for the element, and its result.
     Contains(u64, bool),
 }
 
-/// A set, each of whose elements is an object of its own.
+/// A set. Each element is a separate partition.
 #[derive(Clone, Copy, Debug)]
 pub struct Set;
 
 impl Model for Set {
-    type Operation = Membership;
-    /// Whether the element is there.
+    type Operation = SetOp;
+    /// `true` if the partition's element is present.
     type State = bool;
 
     fn init(&self) -> bool {
         false
     }
 
-    fn step(&self, &there: &bool, operation: &Membership) -> Option<bool> {
+    fn step(&self, &present: &bool, operation: &SetOp) -> Option<bool> {
         match *operation {
-            Membership::Add(_) => Some(true),
-            Membership::Remove(_) => Some(false),
-            Membership::Contains(_, said) => (said == there).then_some(there),
+            SetOp::Add(_) => Some(true),
+            SetOp::Remove(_) => Some(false),
+            SetOp::Contains(_, result) => (result == present).then_some(present),
         }
     }
 
-    fn only_looks(&self, operation: &Membership) -> bool {
-        matches!(operation, Membership::Contains(..))
+    fn is_read_only(&self, operation: &SetOp) -> bool {
+        matches!(operation, SetOp::Contains(..))
     }
 
-    fn partition(&self, operation: &Membership) -> u64 {
-        let (Membership::Add(element)
-        | Membership::Remove(element)
-        | Membership::Contains(element, _)) = *operation;
+    fn partition(&self, operation: &SetOp) -> u64 {
+        let (SetOp::Add(element) | SetOp::Remove(element) | SetOp::Contains(element, _)) =
+            *operation;
         element
     }
 }
 
-/// What a queue was asked and what it said.
+/// An operation on a [`Queue`], including its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Queueing {
-    /// This is the last one now.
+pub enum QueueOp {
+    /// Appends the element.
     Enqueue(u64),
-    /// This was the first one and is gone; none if it was empty.
+    /// A dequeue that returned this element, or `None` if the queue was empty.
     Dequeue(Option<u64>),
-    /// The first one, if any, is gone: a dequeue that nobody saw the answer of.
-    Lose,
+    /// A dequeue with an unknown result. Removes the first element, if any.
+    DequeueUnknown,
 }
 
-/// A queue: first in, first out.
+/// A FIFO queue.
 #[derive(Clone, Copy, Debug)]
 pub struct Queue;
 
 impl Model for Queue {
-    type Operation = Queueing;
+    type Operation = QueueOp;
     type State = VecDeque<u64>;
 
     fn init(&self) -> VecDeque<u64> {
         VecDeque::new()
     }
 
-    fn step(&self, state: &VecDeque<u64>, operation: &Queueing) -> Option<VecDeque<u64>> {
+    fn step(&self, state: &VecDeque<u64>, operation: &QueueOp) -> Option<VecDeque<u64>> {
         let mut state = state.clone();
         match *operation {
-            Queueing::Enqueue(element) => state.push_back(element),
-            Queueing::Dequeue(element) if state.pop_front() == element => {}
-            Queueing::Dequeue(_) => return None,
-            Queueing::Lose => drop(state.pop_front()),
+            QueueOp::Enqueue(element) => state.push_back(element),
+            QueueOp::Dequeue(element) if state.pop_front() == element => {}
+            QueueOp::Dequeue(_) => return None,
+            QueueOp::DequeueUnknown => drop(state.pop_front()),
         }
         Some(state)
     }
 }
 
-/// What a counter was asked and what it said.
+/// An operation on a [`Counter`], including its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Counting {
-    /// This was added.
+pub enum CounterOp {
+    /// Adds this delta.
     Add(i64),
-    /// This was the sum.
+    /// A read that returned this sum.
     Read(i64),
 }
 
-/// A counter, at first 0.
+/// A counter that starts at 0.
 #[derive(Clone, Copy, Debug)]
 pub struct Counter;
 
 impl Model for Counter {
-    type Operation = Counting;
+    type Operation = CounterOp;
     type State = i64;
 
     fn init(&self) -> i64 {
         0
     }
 
-    fn step(&self, &sum: &i64, operation: &Counting) -> Option<i64> {
+    fn step(&self, &sum: &i64, operation: &CounterOp) -> Option<i64> {
         match *operation {
-            Counting::Add(delta) => Some(sum.wrapping_add(delta)),
-            Counting::Read(value) => (value == sum).then_some(sum),
+            CounterOp::Add(delta) => Some(sum.wrapping_add(delta)),
+            CounterOp::Read(value) => (value == sum).then_some(sum),
         }
     }
 
-    fn only_looks(&self, operation: &Counting) -> bool {
-        matches!(operation, Counting::Read(_))
+    fn is_read_only(&self, operation: &CounterOp) -> bool {
+        matches!(operation, CounterOp::Read(_))
     }
 }
 
-/// What a mutex was asked and granted.
+/// A successful operation on a [`Mutex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Locking {
-    /// This client has it now.
+pub enum MutexOp {
+    /// This client acquires the lock.
     Acquire(u64),
-    /// This client had it and has given it back.
+    /// This client releases the lock, which it must hold.
     Release(u64),
 }
 
-/// A mutex: one client at a time.
+/// A mutex that at most one client holds at a time.
 #[derive(Clone, Copy, Debug)]
 pub struct Mutex;
 
 impl Model for Mutex {
-    type Operation = Locking;
+    type Operation = MutexOp;
     type State = Option<u64>;
 
     fn init(&self) -> Option<u64> {
         None
     }
 
-    fn step(&self, &owner: &Option<u64>, operation: &Locking) -> Option<Option<u64>> {
+    fn step(&self, &owner: &Option<u64>, operation: &MutexOp) -> Option<Option<u64>> {
         match *operation {
-            Locking::Acquire(client) => owner.is_none().then_some(Some(client)),
-            Locking::Release(client) => (owner == Some(client)).then_some(None),
+            MutexOp::Acquire(client) => owner.is_none().then_some(Some(client)),
+            MutexOp::Release(client) => (owner == Some(client)).then_some(None),
         }
     }
 }

@@ -49,32 +49,32 @@ pub(super) fn events<O>(calls: &[Call<O>]) -> (Vec<Event>, usize) {
 pub(super) struct Slots<const W: usize>([u64; W]);
 
 impl<const W: usize> Slots<W> {
-    pub const NONE: Slots<W> = Slots([0; W]);
+    pub(crate) const EMPTY: Slots<W> = Slots([0; W]);
 
-    pub fn has(&self, slot: u32) -> bool {
+    pub(super) fn contains(&self, slot: u32) -> bool {
         self.0[slot as usize / 64] >> (slot % 64) & 1 == 1
     }
 
-    pub fn add(&mut self, slot: u32) {
+    pub(super) fn insert(&mut self, slot: u32) {
         self.0[slot as usize / 64] |= 1 << (slot % 64);
     }
 
-    pub fn remove(&mut self, slot: u32) {
+    pub(super) fn remove(&mut self, slot: u32) {
         self.0[slot as usize / 64] &= !(1 << (slot % 64));
     }
 
-    pub fn and(&self, other: &Self) -> Self {
+    pub(crate) fn intersection(&self, other: &Self) -> Self {
         Slots(std::array::from_fn(|word| self.0[word] & other.0[word]))
     }
 
-    pub fn is_subset(&self, other: &Self) -> bool {
+    pub(crate) fn is_subset(&self, other: &Self) -> bool {
         self.0
             .iter()
             .zip(&other.0)
-            .all(|(one, all)| one & !all == 0)
+            .all(|(bits, other_bits)| bits & !other_bits == 0)
     }
 
-    pub fn iter(self) -> impl Iterator<Item = u32> {
+    pub(super) fn iter(self) -> impl Iterator<Item = u32> {
         (0..).zip(self.0).flat_map(|(word, mut bits)| {
             std::iter::from_fn(move || {
                 let slot = bits.trailing_zeros();

@@ -10,13 +10,14 @@ use super::{Call, Position};
 /// A write cannot provide its value if it was invoked after the read completed, or if a call that
 /// left another value lies entirely between the two. Values must be below `values`.
 pub(super) fn first_stale_read(calls: &[Call<Access>], values: usize) -> Option<Position> {
-    // By value: the latest completion of the writes invoked so far.
+    // For each value, the latest completion of the writes invoked so far.
     let mut written_until: Vec<Option<Position>> = vec![None; values];
     written_until[INITIAL as usize] = Some(0);
     // The invocation and result of the completed call that was invoked last, and of the last one
     // with a different result.
     let mut latest: [(Position, Value); 2] = [(0, INITIAL); 2];
-    // By slot: a write that completed before this position is overwritten when the call begins.
+    // For each slot, the position before which a completed write is overwritten when the call
+    // begins.
     let (events, slots) = events(calls);
     let mut overwritten_before = vec![0; slots];
     for event in events {

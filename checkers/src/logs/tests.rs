@@ -5,10 +5,10 @@ use serde_json::{Value as Json, json};
 
 use super::*;
 use crate::history::Value;
-use crate::testing::{Span, Story, fail, info, ok};
+use crate::testing::{HistoryBuilder, Span, fail, info, ok};
 
-/// What a process did and what came of it.
-struct Done {
+/// An operation and its result.
+struct TestOperation {
     process: u64,
     f: &'static str,
     input: Json,
@@ -16,19 +16,19 @@ struct Done {
     output: Json,
 }
 
-/// One operation after another, by processes that each keep their number.
+/// A builder for a sequential history.
 #[derive(Default)]
-struct Log(Vec<Done>);
+struct Log(Vec<TestOperation>);
 
 impl Log {
     fn push(&mut self, process: u64, f: &'static str, input: Json, outcome: Outcome, output: Json) {
-        let at = self.0.len() as u64 * 10;
+        let time = self.0.len() as u64 * 10;
         let span = match outcome {
-            Outcome::Ok => ok(at, at + 5),
-            Outcome::Fail => fail(at, at + 5),
-            _ => info(at, at + 5),
+            Outcome::Ok => ok(time, time + 5),
+            Outcome::Fail => fail(time, time + 5),
+            _ => info(time, time + 5),
         };
-        self.0.push(Done {
+        self.0.push(TestOperation {
             process,
             f,
             input,
@@ -37,14 +37,14 @@ impl Log {
         });
     }
 
-    fn send(&mut self, process: u64, key: &str, message: u64, offset: i64) {
-        let output = json!([["send", key, [offset, message]]]);
-        let input = json!([["send", key, message]]);
+    fn send(&mut self, process: u64, key: &str, value: u64, offset: i64) {
+        let output = json!([["send", key, [offset, value]]]);
+        let input = json!([["send", key, value]]);
         self.push(process, "send", input, Outcome::Ok, output);
     }
 
-    fn poll(&mut self, process: u64, shown: &Json) {
-        let output = json!([["poll", shown]]);
+    fn poll(&mut self, process: u64, polled: &Json) {
+        let output = json!([["poll", polled]]);
         self.push(process, "poll", json!([["poll"]]), Outcome::Ok, output);
     }
 
@@ -53,23 +53,23 @@ impl Log {
     }
 
     fn kinds(&self) -> BTreeSet<String> {
-        self.found().into_iter().collect()
+        self.anomaly_kinds().into_iter().collect()
     }
 
-    /// The kind of each finding.
-    fn found(&self) -> Vec<String> {
-        let mut story = Story::new(1);
-        for done in &self.0 {
+    /// Returns the kind of each anomaly, including repeats.
+    fn anomaly_kinds(&self) -> Vec<String> {
+        let mut builder = HistoryBuilder::new(1);
+        for op in &self.0 {
             let [input, output] =
-                [&done.input, &done.output].map(|json| Value::Json(json.to_string().into()));
-            story.operation(0, done.f, input, done.span, output);
+                [&op.input, &op.output].map(|json| Value::Json(json.to_string().into()));
+            builder.operation(0, op.f, input, op.span, output);
         }
-        let mut history = story.history();
-        for (operation, done) in history.operations.iter_mut().zip(&self.0) {
-            operation.process = done.process;
+        let mut history = builder.build();
+        for (operation, op) in history.operations.iter_mut().zip(&self.0) {
+            operation.process = op.process;
         }
         let kinds = check(&history).anomalies.into_iter();
-        kinds.map(|one| one.kind.into_owned()).collect()
+        kinds.map(|anomaly| anomaly.kind.into_owned()).collect()
     }
 }
 
@@ -78,11 +78,11 @@ fn kinds<const N: usize>(kinds: [&str; N]) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_log_that_shows_everything_once_and_in_order_is_valid_gaps_included() {
+fn ordered_log_with_gaps_is_valid() {
     let mut log = Log::default();
     log.assign(1, &["9"]);
-    for (message, offset) in [(1, 0), (2, 4), (3, 5)] {
-        log.send(0, "9", message, offset);
+    for (value, offset) in [(1, 0), (2, 4), (3, 5)] {
+        log.send(0, "9", value, offset);
     }
     log.poll(1, &json!({"9": [[0, 1], [4, 2]]}));
     log.poll(1, &json!({}));
@@ -91,16 +91,19 @@ fn a_log_that_shows_everything_once_and_in_order_is_valid_gaps_included() {
 }
 
 #[test]
-fn a_message_at_three_offsets_is_one_duplicate() {
+fn value_at_three_offsets_is_one_duplicate() {
     let mut log = Log::default();
     log.send(0, "9", 1, 0);
     log.poll(1, &json!({"9": [[0, 1], [1, 1], [2, 1]]}));
-    let duplicates = log.found().into_iter().filter(|kind| kind == "duplicate");
+    let duplicates = log
+        .anomaly_kinds()
+        .into_iter()
+        .filter(|kind| kind == "duplicate");
     assert_eq!(duplicates.count(), 1);
 }
 
 #[test]
-fn what_nobody_polled_for_is_unknown_and_what_one_polled_for_in_vain_is_unseen() {
+fn unseen_requires_an_empty_poll() {
     let mut log = Log::default();
     log.assign(1, &["9"]);
     log.send(0, "9", 1, 0);
@@ -112,20 +115,20 @@ fn what_nobody_polled_for_is_unknown_and_what_one_polled_for_in_vain_is_unseen()
 }
 
 #[test]
-fn a_message_that_was_refused_or_never_sent_may_not_be_shown() {
+fn detects_failed_and_unsent_values() {
     let mut log = Log::default();
-    let send = |message: u64| json!([["send", "9", message]]);
+    let send = |value: u64| json!([["send", "9", value]]);
     log.push(0, "send", send(1), Outcome::Fail, Json::Null);
     log.push(0, "send", send(2), Outcome::Info, Json::Null);
     log.poll(1, &json!({"9": [[0, 1], [1, 2], [2, 3]]}));
-    assert_eq!(log.kinds(), kinds(["G1a", "phantom"]));
+    assert_eq!(log.kinds(), kinds(["G1a", "unexpected"]));
 }
 
 #[test]
-fn a_process_may_read_anew_only_what_it_assigned_anew() {
+fn rereading_requires_a_seek() {
     let mut log = Log::default();
-    for (message, offset) in [(1, 0), (2, 1)] {
-        log.send(0, "9", message, offset);
+    for (value, offset) in [(1, 0), (2, 1)] {
+        log.send(0, "9", value, offset);
     }
     let all = json!({"9": [[0, 1], [1, 2]]});
     log.assign(1, &["9"]);
@@ -138,94 +141,95 @@ fn a_process_may_read_anew_only_what_it_assigned_anew() {
     assert_eq!(log.kinds(), kinds(["nonmonotonic-poll"]));
 }
 
-/// What a server is asked, and what it does wrong now and then.
+/// A request to a simulated server, with flags for the bugs that it triggers.
 #[derive(Clone, Debug)]
 enum Step {
     Send {
         process: u64,
         key: u8,
-        twice: bool,
-        back: bool,
+        duplicate: bool,
+        reuse_offset: bool,
     },
     Poll {
         process: u64,
-        leave_out: u8,
-        again: bool,
+        skip_offset: u8,
+        rewind: bool,
     },
 }
 
 fn step() -> impl Strategy<Value = Step> {
     let rarely = || prop::bool::weighted(0.2);
     let send = (0..3_u64, 0..2_u8, rarely(), rarely());
-    let send = send.prop_map(|(process, key, twice, back)| Step::Send {
+    let send = send.prop_map(|(process, key, duplicate, reuse_offset)| Step::Send {
         process,
         key,
-        twice,
-        back,
+        duplicate,
+        reuse_offset,
     });
     let poll = (0..3_u64, 0..12_u8, rarely());
-    let poll = poll.prop_map(|(process, leave_out, again)| Step::Poll {
+    let poll = poll.prop_map(|(process, skip_offset, rewind)| Step::Poll {
         process,
-        leave_out,
-        again,
+        skip_offset,
+        rewind,
     });
     prop_oneof![send, poll]
 }
 
-fn play(steps: &[Step]) -> Log {
+fn simulate(steps: &[Step]) -> Log {
     let mut log = Log::default();
     let mut stored: [Vec<(i64, u64)>; 2] = Default::default();
     for process in 0..3 {
         log.assign(process, &["0", "1"]);
     }
     let mut next = [[0_i64; 2]; 3];
-    for (message, step) in (1..).zip(steps) {
+    for (value, step) in (1..).zip(steps) {
         match *step {
             Step::Send {
                 process,
                 key,
-                twice,
-                back,
+                duplicate,
+                reuse_offset,
             } => {
                 let entries = &mut stored[key as usize];
                 let end = entries.len() as i64;
-                let offset = if back { end / 2 } else { end };
-                entries.push((offset, message));
-                entries.extend(twice.then_some((end + 1, message)));
-                log.send(process, &key.to_string(), message, offset);
+                let offset = if reuse_offset { end / 2 } else { end };
+                entries.push((offset, value));
+                entries.extend(duplicate.then_some((end + 1, value)));
+                log.send(process, &key.to_string(), value, offset);
             }
             Step::Poll {
                 process,
-                leave_out,
-                again,
+                skip_offset,
+                rewind,
             } => {
-                let mut shown = serde_json::Map::new();
+                let mut polled = serde_json::Map::new();
                 for (key, entries) in stored.iter().enumerate() {
                     let next = &mut next[process as usize][key];
-                    let start = if again { 0 } else { *next };
-                    let fits = |one: &&(i64, u64)| one.0 >= start && one.0 != i64::from(leave_out);
-                    let list: Vec<_> = entries.iter().filter(fits).copied().collect();
-                    let end = list.iter().map(|one| one.0 + 1).max();
+                    let start = if rewind { 0 } else { *next };
+                    let is_returned =
+                        |entry: &&(i64, u64)| entry.0 >= start && entry.0 != i64::from(skip_offset);
+                    let list: Vec<_> = entries.iter().filter(is_returned).copied().collect();
+                    let end = list.iter().map(|entry| entry.0 + 1).max();
                     *next = end.unwrap_or(0).max(*next);
-                    shown.insert(key.to_string(), json!(list));
+                    polled.insert(key.to_string(), json!(list));
                 }
-                log.poll(process, &shown.into());
+                log.poll(process, &polled.into());
             }
         }
     }
     log
 }
 
-/// A key, an offset, a message.
-type Seen = (String, i64, u64);
+/// A key, an offset and a value.
+type Observation = (String, i64, u64);
 
-/// The entries that an operation of this kind got to know, with its process.
-fn known(log: &Log, f: &str) -> Vec<(u64, Vec<Seen>)> {
-    let entries = |output: &Json| -> Vec<Seen> {
+/// Returns the process and the observed entries of each operation named `f`.
+fn observations(log: &Log, f: &str) -> Vec<(u64, Vec<Observation>)> {
+    let entries = |output: &Json| -> Vec<Observation> {
         let (step, mut seen) = (&output[0], Vec::new());
         let mut add = |key: &str, pair: &Json| {
-            let (offset, message) = (pair[0].as_i64().unwrap(), pair[1].as_u64().unwrap());
-            seen.push((key.to_owned(), offset, message));
+            let (offset, value) = (pair[0].as_i64().unwrap(), pair[1].as_u64().unwrap());
+            seen.push((key.to_owned(), offset, value));
         };
         match step[1].as_object() {
             None => add(step[1].as_str().unwrap(), &step[2]),
@@ -240,70 +244,78 @@ fn known(log: &Log, f: &str) -> Vec<(u64, Vec<Seen>)> {
         }
         seen
     };
-    let done = log.0.iter().filter(|done| done.f == f);
-    done.map(|done| (done.process, entries(&done.output)))
-        .collect()
+    let op = log.0.iter().filter(|op| op.f == f);
+    op.map(|op| (op.process, entries(&op.output))).collect()
 }
 
-/// The anomalies by the words of the module's table, one pair of entries after another.
-fn by_the_words(log: &Log) -> BTreeSet<String> {
-    let (sends, polls) = (known(log, "send"), known(log, "poll"));
-    let shown: BTreeSet<&Seen> = polls.iter().flat_map(|one| &one.1).collect();
-    let sent = || sends.iter().flat_map(|one| &one.1);
-    let all: BTreeSet<&Seen> = sent().chain(shown.iter().copied()).collect();
+/// Finds anomalies by applying their definitions to every pair of entries.
+fn naive_anomalies(log: &Log) -> BTreeSet<String> {
+    let (sends, polls) = (observations(log, "send"), observations(log, "poll"));
+    let polled: BTreeSet<&Observation> = polls.iter().flat_map(|poll| &poll.1).collect();
+    let sent = || sends.iter().flat_map(|send| &send.1);
+    let all: BTreeSet<&Observation> = sent().chain(polled.iter().copied()).collect();
     let mut found = BTreeSet::new();
-    for one in &all {
-        for other in all.iter().filter(|other| other.0 == one.0 && *other != one) {
-            if one.1 == other.1 {
+    for entry in &all {
+        for other in all
+            .iter()
+            .filter(|other| other.0 == entry.0 && *other != entry)
+        {
+            if entry.1 == other.1 {
                 found.insert("inconsistent-offsets");
             }
-            if one.2 == other.2 {
+            if entry.2 == other.2 {
                 found.insert("duplicate");
             }
         }
     }
-    let same = |one: &Seen, other: &Seen| (&one.0, one.2) == (&other.0, other.2);
-    for sent in sent().filter(|sent| !shown.iter().any(|one| same(one, sent))) {
-        if shown.iter().any(|one| one.0 == sent.0 && one.1 >= sent.1) {
+    let same_value =
+        |entry: &Observation, other: &Observation| (&entry.0, entry.2) == (&other.0, other.2);
+    for sent in sent().filter(|sent| !polled.iter().any(|entry| same_value(entry, sent))) {
+        if polled
+            .iter()
+            .any(|entry| entry.0 == sent.0 && entry.1 >= sent.1)
+        {
             found.insert("lost-write");
         }
     }
-    // Steps between the last places of two messages.
-    let steps = |from: &Seen, to: &Seen| {
-        let rank = |of: &Seen| {
+    // The distance between the highest offsets of two values, ignoring gaps.
+    let rank_distance = |from: &Observation, to: &Observation| {
+        let rank = |target: &Observation| {
             let last = all
                 .iter()
-                .filter(|one| same(one, of))
-                .map(|one| one.1)
+                .filter(|entry| same_value(entry, target))
+                .map(|entry| entry.1)
                 .max();
-            let before = all.iter().filter(|one| one.0 == of.0 && Some(one.1) < last);
-            before.map(|one| one.1).collect::<BTreeSet<_>>().len() as i64
+            let before = all
+                .iter()
+                .filter(|entry| entry.0 == target.0 && Some(entry.1) < last);
+            before.map(|entry| entry.1).collect::<BTreeSet<_>>().len() as i64
         };
         rank(to) - rank(from)
     };
-    let mut last: BTreeMap<(u64, &str), &Seen> = BTreeMap::new();
+    let mut last: BTreeMap<(u64, &str), &Observation> = BTreeMap::new();
     for (process, list) in &polls {
-        let mut before: Option<&Seen> = None;
-        for one in list {
-            let within = before.filter(|before| before.0 == one.0);
-            let earlier = last.insert((*process, &one.0), one);
+        let mut before: Option<&Observation> = None;
+        for entry in list {
+            let within = before.filter(|before| before.0 == entry.0);
+            let earlier = last.insert((*process, &entry.0), entry);
             let (from, kinds) = match within {
                 Some(from) => (Some(from), ["int-nonmonotonic-poll", "int-poll-skip"]),
                 None => (earlier, ["nonmonotonic-poll", "poll-skip"]),
             };
             if let Some(steps) = from
-                .map(|from| steps(from, one))
+                .map(|from| rank_distance(from, entry))
                 .filter(|&steps| steps != 1)
             {
                 found.insert(kinds[usize::from(steps > 1)]);
             }
-            before = Some(one);
+            before = Some(entry);
         }
     }
-    let mut last: BTreeMap<(u64, &str), &Seen> = BTreeMap::new();
+    let mut last: BTreeMap<(u64, &str), &Observation> = BTreeMap::new();
     for (process, list) in &sends {
         let earlier = last.insert((*process, &list[0].0), &list[0]);
-        if earlier.is_some_and(|earlier| steps(earlier, &list[0]) < 1) {
+        if earlier.is_some_and(|earlier| rank_distance(earlier, &list[0]) < 1) {
             found.insert("nonmonotonic-send");
         }
     }
@@ -314,12 +326,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn servers_that_are_wrong_now_and_then_are_judged_by_the_words_of_the_table(
+    fn matches_naive_checker_on_buggy_servers(
         steps in prop::collection::vec(step(), 1..14)
     ) {
-        let log = play(&steps);
+        let log = simulate(&steps);
         let mut found = log.kinds();
         found.retain(|kind| kind != "unseen" && kind != "not-polled");
-        prop_assert_eq!(found, by_the_words(&log));
+        prop_assert_eq!(found, naive_anomalies(&log));
     }
 }

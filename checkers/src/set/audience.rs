@@ -1,137 +1,140 @@
-//! Who is meant to get which element, and of which class it is.
-//!
-//! An element that nobody spoke of here is for every node and of no class.
+//! Per-value audiences and classes.
 
-use crate::elements::Element;
+use crate::value_table::ValueId;
 
-/// Who is meant to get which element, and of which class it is. See the module.
+/// The nodes that must receive each value, and the class under which its latency is reported.
+///
+/// By default, a value is for every node and has no class.
 #[derive(Clone, Debug, Default)]
 pub struct Audiences {
-    /// Sets of nodes, as ascending indices.
+    /// The distinct audiences, each a sorted list of node indices.
     groups: Vec<Vec<usize>>,
-    /// Per element: its group, as an index + 1; 0 for every node.
+    /// For each value, its index in `groups` plus 1, or 0 if it is for every node.
     group_of: Vec<u32>,
     classes: Vec<&'static str>,
-    /// Per element: its class, as an index + 1; 0 for none.
+    /// For each value, its index in `classes` plus 1, or 0 if it has no class.
     class_of: Vec<u32>,
 }
 
 impl Audiences {
-    /// From now on an element is for these nodes alone, given as indices into
+    /// Restricts a value to `nodes`, given as indices into
     /// [`History::nodes`](crate::History::nodes).
-    pub fn limit(&mut self, element: Element, nodes: impl IntoIterator<Item = usize>) {
+    pub fn restrict(&mut self, value: ValueId, nodes: impl IntoIterator<Item = usize>) {
         let mut group: Vec<usize> = nodes.into_iter().collect();
         group.sort_unstable();
         group.dedup();
-        note(&mut self.groups, &mut self.group_of, element, group);
+        assign(&mut self.groups, &mut self.group_of, value, group);
     }
 
-    /// From now on an element is of this class: a word of figures, `urgent`.
-    pub fn classify(&mut self, element: Element, class: &'static str) {
-        note(&mut self.classes, &mut self.class_of, element, class);
+    /// Assigns a value to a class, such as `urgent`. The class becomes part of metric names.
+    pub fn classify(&mut self, value: ValueId, class: &'static str) {
+        assign(&mut self.classes, &mut self.class_of, value, class);
     }
 
-    /// Whether any element is not for every node.
+    /// Returns `true` if any value has a restricted audience.
     #[must_use]
-    pub fn are_limited(&self) -> bool {
+    pub fn any_restricted(&self) -> bool {
         !self.groups.is_empty()
     }
 
-    /// Whether a node is meant to get an element.
+    /// Returns `true` if `node` is in the audience of `value`.
     #[must_use]
-    pub fn include(&self, element: Element, node: usize) -> bool {
-        self.of(element)
+    pub fn includes(&self, value: ValueId, node: usize) -> bool {
+        self.get(value)
             .is_none_or(|group| group.binary_search(&node).is_ok())
     }
 
-    /// The nodes that an element is for; none if for every node.
+    /// Returns the audience of a value in ascending order, or `None` if it is for every node.
     #[must_use]
-    pub fn of(&self, element: Element) -> Option<&[usize]> {
-        noted(&self.groups, &self.group_of, element).map(Vec::as_slice)
+    pub fn get(&self, value: ValueId) -> Option<&[usize]> {
+        lookup(&self.groups, &self.group_of, value).map(Vec::as_slice)
     }
 
-    /// The class of an element.
+    /// Returns the class of a value.
     #[must_use]
-    pub fn class(&self, element: Element) -> Option<&'static str> {
-        noted(&self.classes, &self.class_of, element).copied()
+    pub fn class(&self, value: ValueId) -> Option<&'static str> {
+        lookup(&self.classes, &self.class_of, value).copied()
     }
 }
 
-fn note<T: PartialEq>(all: &mut Vec<T>, of: &mut Vec<u32>, element: Element, value: T) {
-    let known = all.iter().position(|other| *other == value);
+fn assign<T: PartialEq>(items: &mut Vec<T>, indices: &mut Vec<u32>, value: ValueId, item: T) {
+    let known = items.iter().position(|other| *other == item);
     let index = known.unwrap_or_else(|| {
-        all.push(value);
-        all.len() - 1
+        items.push(item);
+        items.len() - 1
     });
-    if of.len() <= element as usize {
-        of.resize(element as usize + 1, 0);
+    if indices.len() <= value as usize {
+        indices.resize(value as usize + 1, 0);
     }
-    of[element as usize] = index as u32 + 1;
+    indices[value as usize] = index as u32 + 1;
 }
 
-fn noted<'a, T>(all: &'a [T], of: &[u32], element: Element) -> Option<&'a T> {
-    let number = of.get(element as usize)?;
-    all.get(number.checked_sub(1)? as usize)
+fn lookup<'a, T>(items: &'a [T], indices: &[u32], value: ValueId) -> Option<&'a T> {
+    let number = indices.get(value as usize)?;
+    items.get(number.checked_sub(1)? as usize)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Rules, check_meant, names, names_meant, settled_meant};
+    use super::super::{
+        Rules, check_with_audiences, has_converged_with_audiences, register_audience_metrics,
+        register_metrics,
+    };
     use super::*;
-    use crate::catalogue::Catalogue;
+    use crate::catalog::MetricCatalog;
     use crate::history::Phase::{Final, Main};
-    use crate::testing::{Story, ms, ok};
-    use crate::verdict::{Anomaly, Figure, Validity, Verdict};
+    use crate::testing::{HistoryBuilder, ms, ok};
+    use crate::verdict::{Anomaly, Metric, Validity, Verdict};
 
     const RULES: Rules = Rules::BROADCAST;
 
-    /// n1 is given element 0, urgent and for n0 and n1, and element 1, for everybody.
-    fn story() -> (Story, Audiences) {
-        let mut story = Story::new(4);
+    /// Adds value 0 (urgent, for n0 and n1) and value 1 (bulk, for every node) on n1.
+    fn setup() -> (HistoryBuilder, Audiences) {
+        let mut builder = HistoryBuilder::new(4);
         let mut audiences = Audiences::default();
-        audiences.limit(0, [0, 1]);
+        audiences.restrict(0, [0, 1]);
         audiences.classify(0, "urgent");
         audiences.classify(1, "bulk");
-        story.add(1, 0, ok(1, 2));
-        story.add(1, 1, ok(1, 2));
-        (story, audiences)
+        builder.add(1, 0, ok(1, 2));
+        builder.add(1, 1, ok(1, 2));
+        (builder, audiences)
     }
 
-    fn finals(story: &mut Story, lists: [&[Element]; 4]) {
+    fn add_final_reads(builder: &mut HistoryBuilder, lists: [&[ValueId]; 4]) {
         for (node, list) in lists.into_iter().enumerate() {
-            story.read(node, Final, ok(1000, 1001), list);
+            builder.read(node, Final, ok(1000, 1001), list);
         }
     }
 
-    fn verdict(story: &Story, audiences: &Audiences) -> Verdict {
+    fn verdict(builder: &HistoryBuilder, audiences: &Audiences) -> Verdict {
         let rules = Rules {
             add: "add",
             ..RULES
         };
-        let history = story.history();
-        let settled = settled_meant(&history, &rules, audiences);
-        let verdict = check_meant(&history, &rules, audiences);
+        let history = builder.build();
+        let converged = has_converged_with_audiences(&history, &rules, audiences);
+        let verdict = check_with_audiences(&history, &rules, audiences);
         let complete = ["lost", "partial"].map(|kind| {
-            let figure = verdict.figures.get(&format!("broadcast.anomalies.{kind}"));
-            figure == Some(Figure::Count(0))
+            let metric = verdict.metrics.get(&format!("broadcast.anomalies.{kind}"));
+            metric == Some(Metric::Count(0))
         });
-        assert_eq!(settled, complete == [true; 2]);
+        assert_eq!(converged, complete == [true; 2]);
         verdict
     }
 
-    fn only(verdict: &Verdict) -> &Anomaly {
+    fn only_anomaly(verdict: &Verdict) -> &Anomaly {
         let [anomaly] = &verdict.anomalies[..] else {
-            panic!("one anomaly: {:#?}", verdict.anomalies)
+            panic!("expected one anomaly: {:#?}", verdict.anomalies)
         };
         assert_eq!(verdict.validity, Validity::Invalid);
         anomaly
     }
 
     #[test]
-    fn what_is_for_some_must_be_on_all_of_them_and_on_nobody_else() {
-        let (mut story, audiences) = story();
-        finals(&mut story, [&[0, 1], &[0, 1], &[1], &[1]]);
-        let verdict = verdict(&story, &audiences);
+    fn value_on_exactly_its_audience_is_valid() {
+        let (mut builder, audiences) = setup();
+        add_final_reads(&mut builder, [&[0, 1], &[0, 1], &[1], &[1]]);
+        let verdict = verdict(&builder, &audiences);
         assert_eq!(
             verdict.validity,
             Validity::Valid,
@@ -141,76 +144,80 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_the_audience_that_lacks_it_has_lost_it_and_the_evidence_says_whom_it_is_for() {
-        let (mut story, audiences) = story();
-        finals(&mut story, [&[1], &[0, 1], &[1], &[1]]);
-        let verdict = verdict(&story, &audiences);
-        let lost = only(&verdict);
+    fn lost_value_names_its_audience() {
+        let (mut builder, audiences) = setup();
+        add_final_reads(&mut builder, [&[1], &[0, 1], &[1], &[1]]);
+        let verdict = verdict(&builder, &audiences);
+        let lost = only_anomaly(&verdict);
         assert_eq!(lost.kind, "lost");
         assert_eq!(
             lost.text,
-            "message 0 was acknowledged by n1 at 0.002 s (c0), but is missing from the final \
-             read of n0; it never showed it, n1 does. It is for n0 and n1"
+            "value 0 was acknowledged by n1 at 0.002 s (c0), but is missing from the final \
+             read of n0; it was never read there, but n1 has it. Its audience is n0 and n1"
         );
     }
 
     #[test]
-    fn a_leak_is_found_once_per_node_though_it_stops_showing_and_says_who_when_and_for_whom() {
-        let (mut story, audiences) = story();
-        story.read(3, Main, ok(10, 11), &[0]);
-        story.read(3, Main, ok(20, 21), &[0, 1]);
-        finals(&mut story, [&[0, 1], &[0, 1], &[1], &[0, 1]]);
-        let verdict = verdict(&story, &audiences);
-        let leaked = only(&verdict);
+    fn leak_is_reported_once_per_node() {
+        let (mut builder, audiences) = setup();
+        builder.read(3, Main, ok(10, 11), &[0]);
+        builder.read(3, Main, ok(20, 21), &[0, 1]);
+        add_final_reads(&mut builder, [&[0, 1], &[0, 1], &[1], &[0, 1]]);
+        let verdict = verdict(&builder, &audiences);
+        let leaked = only_anomaly(&verdict);
         assert_eq!(
-            (&*leaked.kind, leaked.node, leaked.at),
+            (&*leaked.kind, leaked.node, leaked.time),
             ("leaked", Some(3), Some(ms(11)))
         );
         assert_eq!(
             leaked.text,
-            "message 0 was first shown by n3 at 0.011 s (c2), which is not meant to have it: \
-             it is for n0 and n1 alone, where n1 was given it"
+            "value 0 was first read from n3 at 0.011 s (c2), which is outside its audience \
+             (n0 and n1); it was sent to n1"
         );
         assert_eq!(leaked.operations.len(), 2);
-        let count = verdict.figures.get("broadcast.anomalies.leaked");
-        assert_eq!(count, Some(Figure::Count(1)));
+        let count = verdict.metrics.get("broadcast.anomalies.leaked");
+        assert_eq!(count, Some(Metric::Count(1)));
     }
 
     #[test]
-    fn latencies_are_figures_by_class_and_only_reads_of_the_audience_count() {
-        let (mut story, audiences) = story();
-        // n2 does not show element 0 for good reason.
-        story.read(2, Main, ok(50, 51), &[]);
-        story.read(0, Main, ok(20, 21), &[]);
-        finals(&mut story, [&[0, 1], &[0, 1], &[1], &[1]]);
-        let verdict = verdict(&story, &audiences);
-        let figure = |name: &str| verdict.figures.get(&format!("broadcast.{name}"));
-        let after = |millis| Some(Figure::Duration(ms(millis)));
-        assert_eq!(figure("stable-latency.urgent.max"), after(18));
-        assert_eq!(figure("stable-latency.bulk.max"), after(48));
-        assert_eq!(figure("seen.time-to-all.urgent.max"), after(1000));
-        assert_eq!(figure("seen.everywhere"), Some(Figure::Count(2)));
-        assert_eq!(figure("lost-count"), Some(Figure::Count(0)));
-        let mut catalogue = Catalogue::default();
-        names(&mut catalogue, &RULES);
-        names_meant(&mut catalogue, &RULES, &["urgent", "bulk"]);
-        for (name, &figure) in &verdict.figures.0 {
-            assert_eq!(catalogue.find(name), Some(figure.into()), "{name}");
+    fn class_latencies_count_only_the_audience() {
+        let (mut builder, audiences) = setup();
+        // n2 is outside the audience of value 0, so its read must not count as a miss.
+        builder.read(2, Main, ok(50, 51), &[]);
+        builder.read(0, Main, ok(20, 21), &[]);
+        add_final_reads(&mut builder, [&[0, 1], &[0, 1], &[1], &[1]]);
+        let verdict = verdict(&builder, &audiences);
+        let metric = |name: &str| verdict.metrics.get(&format!("broadcast.{name}"));
+        let after = |millis| Some(Metric::Duration(ms(millis)));
+        assert_eq!(metric("stable-latency.urgent.max"), after(18));
+        assert_eq!(metric("stable-latency.bulk.max"), after(48));
+        assert_eq!(metric("visibility.time-to-all.urgent.max"), after(1000));
+        assert_eq!(metric("visibility.reached-all"), Some(Metric::Count(2)));
+        assert_eq!(metric("lost-count"), Some(Metric::Count(0)));
+        let mut catalog = MetricCatalog::default();
+        register_metrics(&mut catalog, &RULES);
+        register_audience_metrics(&mut catalog, &RULES, &["urgent", "bulk"]);
+        for (name, &metric) in &verdict.metrics.0 {
+            assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
         }
     }
 
     #[test]
-    fn an_element_is_for_everybody_until_it_is_limited() {
+    fn values_are_unrestricted_by_default() {
         let mut audiences = Audiences::default();
-        assert!(audiences.include(7, 3) && !audiences.are_limited());
-        audiences.limit(7, [4, 2, 4]);
-        audiences.limit(1, [2, 4]);
+        assert!(audiences.includes(7, 3) && !audiences.any_restricted());
+        audiences.restrict(7, [4, 2, 4]);
+        audiences.restrict(1, [2, 4]);
         audiences.classify(7, "urgent");
-        assert!(audiences.are_limited());
-        assert_eq!(audiences.of(7), Some(&[2, 4][..]));
-        assert_eq!(audiences.groups.len(), 1, "equal groups are kept once");
-        assert!(audiences.include(7, 4) && !audiences.include(7, 3));
-        assert!(audiences.include(0, 3) && audiences.include(1_000, 3));
+        assert!(audiences.any_restricted());
+        assert_eq!(audiences.get(7), Some(&[2, 4][..]));
+        assert_eq!(
+            audiences.groups.len(),
+            1,
+            "equal groups should be stored once"
+        );
+        assert!(audiences.includes(7, 4) && !audiences.includes(7, 3));
+        assert!(audiences.includes(0, 3) && audiences.includes(1_000, 3));
         assert_eq!(audiences.class(7), Some("urgent"));
         assert_eq!(audiences.class(1), None);
     }

@@ -1,110 +1,116 @@
-//! The stories behind what is wrong with a set: who sent the element, who
-//! acknowledged it, who showed it last, who lacks it.
+//! Turns the set checker's findings into anomalies that say where a value was sent, acknowledged,
+//! last read and missing.
 
 use std::collections::BTreeMap;
 
 use swelkie_protocol::text::{list, short};
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
 use super::ledger::{Ledger, NONE, Read, Reads};
-use super::{LEAKED, Rules, Vanished, Violations};
-use crate::elements::Element;
+use super::{LEAKED, Rules, SetFindings, Vanished};
 use crate::history::{History, Nanos, Operation};
-use crate::verdict::{Anomaly, Findings, Missing, Validity, Verdict};
+use crate::value_table::ValueId;
+use crate::verdict::{Anomaly, Findings, MissingValue, Validity, Verdict};
 
-/// Nodes named in one story.
-const NAMED: usize = 5;
+/// The maximum number of nodes named in one anomaly.
+const MAX_NAMED_NODES: usize = 5;
 
-/// What the reads of one node say of one element, as operations.
+/// The visibility of one value on one node. Reads are operation indices or [`NONE`].
 #[derive(Clone, Copy)]
 struct Visibility {
-    /// The last read that showed it.
-    last: u32,
-    /// Whether it is on show in the last read so far.
-    shown: bool,
-    /// A final read that lacks it.
-    lacking: u32,
+    /// The last read that returned the value.
+    last_read: u32,
+    /// `true` if the latest read so far returned the value.
+    present: bool,
+    /// A final read that omitted the value.
+    absent_from: u32,
 }
 
-/// Where the elements that evidence speaks of were seen: per element, per node.
-struct VisibilityTable(BTreeMap<Element, Vec<Visibility>>);
+/// The visibility of each missing value on each node.
+struct VisibilityTable(BTreeMap<ValueId, Vec<Visibility>>);
 
 impl VisibilityTable {
-    fn of(
+    fn new(
         history: &History,
         reads: &Reads,
-        elements: impl Iterator<Item = Element>,
+        values: impl Iterator<Item = ValueId>,
     ) -> VisibilityTable {
         let unseen = Visibility {
-            last: NONE,
-            shown: false,
-            lacking: NONE,
+            last_read: NONE,
+            present: false,
+            absent_from: NONE,
         };
-        let mut trace = VisibilityTable(
-            elements
-                .map(|element| (element, vec![unseen; history.nodes.len()]))
+        let mut table = VisibilityTable(
+            values
+                .map(|value| (value, vec![unseen; history.nodes.len()]))
                 .collect(),
         );
-        if trace.0.is_empty() {
-            return trace;
+        if table.0.is_empty() {
+            return table;
         }
-        let mut wanted = vec![false; history.elements.len()];
-        for &element in trace.0.keys() {
-            wanted[element as usize] = true;
+        let mut tracked = vec![false; history.values.len()];
+        for &value in table.0.keys() {
+            tracked[value as usize] = true;
         }
         for node in 0..history.nodes.len() {
-            let mut before = NONE;
-            for read in reads.of_node(history, node) {
-                trace.read(node, &read, before, &wanted);
-                before = read.index;
+            let mut previous = NONE;
+            for read in reads.for_node(history, node) {
+                table.apply_read(node, &read, previous, &tracked);
+                previous = read.index;
             }
-            for sightings in trace
+            for per_node in table
                 .0
                 .values_mut()
-                .filter(|sightings| sightings[node].shown)
+                .filter(|per_node| per_node[node].present)
             {
-                sightings[node].last = before;
+                per_node[node].last_read = previous;
             }
         }
-        trace
+        table
     }
 
-    /// Takes one read; `before` is the read of the node before it.
-    fn read(&mut self, node: usize, read: &Read, before: u32, wanted: &[bool]) {
-        for element in read
-            .view
+    /// Applies one read. `previous` is the preceding read of the same node.
+    fn apply_read(&mut self, node: usize, read: &Read, previous: u32, tracked: &[bool]) {
+        for value in read
+            .diff
             .removed
             .iter()
-            .filter(|&&element| wanted[element as usize])
+            .filter(|&&value| tracked[value as usize])
         {
-            let sightings = self.0.get_mut(element).expect("wanted");
-            sightings[node] = Visibility {
-                last: before,
-                shown: false,
-                ..sightings[node]
+            let per_node = self
+                .0
+                .get_mut(value)
+                .expect("tracked values should have an entry");
+            per_node[node] = Visibility {
+                last_read: previous,
+                present: false,
+                ..per_node[node]
             };
         }
-        for element in read
-            .view
+        for value in read
+            .diff
             .added
             .iter()
-            .filter(|&&element| wanted[element as usize])
+            .filter(|&&value| tracked[value as usize])
         {
-            self.0.get_mut(element).expect("wanted")[node].shown = true;
+            self.0
+                .get_mut(value)
+                .expect("tracked values should have an entry")[node]
+                .present = true;
         }
         if read.is_final() {
-            for sightings in self
+            for per_node in self
                 .0
                 .values_mut()
-                .filter(|sightings| !sightings[node].shown)
+                .filter(|per_node| !per_node[node].present)
             {
-                sightings[node].lacking = read.index;
+                per_node[node].absent_from = read.index;
             }
         }
     }
 
-    fn of_element(&self, element: Element) -> &[Visibility] {
-        &self.0[&element]
+    fn get(&self, value: ValueId) -> &[Visibility] {
+        &self.0[&value]
     }
 }
 
@@ -112,58 +118,59 @@ struct EvidenceWriter<'a> {
     history: &'a History,
     rules: &'a Rules,
     ledger: &'a Ledger<'a>,
-    trace: VisibilityTable,
+    table: VisibilityTable,
 }
 
-/// Puts what is wrong into words, the most telling kind first.
-pub(super) fn blame(
+/// Adds the findings to `verdict` as anomalies, most significant kind first.
+pub(super) fn add_anomalies(
     history: &History,
     rules: &Rules,
     ledger: &Ledger,
     reads: &Reads,
-    wrong: &Violations,
+    found: &SetFindings,
     verdict: &mut Verdict,
 ) {
-    let told = wrong.lost.first.iter().chain(&wrong.partial.first).copied();
-    let missing = wrong.missing.iter().map(|&(_, element)| element);
-    let trace = VisibilityTable::of(history, reads, told.chain(missing));
-    let teller = EvidenceWriter {
+    let examples = found
+        .lost
+        .examples
+        .iter()
+        .chain(&found.partial.examples)
+        .copied();
+    let missing = found.missing.iter().map(|&(_, value)| value);
+    let table = VisibilityTable::new(history, reads, examples.chain(missing));
+    let writer = EvidenceWriter {
         history,
         rules,
         ledger,
-        trace,
+        table,
     };
-    teller.blame(verdict, "lost", &wrong.lost, |&element| {
-        teller.missing("lost", element)
+    writer.add_kind(verdict, "lost", &found.lost, |&value| {
+        writer.missing("lost", value)
     });
-    teller.blame(verdict, "partial", &wrong.partial, |&element| {
-        teller.missing("partial", element)
+    writer.add_kind(verdict, "partial", &found.partial, |&value| {
+        writer.missing("partial", value)
     });
-    teller.blame(verdict, "vanished", &wrong.vanished, |vanished| {
-        teller.vanished(vanished)
+    writer.add_kind(verdict, "vanished", &found.vanished, |vanished| {
+        writer.vanished(vanished)
     });
-    teller.blame(verdict, "phantom", &wrong.phantom, |&element| {
-        teller.phantom(element)
+    writer.add_kind(verdict, "unexpected", &found.unexpected, |&value| {
+        writer.unexpected(value)
     });
-    teller.blame(verdict, "failed-but-shown", &wrong.failed, |&element| {
-        teller.failed(element)
+    writer.add_kind(verdict, "failed-but-visible", &found.failed, |&value| {
+        writer.failed(value)
     });
-    teller.blame(
-        verdict,
-        "duplicate",
-        &wrong.duplicate,
-        |&(element, read)| teller.duplicate(element, read),
-    );
-    if ledger.audiences.are_limited() {
-        teller.blame(verdict, LEAKED, &wrong.leaked, |&(element, read)| {
-            teller.leaked(element, read)
+    writer.add_kind(verdict, "duplicate", &found.duplicate, |&(value, read)| {
+        writer.duplicate(value, read)
+    });
+    if ledger.audiences.any_restricted() {
+        writer.add_kind(verdict, LEAKED, &found.leaked, |&(value, read)| {
+            writer.leaked(value, read)
         });
     }
-    let missing = wrong.missing.iter().map(|&(kind, element)| Missing {
+    let missing = found.missing.iter().map(|&(kind, value)| MissingValue {
         kind,
-        noun: rules.noun,
-        element,
-        nodes: teller.lacking(element),
+        value,
+        nodes: writer.missing_nodes(value),
     });
     verdict.missing.extend(missing);
     let unreadable: Vec<usize> = ledger
@@ -173,37 +180,36 @@ pub(super) fn blame(
         .copied()
         .collect();
     if !unreadable.is_empty() {
-        let story = format!(
-            "{} operations hold no {} to judge",
-            unreadable.len(),
-            rules.noun
+        let text = format!(
+            "{} operations cannot be checked because their value has an unexpected type",
+            unreadable.len()
         );
-        let shown_by = unreadable.into_iter().take(crate::EVIDENCE);
-        verdict.blame(
+        let evidence = unreadable.into_iter().take(crate::MAX_EXAMPLES);
+        verdict.add_anomaly(
             Validity::Unknown,
-            Anomaly::new("unreadable", story).shown_by(shown_by),
+            Anomaly::new("unreadable", text).with_operations(evidence),
         );
     }
 }
 
-fn ended(operation: &Operation) -> Nanos {
+fn completion_time(operation: &Operation) -> Nanos {
     operation.completed.unwrap_or(operation.invoked)
 }
 
 impl EvidenceWriter<'_> {
-    fn blame<T>(
+    fn add_kind<T>(
         &self,
         verdict: &mut Verdict,
         kind: &'static str,
         findings: &Findings<T>,
-        tell: impl Fn(&T) -> Anomaly,
+        describe: impl Fn(&T) -> Anomaly,
     ) {
-        for finding in &findings.first {
-            verdict.blame(Validity::Invalid, tell(finding));
+        for finding in &findings.examples {
+            verdict.add_anomaly(Validity::Invalid, describe(finding));
         }
-        let figure = format!("{}.anomalies.{kind}", self.rules.prefix);
-        verdict.blame_more(Validity::Invalid, kind, findings.more(), &figure);
-        verdict.figures.count(figure, findings.count);
+        let metric = format!("{}.anomalies.{kind}", self.rules.prefix);
+        verdict.add_omitted(Validity::Invalid, kind, findings.omitted(), &metric);
+        verdict.metrics.count(metric, findings.count);
     }
 
     fn operation(&self, index: u32) -> &Operation {
@@ -214,251 +220,262 @@ impl EvidenceWriter<'_> {
         &self.history.nodes[node].name
     }
 
-    /// `message 17`.
-    fn element(&self, element: Element) -> String {
-        format!(
-            "{} {}",
-            self.rules.noun,
-            short(self.history.elements.text(element))
-        )
+    /// Describes a value, for example `value 17`.
+    fn describe_value(&self, value: ValueId) -> String {
+        format!("value {}", short(self.history.values.text(value)))
     }
 
-    fn anomaly(&self, kind: &'static str, story: String, element: Element) -> Anomaly {
-        Anomaly::new(kind, story).of(self.history.elements.text(element))
+    fn anomaly(&self, kind: &'static str, text: String, value: ValueId) -> Anomaly {
+        Anomaly::new(kind, text).with_value(self.history.values.text(value))
     }
 
-    /// `n2 at 3.100 s (c4)`: which node completed an operation, when, for whom.
-    fn place(&self, index: u32) -> String {
+    /// Describes an operation by node, completion time and client, as in `n2 at 3.100 s (c4)`.
+    fn describe_operation(&self, index: u32) -> String {
         let operation = self.operation(index);
         format!(
             "{} at {} (c{})",
             self.name(operation.node),
-            moment(ended(operation)),
+            timestamp(completion_time(operation)),
             operation.client
         )
     }
 
-    /// The judged nodes whose final reads lack an element though it is for them.
-    fn lacking(&self, element: Element) -> Vec<usize> {
-        let sightings = self.trace.of_element(element);
-        let lacks = |node: &usize| {
-            self.history.nodes[*node].judged
-                && sightings[*node].lacking != NONE
-                && self.ledger.audiences.include(element, *node)
+    /// Returns the checked nodes in the value's audience whose final reads omit it.
+    fn missing_nodes(&self, value: ValueId) -> Vec<usize> {
+        let per_node = self.table.get(value);
+        let is_missing = |node: &usize| {
+            self.history.nodes[*node].checked
+                && per_node[*node].absent_from != NONE
+                && self.ledger.audiences.includes(value, *node)
         };
-        (0..sightings.len()).filter(lacks).collect()
+        (0..per_node.len()).filter(is_missing).collect()
     }
 
-    /// `lost` and `partial`: some judged nodes' final reads lack it.
-    fn missing(&self, kind: &'static str, element: Element) -> Anomaly {
-        let entry = self.ledger.entry(element);
-        let sightings = self.trace.of_element(element);
-        let lacking = self.lacking(element);
-        let names: Vec<&str> = lacking.iter().map(|&node| self.name(node)).collect();
-        let expected = match (kind, self.ledger.audiences.of(element)) {
-            ("partial", _) => format!(". It must be on {} or on none", self.every_node(element)),
-            (_, Some(nodes)) => format!(". It is for {}", self.names(nodes)),
+    /// Builds a `lost` or `partial` anomaly.
+    fn missing(&self, kind: &'static str, value: ValueId) -> Anomaly {
+        let entry = self.ledger.entry(value);
+        let per_node = self.table.get(value);
+        let missing_nodes = self.missing_nodes(value);
+        let names: Vec<&str> = missing_nodes.iter().map(|&node| self.name(node)).collect();
+        let expected = match (kind, self.ledger.audiences.get(value)) {
+            ("partial", _) => format!(
+                ". Expected it on {} or on none",
+                self.describe_audience(value)
+            ),
+            (_, Some(nodes)) => format!(". Its audience is {}", self.list_nodes(nodes)),
             (_, None) => String::new(),
         };
-        let story = format!(
+        let text = format!(
             "{} {}, but is missing from the final {} of {}; {}{expected}",
-            self.element(element),
-            self.fate(element),
-            if lacking.len() == 1 { "read" } else { "reads" },
-            list(&names, NAMED),
-            self.last_seen(sightings, &lacking),
+            self.describe_value(value),
+            self.describe_origin(value),
+            if missing_nodes.len() == 1 {
+                "read"
+            } else {
+                "reads"
+            },
+            list(&names, MAX_NAMED_NODES),
+            self.describe_last_seen(per_node, &missing_nodes),
         );
         let known = if entry.acked == NONE {
-            entry.shown
+            entry.first_read
         } else {
             entry.acked
         };
-        let last = self.latest(sightings.iter());
-        let finals = lacking
+        let last = self.latest(per_node.iter());
+        let finals = missing_nodes
             .iter()
-            .map(|&node| sightings[node].lacking)
-            .take(NAMED);
+            .map(|&node| per_node[node].absent_from)
+            .take(MAX_NAMED_NODES);
         let operations = [known].into_iter().chain(last).chain(finals);
         let anomaly = self
-            .anomaly(kind, story, element)
-            .when(ended(self.operation(known)))
-            .shown_by(operations.map(|index| index as usize))
-            .mendable();
-        match lacking.first() {
-            Some(&node) => anomaly.on(self.history, node),
+            .anomaly(kind, text, value)
+            .with_time(completion_time(self.operation(known)))
+            .with_operations(operations.map(|index| index as usize))
+            .provisional();
+        match missing_nodes.first() {
+            Some(&node) => anomaly.with_node(self.history, node),
             None => anomaly,
         }
     }
 
-    /// `every node`, or `every node it is for (n0, n1 and n2)`.
-    fn every_node(&self, element: Element) -> String {
-        match self.ledger.audiences.of(element) {
+    /// Returns `every node` or, for example, `every node in its audience (n0, n1 and n2)`.
+    fn describe_audience(&self, value: ValueId) -> String {
+        match self.ledger.audiences.get(value) {
             None => "every node".to_owned(),
-            Some(nodes) => format!("every node it is for ({})", self.names(nodes)),
+            Some(nodes) => format!("every node in its audience ({})", self.list_nodes(nodes)),
         }
     }
 
-    fn names(&self, nodes: &[usize]) -> String {
+    fn list_nodes(&self, nodes: &[usize]) -> String {
         let names: Vec<&str> = nodes.iter().map(|&node| self.name(node)).collect();
-        list(&names, NAMED)
+        list(&names, MAX_NAMED_NODES)
     }
 
-    /// How a known element came to be known.
-    fn fate(&self, element: Element) -> String {
-        let entry = self.ledger.entry(element);
+    /// Describes how a value became known.
+    fn describe_origin(&self, value: ValueId) -> String {
+        let entry = self.ledger.entry(value);
         if entry.acked != NONE {
-            return format!("was acknowledged by {}", self.place(entry.acked));
+            return format!(
+                "was acknowledged by {}",
+                self.describe_operation(entry.acked)
+            );
         }
         let sent = self.operation(entry.sent);
         format!(
-            "was sent to {} at {} (c{}) and never acknowledged, then shown by {}",
+            "was sent to {} at {} (c{}) and never acknowledged, then read from {}",
             self.name(sent.node),
-            moment(sent.invoked),
+            timestamp(sent.invoked),
             sent.client,
-            self.place(entry.shown)
+            self.describe_operation(entry.first_read)
         )
     }
 
-    /// The read that showed an element last, of those of some nodes.
-    fn latest<'s>(&self, sightings: impl Iterator<Item = &'s Visibility>) -> Option<u32> {
-        let shown = sightings
-            .map(|sighting| sighting.last)
+    /// Returns the latest read that contained the value, among the given nodes.
+    fn latest<'s>(&self, per_node: impl Iterator<Item = &'s Visibility>) -> Option<u32> {
+        let reads = per_node
+            .map(|visibility| visibility.last_read)
             .filter(|&last| last != NONE);
-        shown.max_by_key(|&last| ended(self.operation(last)))
+        reads.max_by_key(|&last| completion_time(self.operation(last)))
     }
 
-    /// Where an element that some nodes lack was seen last.
-    fn last_seen(&self, sightings: &[Visibility], lacking: &[usize]) -> String {
-        if let Some(own) = self.latest(lacking.iter().map(|&node| &sightings[node])) {
-            let own = self.operation(own);
+    /// Describes where a missing value was last seen.
+    fn describe_last_seen(&self, per_node: &[Visibility], missing_nodes: &[usize]) -> String {
+        if let Some(read) = self.latest(missing_nodes.iter().map(|&node| &per_node[node])) {
+            let read = self.operation(read);
             return format!(
-                "{} itself showed it until {}",
-                self.name(own.node),
-                moment(ended(own))
+                "{} last returned it at {}",
+                self.name(read.node),
+                timestamp(completion_time(read))
             );
         }
-        let holds = |node: &usize| {
-            let sighting = sightings[*node];
-            self.history.nodes[*node].judged && sighting.shown && sighting.lacking == NONE
+        let has_value = |node: &usize| {
+            let visibility = per_node[*node];
+            self.history.nodes[*node].checked
+                && visibility.present
+                && visibility.absent_from == NONE
         };
         match (
-            (0..sightings.len()).find(holds),
-            self.latest(sightings.iter()),
+            (0..per_node.len()).find(has_value),
+            self.latest(per_node.iter()),
         ) {
-            (Some(node), _) => {
-                let they = if lacking.len() == 1 { "it" } else { "they" };
-                format!("{they} never showed it, {} does", self.name(node))
+            (Some(node), _) => format!("it was never read there, but {} has it", self.name(node)),
+            (None, Some(last)) => {
+                format!("it was last read from {}", self.describe_operation(last))
             }
-            (None, Some(last)) => format!("last seen on {}", self.place(last)),
-            (None, None) => "no read ever showed it".to_owned(),
+            (None, None) => "no read ever returned it".to_owned(),
         }
     }
 
     fn vanished(&self, vanished: &Vanished) -> Anomaly {
-        let (shown, missing) = (
-            self.operation(vanished.shown),
-            self.operation(vanished.missing),
+        let (read, missing) = (
+            self.operation(vanished.present_in),
+            self.operation(vanished.absent_from),
         );
-        let story = format!(
-            "{} was shown by {} and is missing from its read invoked at {} (c{}), without a restart in between",
-            self.element(vanished.element),
-            self.place(vanished.shown),
-            moment(missing.invoked),
+        let text = format!(
+            "{} was read from {}, but is missing from the same node's read invoked at {} (c{}), without a restart in between",
+            self.describe_value(vanished.value),
+            self.describe_operation(vanished.present_in),
+            timestamp(missing.invoked),
             missing.client,
         );
-        let operations = [vanished.shown as usize, vanished.missing as usize];
+        let operations = [vanished.present_in as usize, vanished.absent_from as usize];
         let anomaly = self
-            .anomaly("vanished", story, vanished.element)
-            .on(self.history, shown.node);
-        anomaly.when(missing.invoked).shown_by(operations)
+            .anomaly("vanished", text, vanished.value)
+            .with_node(self.history, read.node);
+        anomaly
+            .with_time(missing.invoked)
+            .with_operations(operations)
     }
 
-    fn phantom(&self, element: Element) -> Anomaly {
-        let entry = self.ledger.entry(element);
-        let shown = self.operation(entry.shown);
+    fn unexpected(&self, value: ValueId) -> Anomaly {
+        let entry = self.ledger.entry(value);
+        let read = self.operation(entry.first_read);
         let sent = match entry.sent {
-            NONE => "nobody ever sent it".to_owned(),
+            NONE => "it was never sent".to_owned(),
             sent => format!(
-                "it was sent only at {}",
-                moment(self.operation(sent).invoked)
+                "it was not sent until {}",
+                timestamp(self.operation(sent).invoked)
             ),
         };
-        let story = format!(
-            "{} was shown by {}, but {sent}",
-            self.element(element),
-            self.place(entry.shown)
+        let text = format!(
+            "{} was read from {}, but {sent}",
+            self.describe_value(value),
+            self.describe_operation(entry.first_read)
         );
         let anomaly = self
-            .anomaly("phantom", story, element)
-            .on(self.history, shown.node)
-            .when(ended(shown));
-        anomaly.shown_by(
-            [entry.shown, entry.sent]
+            .anomaly("unexpected", text, value)
+            .with_node(self.history, read.node)
+            .with_time(completion_time(read));
+        anomaly.with_operations(
+            [entry.first_read, entry.sent]
                 .into_iter()
                 .filter(|&index| index != NONE)
                 .map(|index| index as usize),
         )
     }
 
-    fn failed(&self, element: Element) -> Anomaly {
-        let entry = self.ledger.entry(element);
-        let (add, shown) = (self.operation(entry.failed), self.operation(entry.shown));
+    fn failed(&self, value: ValueId) -> Anomaly {
+        let entry = self.ledger.entry(value);
+        let (add, read) = (
+            self.operation(entry.failed),
+            self.operation(entry.first_read),
+        );
         let cause = add
             .cause
             .as_ref()
             .map_or("fail", |cause| cause.kind.as_str());
-        let story = format!(
-            "{} was refused for good by {} ({}), yet shown by {}; a failed {} must never show",
-            self.element(element),
-            self.place(entry.failed),
+        let text = format!(
+            "{} was rejected by {} with a definite error ({}), but was read from {}; a failed {} must never take effect",
+            self.describe_value(value),
+            self.describe_operation(entry.failed),
             short(cause),
-            self.place(entry.shown),
+            self.describe_operation(entry.first_read),
             self.rules.add,
         );
         let anomaly = self
-            .anomaly("failed-but-shown", story, element)
-            .on(self.history, shown.node);
+            .anomaly("failed-but-visible", text, value)
+            .with_node(self.history, read.node);
         anomaly
-            .when(ended(shown))
-            .shown_by([entry.failed as usize, entry.shown as usize])
+            .with_time(completion_time(read))
+            .with_operations([entry.failed as usize, entry.first_read as usize])
     }
 
-    fn leaked(&self, element: Element, read: u32) -> Anomaly {
-        let entry = self.ledger.entry(element);
+    fn leaked(&self, value: ValueId, read: u32) -> Anomaly {
+        let entry = self.ledger.entry(value);
         let operation = self.operation(read);
-        let meant = self.ledger.audiences.of(element).unwrap_or_default();
+        let audience = self.ledger.audiences.get(value).unwrap_or_default();
         let sent = [entry.sent, entry.failed]
             .into_iter()
             .find(|&add| add != NONE);
-        let given = sent.map_or_else(String::new, |add| {
-            format!(
-                ", where {} was given it",
-                self.name(self.operation(add).node)
-            )
+        let origin = sent.map_or_else(String::new, |add| {
+            format!("; it was sent to {}", self.name(self.operation(add).node))
         });
-        let story = format!(
-            "{} was first shown by {}, which is not meant to have it: it is for {} alone{given}",
-            self.element(element),
-            self.place(read),
-            self.names(meant),
+        let text = format!(
+            "{} was first read from {}, which is outside its audience ({}){origin}",
+            self.describe_value(value),
+            self.describe_operation(read),
+            self.list_nodes(audience),
         );
         let operations = sent.into_iter().chain([read]);
-        self.anomaly(LEAKED, story, element)
-            .on(self.history, operation.node)
-            .when(ended(operation))
-            .shown_by(operations.map(|index| index as usize))
+        self.anomaly(LEAKED, text, value)
+            .with_node(self.history, operation.node)
+            .with_time(completion_time(operation))
+            .with_operations(operations.map(|index| index as usize))
     }
 
-    fn duplicate(&self, element: Element, read: u32) -> Anomaly {
+    fn duplicate(&self, value: ValueId, read: u32) -> Anomaly {
         let operation = self.operation(read);
-        let story = format!(
-            "{} is listed more than once in the read of {}; --duplicates allow accepts that",
-            self.element(element),
-            self.place(read),
+        let text = format!(
+            "{} is listed more than once in the read of {}; pass `--duplicates allow` to accept duplicates",
+            self.describe_value(value),
+            self.describe_operation(read),
         );
         let anomaly = self
-            .anomaly("duplicate", story, element)
-            .on(self.history, operation.node);
-        anomaly.when(ended(operation)).shown_by([read as usize])
+            .anomaly("duplicate", text, value)
+            .with_node(self.history, operation.node);
+        anomaly
+            .with_time(completion_time(operation))
+            .with_operations([read as usize])
     }
 }

@@ -1,93 +1,104 @@
-//! The reference's rule, by hand and against its own fold.
+//! Tests the `set-full` analysis on handwritten histories and against a port of Jepsen's fold.
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::testing::{Span, Story, fail, info, ms, ok};
+use crate::testing::{HistoryBuilder, Span, fail, info, ms, ok};
 
 const RULES: Rules = Rules::G_SET;
 
-fn judged(story: &Story) -> SetFull {
-    set_full(&story.history(), &RULES)
+fn analyze_history(builder: &HistoryBuilder) -> SetFull {
+    set_full(&builder.build(), &RULES)
 }
 
 #[test]
-fn stable_latency_runs_from_known_to_the_last_read_that_missed_it() {
-    let mut story = Story::new(2);
-    story.add(0, 0, ok(0, 5));
-    story.read(1, Phase::Main, ok(20, 21), &[]);
-    story.read(0, Phase::Main, ok(30, 31), &[0]);
-    // The rounds of recovery are not the reference's.
-    story.read(1, Phase::Recovery, ok(40, 41), &[]);
-    story.read(1, Phase::Final, ok(50, 51), &[0]);
-    let sum = judged(&story);
-    assert_eq!(
-        (sum.stable_count, sum.stale_count, &sum.stable_latencies[..]),
-        (1, 1, &[ms(15)][..])
-    );
-    assert_eq!(sum.validity, Validity::Valid);
-}
-
-#[test]
-fn an_element_is_known_from_the_first_read_that_shows_it_if_that_is_earlier() {
-    let mut story = Story::new(1);
-    story.add(0, 0, ok(0, 25));
-    story.read(0, Phase::Main, ok(1, 2), &[0]);
-    story.read(0, Phase::Main, ok(10, 11), &[]);
-    story.read(0, Phase::Final, ok(30, 31), &[0]);
-    assert_eq!(judged(&story).stable_latencies, [ms(8)]);
-}
-
-#[test]
-fn lost_needs_a_read_that_was_invoked_after_the_element_became_known() {
-    let mut story = Story::new(1);
-    story.add(0, 0, ok(0, 5));
-    story.read(0, Phase::Main, ok(4, 9), &[]);
-    assert_eq!(
-        (judged(&story).never_read_count, judged(&story).validity),
-        (1, Validity::Unknown)
-    );
-    story.read(0, Phase::Main, ok(6, 9), &[]);
-    let sum = judged(&story);
-    assert_eq!(
-        (sum.lost_count, &sum.lost_latencies[..], sum.validity),
-        (1, &[0][..], Validity::Invalid)
-    );
-    story.add(0, 1, fail(10, 11));
-    story.add(0, 2, info(10, 11));
-    let sum = judged(&story);
+fn stable_latency_ends_at_last_absent_read() {
+    let mut builder = HistoryBuilder::new(2);
+    builder.add(0, 0, ok(0, 5));
+    builder.read(1, Phase::Main, ok(20, 21), &[]);
+    builder.read(0, Phase::Main, ok(30, 31), &[0]);
+    // Maelstrom has no recovery rounds, so this read is ignored.
+    builder.read(1, Phase::Recovery, ok(40, 41), &[]);
+    builder.read(1, Phase::Final, ok(50, 51), &[0]);
+    let summary = analyze_history(&builder);
     assert_eq!(
         (
-            sum.attempt_count,
-            sum.acknowledged_count,
-            sum.never_read_count
+            summary.stable_count,
+            summary.stale_count,
+            &summary.stable_latencies[..]
+        ),
+        (1, 1, &[ms(15)][..])
+    );
+    assert_eq!(summary.validity, Validity::Valid);
+}
+
+#[test]
+fn early_read_makes_a_value_known() {
+    let mut builder = HistoryBuilder::new(1);
+    builder.add(0, 0, ok(0, 25));
+    builder.read(0, Phase::Main, ok(1, 2), &[0]);
+    builder.read(0, Phase::Main, ok(10, 11), &[]);
+    builder.read(0, Phase::Final, ok(30, 31), &[0]);
+    assert_eq!(analyze_history(&builder).stable_latencies, [ms(8)]);
+}
+
+#[test]
+fn lost_requires_a_read_after_known() {
+    let mut builder = HistoryBuilder::new(1);
+    builder.add(0, 0, ok(0, 5));
+    builder.read(0, Phase::Main, ok(4, 9), &[]);
+    assert_eq!(
+        (
+            analyze_history(&builder).never_read_count,
+            analyze_history(&builder).validity
+        ),
+        (1, Validity::Unknown)
+    );
+    builder.read(0, Phase::Main, ok(6, 9), &[]);
+    let summary = analyze_history(&builder);
+    assert_eq!(
+        (
+            summary.lost_count,
+            &summary.lost_latencies[..],
+            summary.validity
+        ),
+        (1, &[0][..], Validity::Invalid)
+    );
+    builder.add(0, 1, fail(10, 11));
+    builder.add(0, 2, info(10, 11));
+    let summary = analyze_history(&builder);
+    assert_eq!(
+        (
+            summary.attempt_count,
+            summary.acknowledged_count,
+            summary.never_read_count
         ),
         (3, 1, 2)
     );
 }
 
 #[test]
-fn quantiles_are_at_the_references_index() {
-    let mut story = Story::new(1);
-    for (element, known) in [(0, 10), (1, 20)] {
-        story.add(0, element, ok(0, known));
+fn quantiles_use_maelstrom_indexing() {
+    let mut builder = HistoryBuilder::new(1);
+    for (value, known) in [(0, 10), (1, 20)] {
+        builder.add(0, value, ok(0, known));
     }
-    story.read(0, Phase::Main, ok(50, 51), &[]);
-    story.read(0, Phase::Final, ok(60, 61), &[0, 1]);
-    let mut figures = Figures::default();
-    judged(&story).figures("g-set", &mut figures);
-    let latency = |name: &str| figures.get(&format!("g-set.stable-latency.{name}"));
-    assert_eq!(latency("min"), Some(Figure::Duration(ms(30))));
+    builder.read(0, Phase::Main, ok(50, 51), &[]);
+    builder.read(0, Phase::Final, ok(60, 61), &[0, 1]);
+    let mut metrics = Metrics::default();
+    analyze_history(&builder).write_metrics("g-set", &mut metrics);
+    let latency = |name: &str| metrics.get(&format!("g-set.stable-latency.{name}"));
+    assert_eq!(latency("min"), Some(Metric::Duration(ms(30))));
     assert_eq!(
         latency("p50"),
-        Some(Figure::Duration(ms(40))),
-        "index 2 · 0.5 = 1, not rank 1"
+        Some(Metric::Duration(ms(40))),
+        "the median of two samples should be the one at index 1"
     );
-    assert_eq!(latency("max"), Some(Figure::Duration(ms(40))));
+    assert_eq!(latency("max"), Some(Metric::Duration(ms(40))));
 }
 
-/// The reference's own fold: events in order, every element updated at every read.
-fn naive(story: &Story) -> (usize, usize, usize, Vec<Nanos>) {
+/// A direct port of Jepsen's fold, which updates every value at every read.
+fn naive(builder: &HistoryBuilder) -> (usize, usize, usize, Vec<Nanos>) {
     #[derive(Clone, Copy)]
     enum Event {
         Complete(usize),
@@ -99,26 +110,26 @@ fn naive(story: &Story) -> (usize, usize, usize, Vec<Nanos>) {
         present: Option<usize>,
         absent: Option<usize>,
     }
-    let history = story.history();
-    let lists = story.lists();
+    let history = builder.build();
+    let lists = builder.lists();
     let mut events: Vec<(Nanos, u8, usize, Event)> = Vec::new();
     for (index, operation) in history.operations.iter().enumerate() {
         events.push((operation.invoked, 1, index, Event::Invoke(index)));
     }
     for (order, &index) in history.completions.iter().enumerate() {
-        let at = history.operations[index].completed.unwrap();
-        events.push((at, 0, order, Event::Complete(index)));
+        let time = history.operations[index].completed.unwrap();
+        events.push((time, 0, order, Event::Complete(index)));
     }
-    events.sort_by_key(|&(at, kind, order, _)| (at, kind, order));
+    events.sort_by_key(|&(time, kind, order, _)| (time, kind, order));
     // The position of each operation's invocation among all events.
     let mut invoked = vec![0; history.operations.len()];
-    let mut states: std::collections::BTreeMap<Element, State> = std::collections::BTreeMap::new();
-    for (position, &(at, _, _, event)) in events.iter().enumerate() {
+    let mut states: std::collections::BTreeMap<ValueId, State> = std::collections::BTreeMap::new();
+    for (position, &(time, _, _, event)) in events.iter().enumerate() {
         match event {
             Event::Invoke(index) => {
                 invoked[index] = position;
-                if let Value::Element(element) = history.operations[index].input {
-                    states.entry(element).or_default();
+                if let Value::Interned(value) = history.operations[index].input {
+                    states.entry(value).or_default();
                 }
             }
             Event::Complete(index) => {
@@ -126,17 +137,17 @@ fn naive(story: &Story) -> (usize, usize, usize, Vec<Nanos>) {
                 if operation.outcome != Outcome::Ok || operation.phase == Phase::Recovery {
                     continue;
                 }
-                if let Value::Element(element) = operation.input {
+                if let Value::Interned(value) = operation.input {
                     states
-                        .get_mut(&element)
+                        .get_mut(&value)
                         .unwrap()
                         .known
-                        .get_or_insert((position, at));
+                        .get_or_insert((position, time));
                 } else {
                     let list = lists[index].as_ref().unwrap();
-                    for (element, state) in &mut states {
-                        let field = if list.contains(element) {
-                            state.known.get_or_insert((position, at));
+                    for (value, state) in &mut states {
+                        let field = if list.contains(value) {
+                            state.known.get_or_insert((position, time));
                             &mut state.present
                         } else {
                             &mut state.absent
@@ -179,29 +190,29 @@ fn naive(story: &Story) -> (usize, usize, usize, Vec<Nanos>) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1500))]
 
-    // Adds are invoked at odd times and all else happens at even ones, and operations
-    // take time, so that no read completes in the instant an add is invoked.
+    // Adds are invoked at odd times and all other events occur at even times, so that no read
+    // completes at the instant an add is invoked.
     #[test]
-    fn set_full_agrees_with_the_references_fold(
+    fn matches_jepsen_fold(
         adds in proptest::collection::vec((0..20_u64, 1..9_u64, 0..4), 0..5),
         reads in proptest::collection::vec(
             (0..3_usize, 0..20_u64, 1..9_u64, 0..7, proptest::collection::vec(0..5_u32, 0..5)), 0..10),
     ) {
-        let mut story = Story::new(3);
-        for (element, &(at, took, how)) in (0..).zip(&adds) {
-            let (at, end) = (2 * at + 1, 2 * (at + took));
-            story.add(0, element, match how { 0 => info(at, end), 1 => fail(at, end), _ => ok(at, end) });
+        let mut builder = HistoryBuilder::new(3);
+        for (value, &(time, duration, outcome)) in (0..).zip(&adds) {
+            let (time, end) = (2 * time + 1, 2 * (time + duration));
+            builder.add(0, value, match outcome { 0 => info(time, end), 1 => fail(time, end), _ => ok(time, end) });
         }
-        for (node, at, took, phase, list) in &reads {
+        for (node, time, duration, phase, list) in &reads {
             let phase = match phase { 0 => Phase::Recovery, 1 => Phase::Final, _ => Phase::Main };
-            let span: Span = ok(2 * at, 2 * (at + took));
-            story.read(*node, phase, span, list);
+            let span: Span = ok(2 * time, 2 * (time + duration));
+            builder.read(*node, phase, span, list);
         }
-        let mut sum = judged(&story);
-        sum.stable_latencies.sort_unstable();
+        let mut summary = analyze_history(&builder);
+        summary.stable_latencies.sort_unstable();
         prop_assert_eq!(
-            (sum.stable_count, sum.lost_count, sum.never_read_count, sum.stable_latencies),
-            naive(&story)
+            (summary.stable_count, summary.lost_count, summary.never_read_count, summary.stable_latencies),
+            naive(&builder)
         );
     }
 }

@@ -1,17 +1,17 @@
 //! The reads and writes through which committed transactions interact.
 
-use crate::elements::Element;
 use crate::history::Outcome;
+use crate::value_table::ValueId;
 
-use super::log::{Data, TransactionLog};
-use super::versions::{Id, NOBODY, UNKNOWN, Versions};
+use super::log::{DataType, TransactionLog};
+use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
 
 /// A read or write of one version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Access {
     pub transaction: u32,
-    pub key: Element,
-    pub version: Id,
+    pub key: ValueId,
+    pub version: VersionId,
 }
 
 /// The external reads and final writes of the committed transactions.
@@ -30,14 +30,15 @@ pub(super) struct Accesses {
 
 impl Accesses {
     /// Collects the accesses of a history that satisfies read committed.
-    pub fn new(log: &TransactionLog, versions: &Versions) -> Accesses {
+    pub(super) fn new(log: &TransactionLog, versions: &Versions) -> Accesses {
         let mut committed: Vec<bool> = (log.transactions.iter())
             .map(|transaction| transaction.outcome == Outcome::Ok)
             .collect();
         let reads: Vec<Access> = external_reads(log, versions).collect();
-        let in_lists = (0..versions.list.len() as Id).filter(|&id| versions.index(id).is_some());
+        let in_lists =
+            (0..versions.list.len() as VersionId).filter(|&id| versions.index(id).is_some());
         for version in reads.iter().map(|read| read.version).chain(in_lists) {
-            if versions.writer(version) != NOBODY {
+            if versions.writer(version) != NO_TRANSACTION {
                 committed[versions.writer(version) as usize] = true;
             }
         }
@@ -46,9 +47,9 @@ impl Accesses {
         for (transaction, committed) in (0..).zip(committed) {
             let first = writes.len();
             for step in log.steps_of(transaction as usize) {
-                let version = versions.seen[step];
+                let version = versions.by_step[step];
                 if committed
-                    && log.steps[step].writes
+                    && log.steps[step].is_write
                     && version != UNKNOWN
                     && !versions.list[version as usize].intermediate
                 {
@@ -69,18 +70,18 @@ impl Accesses {
         }
     }
 
-    pub fn writes(&self) -> &[Access] {
+    pub(super) fn writes(&self) -> &[Access] {
         &self.writes
     }
 
     /// Returns a transaction's final writes, sorted by key.
-    pub fn writes_of(&self, transaction: u32) -> &[Access] {
+    pub(crate) fn writes_of(&self, transaction: u32) -> &[Access] {
         let index = transaction as usize;
         &self.writes[self.offsets[index] as usize..self.offsets[index + 1] as usize]
     }
 
     /// Returns the version of `key` that a transaction installed.
-    pub fn written(&self, transaction: u32, key: Element) -> Option<Id> {
+    pub(super) fn written(&self, transaction: u32, key: ValueId) -> Option<VersionId> {
         let writes = self.writes_of(transaction);
         let index = writes.binary_search_by_key(&key, |write| write.key).ok()?;
         Some(writes[index].version)
@@ -91,14 +92,14 @@ fn external_reads(log: &TransactionLog, versions: &Versions) -> impl Iterator<It
     (0..log.transactions.len() as u32).flat_map(move |transaction| {
         let steps = log.steps_of(transaction as usize);
         steps.filter_map(move |step| {
-            if log.steps[step].writes {
+            if log.steps[step].is_write {
                 return None;
             }
-            let mut version = versions.seen[step];
+            let mut version = versions.by_step[step];
             while version != UNKNOWN && versions.writer(version) == transaction {
                 version = match log.data {
-                    Data::Lists => versions.before[version as usize],
-                    Data::Registers => UNKNOWN,
+                    DataType::Lists => versions.predecessor[version as usize],
+                    DataType::Registers => UNKNOWN,
                 };
             }
             (version != UNKNOWN).then_some(Access {

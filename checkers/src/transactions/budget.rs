@@ -17,14 +17,14 @@ pub(super) struct Budget(pub usize);
 pub(super) struct Exhausted;
 
 impl Budget {
-    pub fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
+    pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
         let remaining = self.0.checked_sub(steps);
         self.0 = remaining.unwrap_or(0);
         remaining.map(drop).ok_or(Exhausted)
     }
 
     /// Runs `task` with at most `limit` of the remaining steps.
-    pub fn limited<T>(&mut self, limit: usize, task: impl FnOnce(&mut Budget) -> T) -> T {
+    pub(super) fn limited<T>(&mut self, limit: usize, task: impl FnOnce(&mut Budget) -> T) -> T {
         let limit = limit.min(self.0);
         let mut part = Budget(limit);
         let result = task(&mut part);

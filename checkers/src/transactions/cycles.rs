@@ -1,25 +1,25 @@
-//! Cycles among dependencies: what no order of the transactions explains.
+//! Finds and classifies cycles in the dependency graph.
 //!
-//! Each kind of cycle is one that needs certain edges. Whether there is one is decided for
-//! the whole history, in linear time, by strongly connected components:
+//! Each kind of cycle is defined by the edges that it may use. Strongly connected components decide
+//! in linear time whether the history has a cycle of each kind:
 //!
 //! ```text
-//!                     ww        + wr       + rw, none after another     + any rw
-//!   alone             G0   ◄──  G1c   ◄──  G-single, G-nonadjacent ◄──  G2-item
-//!   + process order   G0-process   …                                    (each allows what
-//!   + real time       G0-realtime  …                                    those it points to do)
+//!                     ww        + wr       + non-adjacent rw            + any rw
+//!   data only         G0   ◄──  G1c   ◄──  G-single, G-nonadjacent ◄──  G2-item
+//!   + process order   G0-process   …
+//!   + real time       G0-realtime  …       (each kind includes those that it points to)
 //! ```
 //!
-//! A component that holds none of a kind further left or up is an anomaly of this kind. Only
-//! the examples are searched for, the shortest within a budget.
+//! A component counts as an anomaly of a kind if it contains no cycle of a kind further left or up.
+//! A search is only needed for the examples, which are the shortest cycles found within a budget.
 
 use petgraph::algo::kosaraju_scc;
 
-use super::graph::{Graph, Rule, Visit, Walks, kind};
+use super::graph::{AntiDependencyRule, Graph, GraphView, State, kind};
 use super::search::{Cycle, CycleSearch};
-use crate::verdict::EVIDENCE;
+use crate::verdict::MAX_EXAMPLES;
 
-/// Kinds by the edges they need, and orders that they may need besides.
+/// The number of columns (dependency relations) and rows (orders) of the table of cycle kinds.
 const RELATIONS: usize = 4;
 const ORDERS: usize = 3;
 
@@ -39,46 +39,46 @@ const NAMES: [[&str; RELATIONS]; ORDERS] = [
     ],
 ];
 
-/// Where one anti-dependency is enough.
+/// The names of cycles with a single anti-dependency, by order.
 const SINGLE: [&str; ORDERS] = [
     "G-single-item",
     "G-single-item-process",
     "G-single-item-realtime",
 ];
 
-/// How far a kind of cycle is from the worst; nothing for other anomalies.
+/// Returns the severity rank of a kind of cycle, 0 for the worst, or `None` for other anomalies.
 pub(super) fn rank(name: &str) -> Option<usize> {
     let mut names = NAMES.iter().zip(SINGLE).flat_map(|(names, single)| {
-        let [g0, g1c, apart, g2] = *names;
-        [g0, g1c, single, apart, g2]
+        let [g0, g1c, nonadjacent, g2] = *names;
+        [g0, g1c, single, nonadjacent, g2]
     });
-    names.position(|one| one == name)
+    names.position(|other| other == name)
 }
 
-/// The kinds whose anti-dependencies stand apart.
-const APART: usize = 2;
+/// The column of the cycles whose anti-dependencies are not adjacent.
+const NONADJACENT: usize = 2;
 
 /// All cycles of one kind.
 pub(super) struct Cycles {
     pub name: &'static str,
-    /// The first few.
+    /// Up to [`MAX_EXAMPLES`] example cycles.
     pub examples: Vec<Cycle>,
-    /// How many there are at least.
+    /// A lower bound on the number of cycles.
     pub count: usize,
 }
 
-/// The places of a level's cycles.
+/// The strongly connected components for one cell of the table of cycle kinds.
 struct Level {
-    /// Each a set of places that lead to one another.
-    components: Vec<Vec<Visit>>,
-    /// Per node: its component, from 1; 0 for none.
-    parts: Vec<u32>,
+    /// The components that have more than one state.
+    components: Vec<Vec<State>>,
+    /// For each node, the number of its component starting at 1, or 0 if it is in none.
+    component_of: Vec<u32>,
 }
 
-/// Finds out which kinds of cycles there are, with examples of at most [`EVIDENCE`] each.
+/// Returns the kinds of cycles in `graph`, each with up to [`MAX_EXAMPLES`] examples.
 pub(super) fn find(graph: &Graph) -> Vec<Cycles> {
     let mut levels: [[Option<Level>; RELATIONS]; ORDERS] = Default::default();
-    // From the one that allows most: what is in no cycle there is in none elsewhere.
+    // Start with the largest edge set: a node that is on no cycle there is on none in a subset.
     for order in (0..ORDERS).rev() {
         for relation in (0..RELATIONS).rev() {
             let above = match relation + 1 < RELATIONS {
@@ -90,7 +90,7 @@ pub(super) fn find(graph: &Graph) -> Vec<Cycles> {
             let first = order + 1 == ORDERS && relation + 1 == RELATIONS;
             levels[order][relation] = match (above, first) {
                 (None, false) => None,
-                (above, _) => level(graph, order, relation, above),
+                (above, _) => find_components(graph, order, relation, above),
             };
         }
     }
@@ -106,26 +106,27 @@ pub(super) fn find(graph: &Graph) -> Vec<Cycles> {
                 (order > 0).then(|| levels[order - 1][relation].as_ref()),
             ];
             let below: Vec<&Level> = below.into_iter().flatten().flatten().collect();
-            let own = |component: &&Vec<Visit>| {
-                let mut nodes = component.iter().map(|place| (place / 2) as usize);
-                !nodes.any(|node| below.iter().any(|level| level.parts[node] != 0))
+            let is_new = |component: &&Vec<State>| {
+                let mut nodes = component.iter().map(|state| (state / 2) as usize);
+                !nodes.any(|node| below.iter().any(|level| level.component_of[node] != 0))
             };
-            let mut own: Vec<&Vec<Visit>> = level.components.iter().filter(own).collect();
-            own.sort_by_key(|component| component.len());
-            if !own.is_empty() {
+            let mut new_components: Vec<&Vec<State>> =
+                level.components.iter().filter(is_new).collect();
+            new_components.sort_by_key(|component| component.len());
+            if !new_components.is_empty() {
                 let search = search.get_or_insert_with(|| CycleSearch::new(graph));
-                examples(search, &own, order, relation, &mut findings);
+                add_examples(search, &new_components, order, relation, &mut findings);
             }
         }
     }
     findings
 }
 
-/// What a cycle of a kind may consist of. What only follows from an order counts where
-/// anti-dependencies do: from less one cannot tell.
-fn kinds(order: usize, relation: usize) -> u16 {
-    // Who forbids to see what was taken back may take it that what was seen was not.
-    let committed = kind::WW | kind::WW_OPEN | kind::WR;
+/// Returns the edge kinds that a cycle may use. Edges inferred from process order or real time are
+/// included only along with anti-dependencies, because the inference is unsound in weaker models.
+fn edge_kinds(order: usize, relation: usize) -> u16 {
+    // A model that forbids aborted reads may assume that an observed write committed.
+    let committed = kind::WW | kind::WW_INDETERMINATE | kind::WR;
     let (order, inferred) = match order {
         0 => (0, 0),
         1 => (kind::PROCESS, kind::RW_PROCESS | kind::WW_PROCESS),
@@ -138,105 +139,116 @@ fn kinds(order: usize, relation: usize) -> u16 {
     }
 }
 
-fn rule(relation: usize) -> Rule {
-    if relation == APART {
-        Rule::Apart
+fn rule(relation: usize) -> AntiDependencyRule {
+    if relation == NONADJACENT {
+        AntiDependencyRule::NonAdjacent
     } else {
-        Rule::Any
+        AntiDependencyRule::Any
     }
 }
 
-fn level(graph: &Graph, order: usize, relation: usize, above: Option<&Level>) -> Option<Level> {
-    let whole;
-    let (nodes, parts): (Vec<u32>, &[u32]) = match above {
+fn find_components(
+    graph: &Graph,
+    order: usize,
+    relation: usize,
+    above: Option<&Level>,
+) -> Option<Level> {
+    let single_component;
+    let (nodes, component_of): (Vec<u32>, &[u32]) = match above {
         Some(above) => {
             let nodes = 0..graph.nodes;
-            let inside = nodes.filter(|&node| above.parts[node as usize] != 0);
-            (inside.collect(), &above.parts)
+            let inside = nodes.filter(|&node| above.component_of[node as usize] != 0);
+            (inside.collect(), &above.component_of)
         }
         None => {
-            whole = vec![1; graph.nodes as usize];
-            ((0..graph.nodes).collect(), &whole)
+            single_component = vec![1; graph.nodes as usize];
+            ((0..graph.nodes).collect(), &single_component)
         }
     };
-    let walks = Walks {
+    let walks = GraphView {
         graph,
-        kinds: kinds(order, relation),
+        kinds: edge_kinds(order, relation),
         rule: rule(relation),
         nodes: &nodes,
-        parts,
+        component_of,
     };
     let mut components = kosaraju_scc(walks);
     components.retain(|component| component.len() > 1);
     if components.is_empty() {
         return None;
     }
-    let mut parts = vec![0; graph.nodes as usize];
+    let mut component_of = vec![0; graph.nodes as usize];
     for (number, component) in (1..).zip(&components) {
-        // A node that others reach in both ways belongs to where it is free to go on.
-        for place in component.iter().filter(|&place| place % 2 == 0) {
-            parts[(place / 2) as usize] = number;
+        // A node with states in two components belongs to that of its unrestricted state.
+        for state in component.iter().filter(|&state| state % 2 == 0) {
+            component_of[(state / 2) as usize] = number;
         }
     }
     for (number, component) in (1..).zip(&components) {
-        for place in component {
-            let part = &mut parts[(place / 2) as usize];
+        for state in component {
+            let part = &mut component_of[(state / 2) as usize];
             if *part == 0 {
                 *part = number;
             }
         }
     }
-    Some(Level { components, parts })
+    Some(Level {
+        components,
+        component_of,
+    })
 }
 
-/// The shortest cycles of some components, the smallest ones first.
-fn examples(
+/// Classifies and counts `components`, smallest first, and adds example cycles to `findings`.
+fn add_examples(
     search: &mut CycleSearch,
-    own: &[&Vec<Visit>],
+    components: &[&Vec<State>],
     order: usize,
     relation: usize,
     findings: &mut Vec<Cycles>,
 ) {
-    let of_kind = |name| Cycles {
+    let empty = |name| Cycles {
         name,
         examples: Vec::new(),
         count: 0,
     };
-    let (mut cycles, mut single) = (of_kind(NAMES[order][relation]), of_kind(SINGLE[order]));
-    let mut parts = vec![0; search.graph.nodes as usize];
-    for (number, component) in (1..).zip(own) {
-        // A transaction may be in two components, by how it is reached: now it belongs to this one.
-        for place in *component {
-            parts[(place / 2) as usize] = number;
+    let (mut cycles, mut single) = (empty(NAMES[order][relation]), empty(SINGLE[order]));
+    let mut component_of = vec![0; search.graph.nodes as usize];
+    for (number, component) in (1..).zip(components) {
+        // A transaction's two states may be in different components. Assign it to the current one.
+        for state in *component {
+            component_of[(state / 2) as usize] = number;
         }
-        let walks = |rule| Walks {
+        let walks = |rule| GraphView {
             graph: search.graph,
-            kinds: kinds(order, relation),
+            kinds: edge_kinds(order, relation),
             rule,
             nodes: &[],
-            parts: &parts,
+            component_of: &component_of,
         };
         let mut found = None;
-        if relation == APART {
-            found = search.shortest(walks(Rule::One), component);
+        if relation == NONADJACENT {
+            found = search.shortest(walks(AntiDependencyRule::AtMostOne), component);
         }
-        if found.is_none() && (relation == APART || cycles.examples.len() < EVIDENCE) {
+        if found.is_none() && (relation == NONADJACENT || cycles.examples.len() < MAX_EXAMPLES) {
             found = search.shortest(walks(rule(relation)), component);
         }
-        // What only follows from an order stands for an anti-dependency that nobody saw.
-        let anti = |cycle: &Cycle| {
+        // An inferred ww edge represents an unobserved anti-dependency, so a cycle may show none.
+        let anti_dependencies = |cycle: &Cycle| {
             cycle
                 .iter()
                 .filter(|link| link.kind & kind::ANTI != 0)
                 .count()
         };
-        let is_single = relation == APART && found.as_ref().is_some_and(|cycle| anti(cycle) <= 1);
-        let of_kind = if is_single { &mut single } else { &mut cycles };
-        of_kind.count += 1;
-        if of_kind.examples.len() < EVIDENCE {
-            of_kind.examples.extend(found);
+        let is_single = relation == NONADJACENT
+            && found
+                .as_ref()
+                .is_some_and(|cycle| anti_dependencies(cycle) <= 1);
+        let target = if is_single { &mut single } else { &mut cycles };
+        target.count += 1;
+        if target.examples.len() < MAX_EXAMPLES {
+            target.examples.extend(found);
         }
-        if relation == APART && search.is_spent() {
+        if relation == NONADJACENT && search.is_exhausted() {
             break;
         }
     }
@@ -253,8 +265,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_cycles_that_share_a_transaction_both_have_their_name_and_an_example() {
-        // T0 is left by an anti-dependency in one of them, and reached by one in the other.
+    fn reports_cycles_that_share_a_transaction() {
+        // T0 has an outgoing anti-dependency in one cycle, and an incoming one in the other.
         let edges = [
             (0, 1, kind::RW),
             (1, 0, kind::WW),
@@ -265,12 +277,12 @@ mod tests {
             from,
             to,
             kind,
-            why: 0,
+            version: 0,
         });
         let found = find(&Graph::new(3, 3, edges.into()));
         let found: Vec<_> = found
             .iter()
-            .map(|one| (one.name, one.examples.len()))
+            .map(|cycles| (cycles.name, cycles.examples.len()))
             .collect();
         assert_eq!(found, [("G-single-item", 2)]);
     }

@@ -8,25 +8,25 @@ use petgraph::graph::{DiGraph, EdgeIndex, EdgeReference, NodeIndex};
 use petgraph::visit::{EdgeFiltered, EdgeRef};
 
 use super::graph::kind;
-use super::versions::{Id, NOBODY, UNKNOWN};
+use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId};
 
 pub(super) type Node = u32;
 
 /// The statement that the first version of a key precedes the second.
-pub(super) type WriteOrder = (Id, Id);
+pub(super) type WriteOrder = (VersionId, VersionId);
 
 /// The reason for an edge.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Label {
     /// A dependency that the history shows: its [`kind`], and the version read or written.
-    Known(u16, Id),
+    Known(u16, VersionId),
     /// A consequence of a write order that was inferred or guessed.
     Assumed(WriteOrder),
 }
 
 impl Label {
     /// The label of an edge that only continues a path.
-    pub const ONWARD: Label = Label::Known(kind::ONWARD, UNKNOWN);
+    pub(crate) const CONTINUATION: Label = Label::Known(kind::CONTINUATION, UNKNOWN);
 }
 
 /// An edge of a path or cycle.
@@ -53,7 +53,7 @@ impl From<EdgeReference<'_, Label>> for Link {
 /// A graph whose nodes are events of transactions, or auxiliary nodes that fan edges in and out.
 #[derive(Default)]
 pub(super) struct Dag {
-    /// A node's weight is its transaction, or [`NOBODY`].
+    /// A node's weight is its transaction, or [`NO_TRANSACTION`].
     graph: DiGraph<u32, Label>,
     /// The nodes in the order that the last successful [`Dag::sort`] or [`Dag::shift`] left.
     order: Vec<Node>,
@@ -62,49 +62,49 @@ pub(super) struct Dag {
 }
 
 impl Dag {
-    pub fn add_node(&mut self, transaction: u32) -> Node {
+    pub(super) fn add_node(&mut self, transaction: u32) -> Node {
         self.graph.add_node(transaction).index() as Node
     }
 
     /// Adds an edge without updating the order.
-    pub fn add_edge(&mut self, from: Node, to: Node, label: Label) {
+    pub(crate) fn add_edge(&mut self, from: Node, to: Node, label: Label) {
         self.graph.add_edge(from.into(), to.into(), label);
     }
 
     /// Removes all but the first `count` edges. The order stays topological.
-    pub fn truncate(&mut self, count: usize) {
+    pub(super) fn truncate(&mut self, count: usize) {
         for index in (count..self.edge_count()).rev() {
             self.graph.remove_edge(EdgeIndex::new(index));
         }
     }
 
-    pub fn node_count(&self) -> usize {
+    pub(super) fn node_count(&self) -> usize {
         self.graph.node_count()
     }
 
-    pub fn edge_count(&self) -> usize {
+    pub(crate) fn edge_count(&self) -> usize {
         self.graph.edge_count()
     }
 
-    /// Returns the transaction of a node, or [`NOBODY`] for an auxiliary node.
-    pub fn transaction(&self, node: Node) -> u32 {
+    /// Returns the transaction of a node, or [`NO_TRANSACTION`] for an auxiliary node.
+    pub(super) fn transaction(&self, node: Node) -> u32 {
         self.graph[NodeIndex::from(node)]
     }
 
-    pub fn position(&self, node: Node) -> u32 {
+    pub(super) fn position(&self, node: Node) -> u32 {
         self.positions[node as usize]
     }
 
-    pub fn edges(&self) -> impl Iterator<Item = Link> {
+    pub(super) fn edges(&self) -> impl Iterator<Item = Link> {
         self.graph.edge_references().map(Link::from)
     }
 
-    pub fn edges_at(&self, node: Node, direction: Direction) -> impl Iterator<Item = Link> {
+    pub(crate) fn edges_at(&self, node: Node, direction: Direction) -> impl Iterator<Item = Link> {
         (self.graph.edges_directed(node.into(), direction)).map(Link::from)
     }
 
     /// Orders the nodes by `time`, as the starting point for [`Dag::sort`].
-    pub fn prefer(&mut self, time: impl Fn(Node) -> u32) {
+    pub(crate) fn prefer(&mut self, time: impl Fn(Node) -> u32) {
         self.order = (0..self.node_count() as Node).collect();
         self.order.sort_by_cached_key(|&node| time(node));
         self.positions = vec![0; self.order.len()];
@@ -121,7 +121,7 @@ impl Dag {
     ///
     /// # Errors
     /// Returns a cycle if there is one. The order is then unchanged.
-    pub fn sort(&mut self) -> Result<(), Vec<Link>> {
+    pub(super) fn sort(&mut self) -> Result<(), Vec<Link>> {
         // Kahn's algorithm from the end, always taking the latest node that is ready.
         let mut successors = vec![0_u32; self.node_count()];
         for edge in self.edges() {
@@ -165,7 +165,7 @@ impl Dag {
             let edge = edge.expect("a stuck node has a stuck successor");
             if visited[edge.to as usize] {
                 let path = self.path(edge.to, node, |edge| stuck(edge.to));
-                let mut cycle = path.expect("the walk came this way");
+                let mut cycle = path.expect("the walk followed this path");
                 cycle.push(edge);
                 return cycle;
             }
@@ -174,11 +174,16 @@ impl Dag {
     }
 
     /// Returns the path of `usable` edges that is simplest to explain.
-    pub fn path(&self, from: Node, to: Node, usable: impl Fn(Link) -> bool) -> Option<Vec<Link>> {
+    pub(super) fn path(
+        &self,
+        from: Node,
+        to: Node,
+        usable: impl Fn(Link) -> bool,
+    ) -> Option<Vec<Link>> {
         let cost = |edge: Link| match edge.label {
             // An assumed edge needs an explanation of its own.
             Label::Assumed(_) => 4,
-            Label::Known(..) => u32::from(self.transaction(edge.to) != NOBODY),
+            Label::Known(..) => u32::from(self.transaction(edge.to) != NO_TRANSACTION),
         };
         let graph = EdgeFiltered::from_fn(&self.graph, |edge| usable(edge.into()));
         let is_goal = |node| node == NodeIndex::from(to);
@@ -201,7 +206,7 @@ impl Dag {
     ///
     /// The order stays topological if the selection is closed under edges in that direction,
     /// within the range (Marchetti-Spaccamela, Nanni and Rohnert 1996).
-    pub fn shift(
+    pub(super) fn shift(
         &mut self,
         (first, last): (u32, u32),
         direction: Direction,

@@ -9,7 +9,7 @@ use super::models::{Method, Model};
 use super::polygraph::Isolation;
 use super::proof::{Case, Failure, Proof};
 use super::saturation::Visibility;
-use super::{Analysis, polygraph, saturation, tell};
+use super::{Analysis, explain, polygraph, saturation};
 
 /// The steps that the checks of one history may take: a few seconds, and less than 1 GB.
 pub(super) const BUDGET: usize = 600_000_000;
@@ -36,7 +36,7 @@ pub(super) struct Decider<'a, 'log> {
 }
 
 impl<'a, 'log> Decider<'a, 'log> {
-    pub fn new(analysis: &'a mut Analysis<'log>) -> Self {
+    pub(super) fn new(analysis: &'a mut Analysis<'log>) -> Self {
         Decider {
             analysis,
             accesses: OnceCell::new(),
@@ -46,7 +46,7 @@ impl<'a, 'log> Decider<'a, 'log> {
     }
 
     /// Decides a model, allowing each check `budget` steps.
-    pub fn decide(&mut self, model: Model, budget: usize) -> Status {
+    pub(crate) fn decide(&mut self, model: Model, budget: usize) -> Status {
         if self.analysis.rules_out(model) {
             return Status::Violated;
         }
@@ -84,12 +84,12 @@ impl<'a, 'log> Decider<'a, 'log> {
                 Status::Incomplete
             }
             Err(Failure::Refuted(mut proof)) => {
-                // The violation of a weaker model says more, and is easier to follow.
+                // The violation of a weaker model is more informative, and easier to follow.
                 if self.decide_weaker(model, budget) != Status::Violated {
                     proof.retain(Case::is_possible);
                     let Analysis { log, versions, .. } = &*self.analysis;
-                    let evidence = tell::proof(log, versions, &proof);
-                    (self.analysis.found).add(anomaly(model.method(), &proof), || evidence);
+                    let evidence = explain::proof(log, versions, &proof);
+                    (self.analysis.anomalies).add(anomaly(model.method(), &proof), || evidence);
                 }
                 Status::Violated
             }

@@ -1,32 +1,35 @@
-//! What must come before what: the graph of direct dependencies between transactions.
+//! Builds the graph of direct dependencies between transactions (Adya, 1999).
 //!
-//! After Adya: who wrote a version comes before who read it (wr) and before who wrote the
-//! next (ww), and who read it before who wrote the next (rw). To these come the order of each
-//! process and real time, which only some models promise to keep.
+//! The writer of a version precedes its readers (wr) and the writer of the next version (ww). A
+//! reader of a version precedes the writer of the next version (rw). The graph also has edges for
+//! process order and real time, which only some models respect.
+//!
+//! Real time takes a linear number of edges. Each completion leads to an auxiliary barrier node,
+//! and each barrier leads to the next barrier and to the transactions invoked in between:
 //!
 //! ```text
-//!   T1 ok ─┐        ┌─► T4 invoked      real time in linear number: each completion
-//!   T2 ok ─┴─► ● ───┴─► T5 invoked      leads to a moment, each moment to the next one
-//!              └─► ● ─► T6 …            and to what began then
+//!   T1 ok ─┐        ┌─► T4 invoked
+//!   T2 ok ─┴─► ● ───┴─► T5 invoked
+//!              └─► ● ─► T6 …
 //! ```
 
 use crate::history::Outcome;
 
 use super::graph::{Edge, Graph, kind};
-use super::log::{Data, NEVER, TransactionLog};
-use super::versions::{Id, NOBODY, UNKNOWN, Versions};
+use super::log::{DataType, NEVER, TransactionLog};
+use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
 
-/// The edges found so far.
+/// A dependency graph under construction.
 pub(super) struct Builder<'a> {
     pub log: &'a TransactionLog,
     pub versions: &'a Versions,
     edges: Vec<Edge>,
-    /// How many there are so far.
+    /// The number of nodes so far, including auxiliary nodes.
     pub nodes: u32,
 }
 
-/// The dependencies of all transactions that did not fail.
-pub(super) fn graph(log: &TransactionLog, versions: &Versions) -> Graph {
+/// Builds the dependency graph of all transactions that did not fail.
+pub(super) fn build_graph(log: &TransactionLog, versions: &Versions) -> Graph {
     let nodes = u32::try_from(log.transactions.len()).expect("fewer than 2^32 transactions");
     let edges = Vec::with_capacity(2 * log.steps.len() + 3 * log.transactions.len());
     let mut builder = Builder {
@@ -35,47 +38,49 @@ pub(super) fn graph(log: &TransactionLog, versions: &Versions) -> Graph {
         edges,
         nodes,
     };
-    let readers = builder.reads();
-    builder.writes(&readers);
-    if log.data == Data::Registers {
+    let readers = builder.add_read_edges();
+    builder.add_write_edges(&readers);
+    if log.data == DataType::Registers {
         builder.infer_from_time(&readers);
         builder.infer_from_processes(&readers);
     }
-    builder.processes();
-    builder.real_time();
+    builder.add_process_edges();
+    builder.add_realtime_edges();
     Graph::new(nodes, builder.nodes, builder.edges)
 }
 
 impl Builder<'_> {
-    pub fn add(&mut self, from: u32, to: u32, kind: u16, why: Id) {
+    pub(crate) fn add_edge(&mut self, from: u32, to: u32, kind: u16, version: VersionId) {
         if from != to {
             self.edges.push(Edge {
                 from,
                 to,
                 kind,
-                why,
+                version,
             });
         }
     }
 
-    fn node(&mut self) -> u32 {
+    fn add_node(&mut self) -> u32 {
         self.nodes += 1;
         self.nodes - 1
     }
 
-    /// Links writers to readers; returns each version that was read with its reader, sorted.
-    fn reads(&mut self) -> Vec<(Id, u32)> {
+    /// Adds the wr edges. Returns the sorted pairs of a version and a transaction that read it.
+    fn add_read_edges(&mut self) -> Vec<(VersionId, u32)> {
         let mut readers = Vec::new();
         for reader in 0..self.log.transactions.len() {
             for step in self.log.steps_of(reader) {
-                let version = self.versions.settled(self.log, self.versions.seen[step]);
-                if self.log.steps[step].writes || version == UNKNOWN {
+                let version = self
+                    .versions
+                    .effective(self.log, self.versions.by_step[step]);
+                if self.log.steps[step].is_write || version == UNKNOWN {
                     continue;
                 }
                 readers.push((version, reader as u32));
                 let writer = self.versions.list[version as usize].writer;
-                if writer != NOBODY {
-                    self.add(writer, reader as u32, kind::WR, version);
+                if writer != NO_TRANSACTION {
+                    self.add_edge(writer, reader as u32, kind::WR, version);
                 }
             }
         }
@@ -84,54 +89,67 @@ impl Builder<'_> {
         readers
     }
 
-    /// Links writers, and readers of what was overwritten, to who wrote the next version.
-    fn writes(&mut self, readers: &[(Id, u32)]) {
+    /// Adds the ww and rw edges: from the writer and readers of each version to the next writers.
+    fn add_write_edges(&mut self, readers: &[(VersionId, u32)]) {
         let versions = self.versions;
-        // Each version that has a next one, with that.
-        let mut next: Vec<(Id, Id)> = (versions.before.iter().zip(0..))
-            .filter(|&(&before, version)| before != UNKNOWN && !versions.aborted(self.log, version))
+        // Pairs of a version and a direct successor.
+        let mut next: Vec<(VersionId, VersionId)> = (versions.predecessor.iter().zip(0..))
+            .filter(|&(&before, version)| {
+                before != UNKNOWN && !versions.is_aborted(self.log, version)
+            })
             .map(|(&before, version)| (before, version))
             .collect();
         next.sort_unstable();
         let mut readers = readers;
-        for group in next.chunk_by(|one, other| one.0 == other.0) {
+        for group in next.chunk_by(|a, b| a.0 == b.0) {
             let before = group[0].0;
             let writer = versions.list[before as usize].writer;
-            if writer != NOBODY {
+            if writer != NO_TRANSACTION {
                 for &(_, version) in group {
                     let next = versions.list[version as usize];
-                    let kind = if next.open { kind::WW_OPEN } else { kind::WW };
-                    self.add(writer, next.writer, kind, version);
+                    let kind = if next.indeterminate {
+                        kind::WW_INDETERMINATE
+                    } else {
+                        kind::WW
+                    };
+                    self.add_edge(writer, next.writer, kind, version);
                 }
             }
             readers = &readers[readers.partition_point(|&(version, _)| version < before)..];
             let count = readers.partition_point(|&(version, _)| version == before);
-            self.overwritten(&readers[..count], group);
+            self.add_anti_dependencies(&readers[..count], group);
         }
     }
 
-    /// Every reader comes before every writer but itself.
+    /// Adds rw edges from each of `readers` to each writer in `next` other than the reader itself.
+    ///
+    /// To keep the number of edges linear, large groups go through two rows of auxiliary nodes:
     ///
     /// ```text
-    ///   who only reads ──► ● ──► ● ──► ●      each node leads to its writer and to the next
-    ///                      ▼     ▼     ▼
-    ///                      W1    W2    W3     W2, if it read too, enters at both its sides
-    ///                      ▲     ▲     ▲
-    ///                      ● ◄── ● ◄── ●
+    ///   pure reader ──► ● ──► ● ──► ●      Each node leads to its writer and to the next node.
+    ///                   ▼     ▼     ▼
+    ///                   W1    W2    W3     If W2 is also a reader, it enters the upper row at W3
+    ///                   ▲     ▲     ▲      and the lower row at W1.
+    ///                   ● ◄── ● ◄── ●
     /// ```
-    fn overwritten(&mut self, readers: &[(Id, u32)], next: &[(Id, Id)]) {
-        let writer =
-            |&(_, version): &(Id, Id)| (self.versions.list[version as usize].writer, version);
+    fn add_anti_dependencies(
+        &mut self,
+        readers: &[(VersionId, u32)],
+        next: &[(VersionId, VersionId)],
+    ) {
+        let writer = |&(_, version): &(VersionId, VersionId)| {
+            (self.versions.list[version as usize].writer, version)
+        };
         if readers.len().min(next.len()) <= 2 {
-            let writers: Vec<(u32, Id)> = next.iter().map(writer).collect();
+            let writers: Vec<(u32, VersionId)> = next.iter().map(writer).collect();
             for &(_, reader) in readers {
                 for &(writer, version) in &writers {
-                    self.add(reader, writer, kind::RW, version);
+                    self.add_edge(reader, writer, kind::RW, version);
                 }
             }
             return;
         }
-        let mut writers: Vec<(u32, Id)> = next.iter().map(writer).collect();
+        let mut writers: Vec<(u32, VersionId)> = next.iter().map(writer).collect();
         writers.sort_unstable();
         writers.dedup_by_key(|(writer, _)| *writer);
         let first = self.nodes;
@@ -139,31 +157,31 @@ impl Builder<'_> {
         self.nodes += 2 * count;
         let (up, down) = (|index| first + index, |index| first + count + index);
         for (index, &(writer, version)) in (0..).zip(&writers) {
-            self.add(up(index), writer, kind::ONWARD, version);
-            self.add(down(index), writer, kind::ONWARD, version);
+            self.add_edge(up(index), writer, kind::CONTINUATION, version);
+            self.add_edge(down(index), writer, kind::CONTINUATION, version);
             if index > 0 {
-                self.add(up(index - 1), up(index), kind::ONWARD, version);
-                self.add(down(index), down(index - 1), kind::ONWARD, version);
+                self.add_edge(up(index - 1), up(index), kind::CONTINUATION, version);
+                self.add_edge(down(index), down(index - 1), kind::CONTINUATION, version);
             }
         }
         for &(version, reader) in readers {
             match writers.binary_search_by_key(&reader, |&(writer, _)| writer) {
-                Err(_) => self.add(reader, up(0), kind::RW, version),
-                Ok(own) => {
-                    let own = own as u32;
-                    if own + 1 < count {
-                        self.add(reader, up(own + 1), kind::RW, version);
+                Err(_) => self.add_edge(reader, up(0), kind::RW, version),
+                Ok(own_index) => {
+                    let own_index = own_index as u32;
+                    if own_index + 1 < count {
+                        self.add_edge(reader, up(own_index + 1), kind::RW, version);
                     }
-                    if own > 0 {
-                        self.add(reader, down(own - 1), kind::RW, version);
+                    if own_index > 0 {
+                        self.add_edge(reader, down(own_index - 1), kind::RW, version);
                     }
                 }
             }
         }
     }
 
-    /// Links each transaction to the next of its process.
-    fn processes(&mut self) {
+    /// Adds an edge from each transaction to the next transaction of its process.
+    fn add_process_edges(&mut self) {
         let mut order: Vec<(u64, u32)> = (self.log.transactions.iter().zip(0..))
             .filter(|(transaction, _)| transaction.outcome != Outcome::Fail)
             .map(|(transaction, index)| (transaction.process, index))
@@ -174,7 +192,7 @@ impl Builder<'_> {
             let mut last_ok = None;
             for &(_, transaction) in session {
                 if let Some(previous) = last_ok {
-                    self.add(previous, transaction, kind::PROCESS, UNKNOWN);
+                    self.add_edge(previous, transaction, kind::PROCESS, UNKNOWN);
                 }
                 if self.log.transactions[transaction as usize].completed != NEVER {
                     last_ok = Some(transaction);
@@ -183,38 +201,39 @@ impl Builder<'_> {
         }
     }
 
-    /// Links what ended to what began later, by way of moments.
-    fn real_time(&mut self) {
+    /// Adds the real-time order, through barrier nodes.
+    fn add_realtime_edges(&mut self) {
         let transactions = self.log.transactions.iter().zip(0..);
-        let took_part = transactions.filter(|(one, _)| one.outcome != Outcome::Fail);
-        // Each event with whether it is an invocation.
+        let not_failed =
+            transactions.filter(|(transaction, _)| transaction.outcome != Outcome::Fail);
+        // Each event is a position, `true` for an invocation, and a transaction.
         let mut events: Vec<(u32, bool, u32)> = Vec::with_capacity(2 * self.log.transactions.len());
-        for (transaction, index) in took_part {
+        for (transaction, index) in not_failed {
             events.push((transaction.invoked, true, index));
             if transaction.completed != NEVER {
                 events.push((transaction.completed, false, index));
             }
         }
         events.sort_unstable();
-        let mut moment = None;
-        let mut begun_since = true;
-        for (_, begins, transaction) in events {
-            match (begins, moment) {
+        let mut barrier = None;
+        let mut needs_barrier = true;
+        for (_, is_invocation, transaction) in events {
+            match (is_invocation, barrier) {
                 (true, None) => {}
-                (true, Some(moment)) => {
-                    self.add(moment, transaction, kind::REALTIME, UNKNOWN);
-                    begun_since = true;
+                (true, Some(barrier)) => {
+                    self.add_edge(barrier, transaction, kind::REALTIME, UNKNOWN);
+                    needs_barrier = true;
                 }
                 (false, before) => {
-                    if std::mem::take(&mut begun_since) {
-                        let next = self.node();
+                    if std::mem::take(&mut needs_barrier) {
+                        let next = self.add_node();
                         if let Some(before) = before {
-                            self.add(before, next, kind::REALTIME, UNKNOWN);
+                            self.add_edge(before, next, kind::REALTIME, UNKNOWN);
                         }
-                        moment = Some(next);
+                        barrier = Some(next);
                     }
-                    let moment = moment.expect("made for the first completion");
-                    self.add(transaction, moment, kind::REALTIME, UNKNOWN);
+                    let barrier = barrier.expect("the first completion creates a barrier");
+                    self.add_edge(transaction, barrier, kind::REALTIME, UNKNOWN);
                 }
             }
         }

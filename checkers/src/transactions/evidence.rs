@@ -1,29 +1,30 @@
-//! What was found, kind by kind, with the transactions that show it.
+//! The anomalies of a history, grouped by kind.
 
 use std::collections::BTreeMap;
 
-use crate::elements::Element;
-use crate::verdict::{EVIDENCE, Findings};
+use crate::value_table::ValueId;
+use crate::verdict::{Findings, MAX_EXAMPLES};
 
-/// One finding, told.
+/// The description of one anomaly.
 #[derive(Debug)]
 pub(super) struct Evidence {
     pub text: String,
-    pub key: Option<Element>,
-    /// Those it speaks of, as indices into the log.
+    pub key: Option<ValueId>,
+    /// The transactions that the text mentions, as indices into the log.
     pub transactions: Vec<u32>,
 }
 
-/// Every kind of anomaly that a history has.
+/// The anomalies found in a history, by kind.
 #[derive(Default)]
 pub(super) struct Anomalies(pub BTreeMap<&'static str, Findings<Evidence>>);
 
 impl Anomalies {
-    /// Counts a finding; it is told only if it is among the first of its kind.
-    pub fn add(&mut self, kind: &'static str, tell: impl FnOnce() -> Evidence) {
+    /// Counts an anomaly. Calls `describe` only for the first [`MAX_EXAMPLES`] anomalies of each
+    /// kind.
+    pub(super) fn add(&mut self, kind: &'static str, describe: impl FnOnce() -> Evidence) {
         let findings = self.0.entry(kind).or_default();
-        if findings.first.len() < EVIDENCE {
-            findings.push(tell());
+        if findings.examples.len() < MAX_EXAMPLES {
+            findings.push(describe());
         } else {
             findings.count += 1;
         }

@@ -1,47 +1,50 @@
-//! Lists that transactions append to: a read shows the order of all appends so far.
+//! Infers the version order of append-only lists, in which a read reveals all earlier appends.
 //!
-//! Every read of a key should show a beginning of the longest one. What was never seen was
-//! appended after all that was.
+//! Every read of a key must be a prefix of the longest read. An append that no read observed
+//! follows all observed appends.
 //!
 //! ```text
 //!   longest read   1 2 3 4
-//!   another        1 2          a beginning: it saw version 2, and not yet 3
-//!   another        1 3          incompatible-order: no list grows into both
+//!   another read   1 2          a prefix: it observed version 2, but not 3
+//!   another read   1 3          incompatible-order: neither is a prefix of the other
 //! ```
 
 use std::iter::successors;
 
-use crate::elements::Element;
 use crate::history::Outcome;
+use crate::value_table::ValueId;
 
 use super::evidence::{Anomalies, Evidence};
 use super::log::TransactionLog;
-use super::versions::{Id, UNKNOWN, UNSEEN, Versions};
+use super::versions::{UNKNOWN, UNOBSERVED, VersionId, Versions};
 use super::visibility::aborted_read;
 
-/// No read of this key.
+/// The step index for a key that was never read.
 const NO_STEP: u32 = u32::MAX;
 
-/// What the longest read of a key shows.
+/// The version order that the longest read of a key reveals.
 #[derive(Clone, Default)]
-struct Order {
-    /// The last version at each place, leaving out repetitions and what nobody wrote.
-    versions: Vec<Id>,
-    /// The last version that did not fail.
-    last: Id,
-    /// The first version that did, and its place.
-    aborted: Option<(usize, Id)>,
+struct ListOrder {
+    /// The version at each index. A duplicate or unexpected element repeats the previous version.
+    versions: Vec<VersionId>,
+    /// The last version whose writer did not fail.
+    last: VersionId,
+    /// The index and id of the first version whose writer failed.
+    aborted: Option<(usize, VersionId)>,
 }
 
-/// Finds out what every read saw and in which order versions came, and what is wrong with
-/// the lists themselves.
-pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
+/// Resolves each read to a version, orders the versions, and reports anomalies within the lists.
+pub(super) fn infer_order(
+    log: &TransactionLog,
+    versions: &mut Versions,
+    anomalies: &mut Anomalies,
+) {
     let longest = longest_reads(log, versions);
-    // Per version: its place in the longest list.
-    let mut places = vec![UNSEEN; versions.list.len()];
-    let orders: Vec<Order> = (0..)
+    // For each version, its index in the longest read.
+    let mut indices = vec![UNOBSERVED; versions.list.len()];
+    let orders: Vec<ListOrder> = (0..)
         .zip(&longest)
-        .map(|(key, &step)| append_order(log, versions, key, step, &mut places, found))
+        .map(|(key, &step)| append_order(log, versions, key, step, &mut indices, anomalies))
         .collect();
     for (writer, _) in log.transactions.iter().enumerate() {
         for step in log.steps_of(writer) {
@@ -50,55 +53,55 @@ pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut A
                 continue;
             }
             let order = &orders[key as usize];
-            if log.steps[step].writes {
-                append_unseen(log, versions, step, order, &places);
-                in_order(log, versions, step, &longest, &places, found);
+            if log.steps[step].is_write {
+                order_unobserved_append(log, versions, step, order, &indices);
+                check_append_order(log, versions, step, &longest, &indices, anomalies);
             } else {
                 let longest = longest[key as usize] as usize;
-                read(log, versions, step, order, longest, found);
+                check_read(log, versions, step, order, longest, anomalies);
             }
         }
     }
     // For each key, the longest read so far in the current transaction.
-    let mut own_longest: Vec<Option<usize>> = vec![None; log.elements.len()];
+    let mut own_longest: Vec<Option<usize>> = vec![None; log.interned.len()];
     for step in 0..log.steps.len() {
         let longest = &mut own_longest[log.steps[step].key as usize];
-        *longest = longest.filter(|_| versions.earlier[step].is_some());
-        within(log, versions, step, &places, *longest, found);
+        *longest = longest.filter(|_| versions.previous_step[step].is_some());
+        check_internal(log, versions, step, &indices, *longest, anomalies);
         let longer = longest.is_none_or(|read| log.values(read).len() < log.values(step).len());
-        if longer && !log.steps[step].writes {
+        if longer && !log.steps[step].is_write {
             *longest = Some(step);
         }
     }
-    versions.indices = places;
+    versions.indices = indices;
 }
 
-/// Per key: the first of its longest reads.
+/// Returns the step of the first longest read of each key, or [`NO_STEP`].
 fn longest_reads(log: &TransactionLog, versions: &Versions) -> Vec<u32> {
-    let mut longest = vec![NO_STEP; log.elements.len()];
-    for (number, step) in (0..).zip(&log.steps) {
+    let mut longest = vec![NO_STEP; log.interned.len()];
+    for (index, step) in (0..).zip(&log.steps) {
         let best = &mut longest[step.key as usize];
         let longer = || {
-            *best == NO_STEP || log.values(*best as usize).len() < log.values(number as usize).len()
+            *best == NO_STEP || log.values(*best as usize).len() < log.values(index as usize).len()
         };
-        if !step.writes && longer() && !versions.is_ambiguous(step.key) {
-            *best = number;
+        if !step.is_write && longer() && !versions.is_ambiguous(step.key) {
+            *best = index;
         }
     }
     longest
 }
 
-/// Takes the order of a key's versions from its longest read.
+/// Derives the order of a key's versions from its longest read, `step`.
 fn append_order(
     log: &TransactionLog,
     versions: &mut Versions,
-    key: Element,
+    key: ValueId,
     step: u32,
-    places: &mut [u32],
-    found: &mut Anomalies,
-) -> Order {
-    let mut order = Order::default();
-    if versions.of(key).is_empty() {
+    indices: &mut [u32],
+    anomalies: &mut Anomalies,
+) -> ListOrder {
+    let mut order = ListOrder::default();
+    if versions.for_key(key).is_empty() {
         return order;
     }
     order.last = versions.initial(key);
@@ -106,38 +109,42 @@ fn append_order(
         return order;
     }
     let reader = log.transaction_of(step as usize);
-    let tell = |what: &str, value| Evidence {
+    let describe = |problem: &str, value| Evidence {
         text: format!(
-            "{} read key {} as {}, {what} {}",
+            "{} read key {} as {}, {problem} {}",
             log.name(reader),
             log.text(key),
-            log.shown(step as usize),
+            log.format_values(step as usize),
             log.text(value)
         ),
         key: Some(key),
         transactions: vec![reader],
     };
-    let (mut shown, mut aborted) = (order.last, None);
-    for (place, &value) in log.values(step as usize).iter().enumerate() {
+    let (mut latest, mut aborted) = (order.last, None);
+    for (index, &value) in log.values(step as usize).iter().enumerate() {
         match versions.find(key, value) {
-            None => found.add("phantom", || tell("but nobody appended", value)),
-            Some(version) if places[version as usize] != UNSEEN => {
-                found.add("duplicate-elements", || tell("which repeats", value));
+            None => anomalies.add("unexpected", || {
+                describe("but no transaction appended", value)
+            }),
+            Some(version) if indices[version as usize] != UNOBSERVED => {
+                anomalies.add("duplicate-elements", || {
+                    describe("which contains a duplicate of", value)
+                });
             }
             Some(version) => {
-                places[version as usize] = place as u32;
-                versions.before[version as usize] = order.last;
-                shown = version;
+                indices[version as usize] = index as u32;
+                versions.predecessor[version as usize] = order.last;
+                latest = version;
                 let writer = versions.list[version as usize].writer;
                 match log.transactions[writer as usize].outcome {
                     Outcome::Fail => {
-                        order.aborted.get_or_insert((place, version));
+                        order.aborted.get_or_insert((index, version));
                         aborted = Some(writer);
                     }
                     outcome => {
                         order.last = version;
                         if let Some(aborted) = aborted.filter(|_| outcome == Outcome::Ok) {
-                            found.add("dirty-update", || {
+                            anomalies.add("dirty-update", || {
                                 dirty_update(log, key, value, aborted, writer)
                             });
                         }
@@ -146,21 +153,21 @@ fn append_order(
                 }
             }
         }
-        order.versions.push(shown);
+        order.versions.push(latest);
     }
     order
 }
 
 fn dirty_update(
     log: &TransactionLog,
-    key: Element,
-    value: Element,
+    key: ValueId,
+    value: ValueId,
     aborted: u32,
     writer: u32,
 ) -> Evidence {
     Evidence {
         text: format!(
-            "{} appended {} to key {} on top of what {} had appended, which failed",
+            "{} appended {} to key {} on top of an append by {}, which aborted",
             log.name(writer),
             log.text(value),
             log.text(key),
@@ -171,49 +178,55 @@ fn dirty_update(
     }
 }
 
-/// An append that no read shows came after all that were shown, and after the unseen ones
-/// of its own transaction.
-fn append_unseen(
+/// Orders an append that no read observed: it follows all observed appends, and the earlier
+/// unobserved appends of its own transaction.
+fn order_unobserved_append(
     log: &TransactionLog,
     versions: &mut Versions,
     step: usize,
-    order: &Order,
-    places: &[u32],
+    order: &ListOrder,
+    indices: &[u32],
 ) {
-    let version = versions.seen[step];
-    if version == UNKNOWN || places[version as usize] != UNSEEN || versions.aborted(log, version) {
+    let version = versions.by_step[step];
+    if version == UNKNOWN
+        || indices[version as usize] != UNOBSERVED
+        || versions.is_aborted(log, version)
+    {
         return;
     }
-    let own = versions.own_write_before(step);
-    let own = own.map(|own| versions.seen[own]);
-    let unseen = own.filter(|&own| own != UNKNOWN && places[own as usize] == UNSEEN);
-    versions.before[version as usize] = unseen.unwrap_or(order.last);
+    let own_write = versions.own_write_before(step);
+    let own_write = own_write.map(|own_write| versions.by_step[own_write]);
+    let unobserved = own_write
+        .filter(|&own_write| own_write != UNKNOWN && indices[own_write as usize] == UNOBSERVED);
+    versions.predecessor[version as usize] = unobserved.unwrap_or(order.last);
     let version = &mut versions.list[version as usize];
-    version.open = log.transactions[version.writer as usize].outcome != Outcome::Ok;
+    version.indeterminate = log.transactions[version.writer as usize].outcome != Outcome::Ok;
 }
 
-/// What a transaction appended twice stands in the list in that order.
-fn in_order(
+/// Checks that two appends of one transaction appear in the list in program order.
+fn check_append_order(
     log: &TransactionLog,
     versions: &Versions,
     step: usize,
     longest: &[u32],
-    places: &[u32],
-    found: &mut Anomalies,
+    indices: &[u32],
+    anomalies: &mut Anomalies,
 ) {
-    let place = |step: usize| match versions.seen[step] {
-        UNKNOWN => UNSEEN,
-        version => places[version as usize],
+    let index_of = |step: usize| match versions.by_step[step] {
+        UNKNOWN => UNOBSERVED,
+        version => indices[version as usize],
     };
-    let own = versions.own_write_before(step);
-    let Some(own) = own.filter(|&own| place(step) != UNSEEN && place(own) > place(step)) else {
+    let own_write = versions.own_write_before(step);
+    let Some(own_write) = own_write
+        .filter(|&own_write| index_of(step) != UNOBSERVED && index_of(own_write) > index_of(step))
+    else {
         return;
     };
     let writer = log.transaction_of(step);
     if log.transactions[writer as usize].outcome == Outcome::Fail {
         return;
     }
-    found.add("internal", || {
+    anomalies.add("internal", || {
         let key = log.steps[step].key;
         let read = longest[key as usize] as usize;
         let reader = log.transaction_of(read);
@@ -222,11 +235,11 @@ fn in_order(
             text: format!(
                 "{} appended {} to key {} and then {}, but {} read it as {}",
                 log.name(writer),
-                value(own),
+                value(own_write),
                 log.text(key),
                 value(step),
                 log.name(reader),
-                log.shown(read)
+                log.format_values(read)
             ),
             key: Some(key),
             transactions: vec![writer, reader],
@@ -234,30 +247,30 @@ fn in_order(
     });
 }
 
-/// What a read saw, and whether it could.
-fn read(
+/// Resolves a read to a version, and checks it for `incompatible-order` and G1a.
+fn check_read(
     log: &TransactionLog,
     versions: &mut Versions,
     step: usize,
-    order: &Order,
+    order: &ListOrder,
     longest: usize,
-    found: &mut Anomalies,
+    anomalies: &mut Anomalies,
 ) {
     let (key, list) = (log.steps[step].key, log.values(step));
     let aborted = if list.is_empty() {
-        versions.seen[step] = versions.initial(key);
+        versions.by_step[step] = versions.initial(key);
         None
     } else if log.values(longest).starts_with(list) {
-        versions.seen[step] = order.versions[list.len() - 1];
-        let aborted = order.aborted.filter(|&(place, _)| place < list.len());
+        versions.by_step[step] = order.versions[list.len() - 1];
+        let aborted = order.aborted.filter(|&(index, _)| index < list.len());
         aborted.map(|(_, version)| version)
     } else {
-        found.add("incompatible-order", || incompatible(log, step, longest));
-        let mut shown = list.iter().filter_map(|&value| versions.find(key, value));
-        shown.find(|&version| versions.aborted(log, version))
+        anomalies.add("incompatible-order", || incompatible(log, step, longest));
+        let mut observed = list.iter().filter_map(|&value| versions.find(key, value));
+        observed.find(|&version| versions.is_aborted(log, version))
     };
     if let Some(version) = aborted {
-        found.add("G1a", || aborted_read(log, versions, step, version));
+        anomalies.add("G1a", || aborted_read(log, versions, step, version));
     }
 }
 
@@ -265,48 +278,48 @@ fn incompatible(log: &TransactionLog, step: usize, longest: usize) -> Evidence {
     let readers = [log.transaction_of(step), log.transaction_of(longest)];
     Evidence {
         text: format!(
-            "{} read key {} as {}, but {} read it as {}: no list grows into both",
+            "{} read key {} as {}, but {} read it as {}: neither is a prefix of the other",
             log.name(readers[0]),
             log.text(log.steps[step].key),
-            log.shown(step),
+            log.format_values(step),
             log.name(readers[1]),
-            log.shown(longest)
+            log.format_values(longest)
         ),
         key: Some(log.steps[step].key),
         transactions: readers.into(),
     }
 }
 
-/// Whether a transaction sees its own appends, no earlier than it makes them, and otherwise
-/// what it saw before.
-fn within(
+/// Checks a step for internal consistency: a transaction must observe its own earlier appends but
+/// not its later ones, and must otherwise read the same list each time.
+fn check_internal(
     log: &TransactionLog,
     versions: &Versions,
     step: usize,
-    places: &[u32],
+    indices: &[u32],
     longest_read: Option<usize>,
-    found: &mut Anomalies,
+    anomalies: &mut Anomalies,
 ) {
     let key = log.steps[step].key;
-    let tell = |told: String| {
+    let describe = |message: String| {
         let transaction = log.transaction_of(step);
         Evidence {
-            text: format!("{} {told}", log.name(transaction)),
+            text: format!("{} {message}", log.name(transaction)),
             key: Some(key),
             transactions: vec![transaction],
         }
     };
-    if log.steps[step].writes {
-        let version = versions.seen[step];
+    if log.steps[step].is_write {
+        let version = versions.by_step[step];
         if version != UNKNOWN
             && let Some(read) = longest_read
-            && (places[version as usize] as usize) < log.values(read).len()
+            && (indices[version as usize] as usize) < log.values(read).len()
         {
-            found.add("future-read", || {
-                let (shown, value) = (log.shown(read), log.text(log.values(step)[0]));
+            anomalies.add("future-read", || {
+                let (list, value) = (log.format_values(read), log.text(log.values(step)[0]));
                 let key = log.text(key);
-                tell(format!(
-                    "read key {key} as {shown} before it appended {value} itself"
+                describe(format!(
+                    "read key {key} as {list} before its own append of {value}"
                 ))
             });
         }
@@ -317,21 +330,25 @@ fn within(
     let mut own_appends = successors(previous_append(&step), previous_append);
     let mut latest_first = result.iter().rev();
     if !own_appends.all(|write| latest_first.next() == log.values(write).first()) {
-        return found.add("internal", || {
-            let (key, shown) = (log.text(key), log.shown(step));
-            tell(format!(
-                "read key {key} as {shown}, which does not end with its own appends"
+        return anomalies.add("internal", || {
+            let (key, list) = (log.text(key), log.format_values(step));
+            describe(format!(
+                "read key {key} as {list}, which does not end with its own appends"
             ))
         });
     }
     // Apart from the appends since then, the read must repeat the previous one.
     let mut earlier = versions.steps_before(step).enumerate();
-    if let Some((appends, read)) = earlier.find(|&(_, earlier)| !log.steps[earlier].writes)
+    if let Some((appends, read)) = earlier.find(|&(_, earlier)| !log.steps[earlier].is_write)
         && log.values(read) != &result[..result.len() - appends]
     {
-        found.add("non-repeatable-read", || {
-            let (key, then, now) = (log.text(key), log.shown(read), log.shown(step));
-            tell(format!("read key {key} as {then} and then as {now}"))
+        anomalies.add("non-repeatable-read", || {
+            let (key, first, second) = (
+                log.text(key),
+                log.format_values(read),
+                log.format_values(step),
+            );
+            describe(format!("read key {key} as {first} and then as {second}"))
         });
     }
 }

@@ -1,45 +1,45 @@
-//! What transactions did, in a compact form: every one's steps, in the order of invocation.
+//! A compact representation of a transactional history, in invocation order.
 //!
 //! ```text
-//!   transactions   T0 ok ──────┐ T1 fail ─┐ …
-//!   steps          r 9  w 8  …  │ w 9  …   │      a key and a run of values each
-//!   values         1 2 3 │ 7 …                    what was read or written
+//!   transactions   T0 ok ──────┐ T1 fail ─┐ …    each has a range of steps
+//!   steps          r 9  w 8  …  │ w 9  …   │      each has a key and a range of values
+//!   values         1 2 3 │ 7 …                    the values that were read or written
 //! ```
 //!
-//! A register's read shows one value or, of a register that was never written, none: that is
-//! a list of at most one element, so lists and registers have one form.
+//! A read of a register returns one value, or none if the register was never written. It is stored
+//! as a list of at most one element, so lists and registers share one representation.
 
 use std::ops::Range;
 
 use swelkie_protocol::text::short;
 
-use crate::elements::{Element, Elements};
 use crate::history::Outcome;
+use crate::value_table::{ValueId, ValueTable};
 
-/// What the steps of a transaction are.
+/// The data type that transactions operate on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Data {
-    /// `r` shows a list, `append` adds to its end.
+pub enum DataType {
+    /// Append-only lists: `r` returns the list, and `append` adds an element to its end.
     Lists,
-    /// `r` shows a value, `w` replaces it.
+    /// Registers: `r` returns the value, and `w` replaces it.
     Registers,
 }
 
-impl Data {
-    /// What a write is called in transactions.
+impl DataType {
+    /// Returns the name of a write step in a transaction: `append` or `w`.
     #[must_use]
-    pub fn write(self) -> &'static str {
+    pub fn write_name(self) -> &'static str {
         match self {
-            Data::Lists => "append",
-            Data::Registers => "w",
+            DataType::Lists => "append",
+            DataType::Registers => "w",
         }
     }
 
-    /// What a transaction did that wrote.
-    pub(super) fn wrote(self) -> &'static str {
+    /// Returns the past-tense verb for a write, for use in messages.
+    pub(super) fn write_verb(self) -> &'static str {
         match self {
-            Data::Lists => "appended",
-            Data::Registers => "wrote",
+            DataType::Lists => "appended",
+            DataType::Registers => "wrote",
         }
     }
 }
@@ -47,54 +47,54 @@ impl Data {
 /// One transaction.
 #[derive(Clone, Debug)]
 pub(super) struct Transaction {
-    /// Who invoked it; one transaction at a time each.
+    /// The invoking process. A process runs one transaction at a time.
     pub process: u64,
-    /// How it ended; what is pending may have happened.
+    /// The outcome. A pending transaction is indeterminate.
     pub outcome: Outcome,
-    /// The place of its invocation among all events of the history.
+    /// The position of the invocation among all events of the history.
     pub invoked: u32,
-    /// The place of its completion; later than everything if it may happen yet.
+    /// The position of the completion, or [`NEVER`] unless the outcome is `ok`.
     pub completed: u32,
-    /// Its index in the history's operations.
+    /// The index in the history's operations.
     pub operation: usize,
-    steps: u32,
+    first_step: u32,
 }
 
-/// The place of a completion that has not come.
+/// A position after all events.
 pub(super) const NEVER: u32 = u32::MAX;
 
-/// Reads or writes one key.
+/// A read or write of one key: a micro-operation, in Elle's terms.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
-    pub key: Element,
-    pub writes: bool,
-    values: u32,
+    pub key: ValueId,
+    pub is_write: bool,
+    first_value: u32,
 }
 
-/// Everything that clients saw of a transactional store.
+/// The transactions of a history.
 #[derive(Debug)]
 pub(super) struct TransactionLog {
-    pub data: Data,
+    pub data: DataType,
     pub transactions: Vec<Transaction>,
     pub steps: Vec<Step>,
-    /// Keys and values.
-    pub elements: Elements,
-    values: Vec<Element>,
+    /// The interned JSON of all keys and values.
+    pub interned: ValueTable,
+    values: Vec<ValueId>,
 }
 
 impl TransactionLog {
-    pub fn new(data: Data) -> TransactionLog {
+    pub(super) fn new(data: DataType) -> TransactionLog {
         TransactionLog {
             data,
             transactions: Vec::new(),
             steps: Vec::new(),
-            elements: Elements::default(),
+            interned: ValueTable::default(),
             values: Vec::new(),
         }
     }
 
-    /// Begins a transaction; the steps added from now on are its own.
-    pub fn begin(
+    /// Starts a transaction. Subsequent steps are added to it.
+    pub(super) fn begin(
         &mut self,
         operation: usize,
         process: u64,
@@ -112,58 +112,64 @@ impl TransactionLog {
                 NEVER
             },
             operation,
-            steps: self.next_step(),
+            first_step: self.next_step(),
         });
     }
 
-    /// A write of one value, or a read of all that it showed.
-    pub fn step(&mut self, key: Element, writes: bool, values: impl IntoIterator<Item = Element>) {
+    /// Adds a step: a write of one value, or a read with the values that it returned.
+    pub(crate) fn push_step(
+        &mut self,
+        key: ValueId,
+        is_write: bool,
+        values: impl IntoIterator<Item = ValueId>,
+    ) {
         self.steps.push(Step {
             key,
-            writes,
-            values: u32::try_from(self.values.len()).expect("fewer than 2^32 values"),
+            is_write,
+            first_value: u32::try_from(self.values.len()).expect("fewer than 2^32 values"),
         });
         self.values.extend(values);
     }
 
-    /// The steps of a transaction, as indices.
-    pub fn steps_of(&self, transaction: usize) -> Range<usize> {
+    /// Returns the indices of a transaction's steps.
+    pub(crate) fn steps_of(&self, transaction: usize) -> Range<usize> {
         let end = match self.transactions.get(transaction + 1) {
-            Some(next) => next.steps,
+            Some(next) => next.first_step,
             None => self.next_step(),
         };
-        self.transactions[transaction].steps as usize..end as usize
+        self.transactions[transaction].first_step as usize..end as usize
     }
 
-    /// What a step read, or the one value it wrote.
-    pub fn values(&self, step: usize) -> &[Element] {
+    /// Returns the values that a step read, or the single value that it wrote.
+    pub(super) fn values(&self, step: usize) -> &[ValueId] {
         let end = match self.steps.get(step + 1) {
-            Some(next) => next.values as usize,
+            Some(next) => next.first_value as usize,
             None => self.values.len(),
         };
-        &self.values[self.steps[step].values as usize..end]
+        &self.values[self.steps[step].first_value as usize..end]
     }
 
-    /// The transaction that a step belongs to.
-    pub fn transaction_of(&self, step: usize) -> u32 {
-        let after = (self.transactions).partition_point(|one| one.steps as usize <= step);
+    /// Returns the transaction that a step belongs to.
+    pub(crate) fn transaction_of(&self, step: usize) -> u32 {
+        let after = (self.transactions)
+            .partition_point(|transaction| transaction.first_step as usize <= step);
         u32::try_from(after - 1).expect("fewer than 2^32 transactions")
     }
 
-    /// What a transaction is called in evidence.
-    pub fn name(&self, transaction: u32) -> String {
+    /// Returns the name of a transaction in messages, such as `T7`.
+    pub(super) fn name(&self, transaction: u32) -> String {
         format!("T{}", self.transactions[transaction as usize].operation)
     }
 
-    /// A key or value, as it may be printed.
-    pub fn text(&self, element: Element) -> String {
-        short(self.elements.text(element))
+    /// Returns a key or value, escaped and truncated for display.
+    pub(super) fn text(&self, id: ValueId) -> String {
+        short(self.interned.text(id))
     }
 
-    /// What a step read, as it may be printed.
-    pub fn shown(&self, step: usize) -> String {
+    /// Returns the values of a step as a JSON array, escaped and truncated for display.
+    pub(crate) fn format_values(&self, step: usize) -> String {
         let values = self.values(step).iter();
-        let list: Vec<&str> = values.map(|&value| self.elements.text(value)).collect();
+        let list: Vec<&str> = values.map(|&value| self.interned.text(value)).collect();
         short(format!("[{}]", list.join(",")))
     }
 

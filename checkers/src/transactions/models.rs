@@ -59,7 +59,7 @@ const fn row(
 /// Weakest first: a model only implies models above it.
 #[rustfmt::skip]
 const MODELS: [ModelSpec; 26] = [
-    row("read-uncommitted", Adya, &[], &["G0", "duplicate-elements", "cyclic-versions", "phantom"]),
+    row("read-uncommitted", Adya, &[], &["G0", "duplicate-elements", "cyclic-versions", "unexpected"]),
     row("read-committed", Adya, &["read-uncommitted"], &["G1a", "G1b", "G1c"]),
     row("strong-session-read-uncommitted", Adya, &["read-uncommitted"], &["G0-process"]),
     row("strong-session-read-committed", Adya,
@@ -112,7 +112,7 @@ const IMPLIED: [(&str, &str); 7] = [
     ("G-single-item", "G-nonadjacent-item"),
     ("G-nonadjacent-item", "G2-item"),
     ("lost-update", "G2-item"),
-    // Both show what an aborted transaction wrote.
+    // Both reveal a write of an aborted transaction.
     ("dirty-update", "G1a"),
     ("incompatible-order", "G1a"),
     // Information flows from a transaction to itself.
@@ -135,8 +135,8 @@ fn with_implied(anomalies: impl IntoIterator<Item = String>) -> BTreeSet<String>
             (_, Some(kind)) => (kind, REALTIME_SUFFIX),
             _ => (&*anomaly, ""),
         };
-        let implied = IMPLIED.iter().filter(|(one, _)| *one == kind);
-        next.extend(implied.map(|(_, other)| format!("{other}{order}")));
+        let implied = IMPLIED.iter().filter(|(cause, _)| *cause == kind);
+        next.extend(implied.map(|(_, effect)| format!("{effect}{order}")));
         match order {
             "" if kind.starts_with('G') => next.push(format!("{kind}{PROCESS_SUFFIX}")),
             PROCESS_SUFFIX => next.push(format!("{kind}{REALTIME_SUFFIX}")),
@@ -161,12 +161,12 @@ impl Model {
     ///
     /// # Errors
     /// Returns an error that lists the known names if there is no such model.
-    pub fn named(name: &str) -> Result<Model, Unknown> {
+    pub fn from_name(name: &str) -> Result<Model, UnknownModel> {
         if name == "strong-serializable" {
             return Ok(Model::STRICT_SERIALIZABLE);
         }
         let found = Model::all().find(|model| model.name() == name);
-        found.ok_or_else(|| Unknown(name.to_owned()))
+        found.ok_or_else(|| UnknownModel(name.to_owned()))
     }
 
     /// Returns the model's name on the command line.
@@ -175,19 +175,19 @@ impl Model {
         MODELS[self.0].name
     }
 
-    /// Returns whether every history that satisfies this model also satisfies `other`.
+    /// Returns `true` if every history that satisfies this model also satisfies `other`.
     #[must_use]
-    pub fn implies(self, other: Model) -> bool {
+    pub fn implies(self, effect: Model) -> bool {
         // For each model, one bit per model that it implies.
         static IMPLIED_MODELS: LazyLock<Vec<u32>> = LazyLock::new(|| {
             let mut implied: Vec<u32> = Vec::new();
             for (index, spec) in MODELS.iter().enumerate() {
-                let weaker = spec.implies.iter().flat_map(|name| Model::named(name));
+                let weaker = spec.implies.iter().flat_map(|name| Model::from_name(name));
                 implied.push(weaker.fold(1 << index, |bits, model| bits | implied[model.0]));
             }
             implied
         });
-        IMPLIED_MODELS[self.0] >> other.0 & 1 == 1
+        IMPLIED_MODELS[self.0] >> effect.0 & 1 == 1
     }
 
     pub(super) fn method(self) -> Method {
@@ -204,49 +204,53 @@ impl Model {
 /// Returns the models that a history with these anomalies violates, weakest first.
 pub(super) fn ruled_out<'a>(anomalies: impl IntoIterator<Item = &'a str>) -> Vec<Model> {
     let anomalies = with_implied(anomalies.into_iter().map(str::to_owned));
-    let broken = |model: &Model| {
+    let violated = |model: &Model| {
         let mut forbidden = MODELS[model.0].forbids.iter();
         forbidden.any(|kind| anomalies.contains(*kind))
     };
-    let broken: Vec<Model> = Model::all().filter(broken).collect();
-    let out = |model: &Model| broken.iter().any(|&weaker| model.implies(weaker));
-    Model::all().filter(out).collect()
+    let violated: Vec<Model> = Model::all().filter(violated).collect();
+    let is_ruled_out = |model: &Model| violated.iter().any(|&weaker| model.implies(weaker));
+    Model::all().filter(is_ruled_out).collect()
 }
 
 /// Returns the models that imply no other of `models`.
 pub(super) fn weakest(models: &[Model]) -> Vec<Model> {
     let minimal =
-        |&model: &Model| (models.iter()).all(|&other| other == model || !model.implies(other));
+        |&model: &Model| (models.iter()).all(|&effect| effect == model || !model.implies(effect));
     models.iter().copied().filter(minimal).collect()
 }
 
 /// An unknown consistency model name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no consistency model is called `{}`{} (there are {})",
+    "unknown consistency model `{}`{} (expected one of: {})",
     short(.0),
     hint(.0, Model::all().map(Model::name)),
     Model::all().map(Model::name).collect::<Vec<_>>().join(", ")
 )]
-pub struct Unknown(String);
+pub struct UnknownModel(String);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn every_model_implies_models_that_stand_before_it() {
+    fn models_are_sorted_weakest_first() {
         for model in Model::all() {
             for weaker in MODELS[model.0].implies {
-                assert!(Model::named(weaker).unwrap() < model, "{}", model.name());
+                assert!(
+                    Model::from_name(weaker).unwrap() < model,
+                    "{}",
+                    model.name()
+                );
             }
             assert!(Model::STRICT_SERIALIZABLE.implies(model));
-            assert!(model.implies(Model::named("read-uncommitted").unwrap()));
+            assert!(model.implies(Model::from_name("read-uncommitted").unwrap()));
         }
     }
 
     #[test]
-    fn an_anomaly_rules_out_the_weakest_model_that_forbids_it_and_all_above() {
+    fn anomaly_rules_out_stronger_models() {
         let names =
             |anomaly| -> Vec<&str> { ruled_out([anomaly]).into_iter().map(Model::name).collect() };
         assert_eq!(names("G0").len(), MODELS.len());

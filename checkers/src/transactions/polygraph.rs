@@ -24,7 +24,7 @@ use std::cell::Cell;
 
 use rustc_hash::FxHashSet;
 
-use crate::elements::Element;
+use crate::value_table::ValueId;
 
 use super::accesses::Accesses;
 use super::budget::{Budget, EDGE};
@@ -32,9 +32,9 @@ use super::dag::{Dag, Label, Link, Node, WriteOrder};
 use super::graph::{Graph, kind};
 use super::log::TransactionLog;
 use super::proof::{Case, Failure, Proof};
-use super::versions::{Id, NOBODY, Versions};
+use super::versions::{NO_TRANSACTION, VersionId, Versions};
 
-/// The windows of pruning, in nodes.
+/// The window sizes for pruning, in nodes.
 const WINDOWS: [usize; 2] = [256, 16_384];
 
 /// The number of edges that may be visited to explain the write orders that pruning inferred.
@@ -51,7 +51,7 @@ pub(super) enum Isolation {
 /// The nodes that delimit the lifetime of one version. Each has a path to the next, or equals it.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lifetime {
-    key: Element,
+    key: ValueId,
     /// Must follow the commit of every earlier version.
     begin: Node,
     commit: Node,
@@ -64,7 +64,7 @@ struct Polygraph {
     /// The lifetime of each version in `unordered`, indexed by version.
     lifetimes: Vec<Lifetime>,
     /// The versions whose order is to be chosen.
-    unordered: Vec<Id>,
+    unordered: Vec<VersionId>,
 }
 
 /// Cycles that together cover every order of the writes that pruning left open.
@@ -104,17 +104,17 @@ impl Polygraph {
         let (mut dag, mut times) = (Dag::default(), Vec::new());
         for node in 0..graph.nodes {
             let transaction = log.transactions.get(node as usize);
-            dag.add_node(transaction.map_or(NOBODY, |_| node));
+            dag.add_node(transaction.map_or(NO_TRANSACTION, |_| node));
             times.push(transaction.map_or(u32::MAX, |transaction| transaction.completed));
         }
-        // A transaction that reads nothing may as well begin when it commits.
+        // A transaction without reads can begin at its commit.
         let mut begins: Vec<Node> = (0..graph.nodes).collect();
         for read in &accesses.reads {
             let commit = read.transaction;
             if isolation != Isolation::Serializable && begins[commit as usize] == commit {
                 begins[commit as usize] = dag.add_node(commit);
                 times.push(log.transactions[commit as usize].invoked);
-                dag.add_edge(begins[commit as usize], commit, Label::ONWARD);
+                dag.add_edge(begins[commit as usize], commit, Label::CONTINUATION);
             }
         }
         let begin = |node: Node| begins[node as usize];
@@ -124,12 +124,12 @@ impl Polygraph {
         };
         for edge in &graph.edges {
             let (from, to) = match edge.kind {
-                kind::WW | kind::WW_OPEN => (edge.from, write_begin(edge.to)),
-                kind::RW | kind::ONWARD => (begin(edge.from), edge.to),
+                kind::WW | kind::WW_INDETERMINATE => (edge.from, write_begin(edge.to)),
+                kind::RW | kind::CONTINUATION => (begin(edge.from), edge.to),
                 kind if kind == order => (edge.from, begin(edge.to)),
                 _ => continue,
             };
-            dag.add_edge(from, to, Label::Known(edge.kind, edge.why));
+            dag.add_edge(from, to, Label::Known(edge.kind, edge.version));
         }
 
         let mut lifetimes = vec![Lifetime::default(); versions.list.len()];
@@ -145,7 +145,8 @@ impl Polygraph {
                 unordered.push(write.version);
             }
         }
-        let reads = (accesses.reads.iter()).filter(|read| versions.writer(read.version) != NOBODY);
+        let reads =
+            (accesses.reads.iter()).filter(|read| versions.writer(read.version) != NO_TRANSACTION);
         // In a serial order, a reader that overwrites a version is its last reader. The known
         // anti-dependencies already lead there from the other readers.
         for read in reads
@@ -164,12 +165,12 @@ impl Polygraph {
             }
             let release = &mut lifetimes[read.version as usize].release;
             if *release == writer {
-                *release = dag.add_node(NOBODY);
+                *release = dag.add_node(NO_TRANSACTION);
                 times.push(0);
-                dag.add_edge(writer, *release, Label::ONWARD);
+                dag.add_edge(writer, *release, Label::CONTINUATION);
             }
-            if dag.transaction(*release) == NOBODY {
-                dag.add_edge(reader, *release, Label::ONWARD);
+            if dag.transaction(*release) == NO_TRANSACTION {
+                dag.add_edge(reader, *release, Label::CONTINUATION);
                 times[*release as usize] = times[*release as usize].max(times[reader as usize]);
             }
         }

@@ -6,7 +6,7 @@ use super::budget::Exhausted;
 use super::dag::{Dag, Label, Link, WriteOrder};
 use super::graph::kind;
 use super::search::{Cycle, CycleStep};
-use super::versions::{NOBODY, UNKNOWN, Versions};
+use super::versions::{NO_TRANSACTION, UNKNOWN, Versions};
 
 /// A forbidden cycle that exists under every order of the writes that has these `assumptions`.
 #[derive(Clone, Debug)]
@@ -34,8 +34,8 @@ impl<P> From<Exhausted> for Failure<P> {
 impl Case {
     /// Contracts a cycle of `dag`, or a path between transactions, to dependencies between
     /// transactions.
-    pub fn new(dag: &Dag, versions: &Versions, links: &[Link]) -> Case {
-        let is_event = |node| dag.transaction(node) != NOBODY;
+    pub(super) fn new(dag: &Dag, versions: &Versions, links: &[Link]) -> Case {
+        let is_event = |node| dag.transaction(node) != NO_TRANSACTION;
         let mut links = links.to_vec();
         let first = links.iter().position(|link| is_event(link.from));
         links.rotate_left(first.expect("auxiliary nodes alone form no cycle"));
@@ -47,8 +47,8 @@ impl Case {
             let mut step = CycleStep {
                 from: dag.transaction(segment[0].from),
                 to: dag.transaction(segment[segment.len() - 1].to),
-                kind: kind::ONWARD,
-                why: UNKNOWN,
+                kind: kind::CONTINUATION,
+                version: UNKNOWN,
             };
             if step.from == step.to {
                 continue;
@@ -56,17 +56,17 @@ impl Case {
             for link in segment {
                 match link.label {
                     Label::Known(kind, version) => {
-                        if kind != kind::ONWARD {
+                        if kind != kind::CONTINUATION {
                             step.kind = kind;
                         }
                         if version != UNKNOWN {
-                            step.why = version;
+                            step.version = version;
                         }
                     }
                     Label::Assumed(order @ (earlier, later)) => {
                         let overwritten = versions.writer(earlier) == step.from;
                         step.kind = if overwritten { kind::WW } else { kind::RW };
-                        step.why = later;
+                        step.version = later;
                         case.assumptions.push(order);
                     }
                 }
@@ -76,8 +76,8 @@ impl Case {
         case
     }
 
-    /// Returns false if the case assumes both orders of two writes.
-    pub fn is_possible(&self) -> bool {
+    /// Returns `false` if the case assumes both orders of two writes.
+    pub(crate) fn is_possible(&self) -> bool {
         let orders: FxHashSet<&WriteOrder> = self.assumptions.iter().collect();
         !(self.assumptions.iter()).any(|&(earlier, later)| orders.contains(&(later, earlier)))
     }

@@ -5,11 +5,11 @@
 //! A window limits how far. Most anomalies involve transactions that are close in time, so
 //! callers start with a small window and widen it while their budget lasts.
 
-use crate::elements::Element;
+use crate::value_table::ValueId;
 
 use super::budget::{Budget, EDGE, Exhausted};
 use super::dag::{Dag, Node};
-use super::versions::Id;
+use super::versions::VersionId;
 
 /// A set of the sources in a [`Block`].
 pub(super) type Bits = u128;
@@ -18,8 +18,8 @@ pub(super) type Bits = u128;
 #[derive(Clone, Copy)]
 pub(super) struct Site<const N: usize> {
     pub nodes: [Node; N],
-    pub key: Element,
-    pub version: Id,
+    pub key: ValueId,
+    pub version: VersionId,
 }
 
 /// The descendants of up to 128 consecutive sources.
@@ -33,13 +33,13 @@ pub(super) struct Block<'a, const N: usize> {
 impl<const N: usize> Block<'_, N> {
     /// Returns, for each `i`, the sources whose node `i` is `node` or has a path to it.
     /// The sets are empty beyond the window.
-    pub fn reaching(&self, node: Node) -> [Bits; N] {
+    pub(super) fn reaching(&self, node: Node) -> [Bits; N] {
         let index = (self.dag.position(node) as usize).checked_sub(self.start);
         (index.and_then(|index| self.rows.get(index))).map_or([0; N], |row| *row)
     }
 
     /// Removes the latest source from `set` and returns it.
-    pub fn pop(&self, set: &mut Bits) -> Option<Site<N>> {
+    pub(super) fn pop(&self, set: &mut Bits) -> Option<Site<N>> {
         let bit = set.checked_ilog2()?;
         *set ^= 1 << bit;
         Some(self.sources[bit as usize])
@@ -49,7 +49,7 @@ impl<const N: usize> Block<'_, N> {
 /// Calls `visit` for each block of `sources` and each of the `targets` in the `window` positions
 /// after it, with the block's sources that have the target's key.
 ///
-/// Returns whether the window covered every target that a source can reach.
+/// Returns `true` if the window covered every target that a source can reach.
 pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
     dag: &Dag,
     sources: &mut [Site<N>],
@@ -71,7 +71,7 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
     let successors = Successors::new(dag);
 
     let mut exhaustive = true;
-    let mut of_key: Vec<Bits> = vec![0; keys];
+    let mut sources_by_key: Vec<Bits> = vec![0; keys];
     let mut rows: Vec<[Bits; N]> = Vec::new();
     for sources in sources.chunks(Bits::BITS as usize) {
         let start = position(sources[0].nodes[0]);
@@ -85,7 +85,7 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
         rows.clear();
         rows.resize(end - start, [0; N]);
         for (bit, source) in sources.iter().enumerate() {
-            of_key[source.key as usize] |= 1 << bit;
+            sources_by_key[source.key as usize] |= 1 << bit;
             for (word, &node) in source.nodes.iter().enumerate() {
                 if let Some(row) = rows.get_mut(position(node) - start) {
                     row[word] |= 1 << bit;
@@ -102,13 +102,13 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
         };
         let index = |bound| targets.partition_point(|target| position(target.nodes[0]) < bound);
         for &target in &targets[index(start)..index(end)] {
-            if of_key[target.key as usize] != 0 {
+            if sources_by_key[target.key as usize] != 0 {
                 budget.spend(EDGE)?;
-                visit(&block, target, of_key[target.key as usize], budget)?;
+                visit(&block, target, sources_by_key[target.key as usize], budget)?;
             }
         }
         for source in sources {
-            of_key[source.key as usize] = 0;
+            sources_by_key[source.key as usize] = 0;
         }
     }
     Ok(exhaustive)

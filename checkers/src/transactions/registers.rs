@@ -1,20 +1,24 @@
-//! Registers: a read shows one value, and who wrote it, but not what was there before.
+//! Infers the version order of registers, whose reads reveal only one version.
 //!
-//! A write came after what its transaction had read of the key before; of a blind one only
-//! the initial version is known to be older. [`dependencies`] adds what real
-//! time tells, for those models that promise to keep it.
+//! A write follows the version that its transaction first read from the key. A blind write is only
+//! known to follow the initial version. [`inferred`] adds the order that process order and real
+//! time imply, for the models that respect them.
 //!
-//! [`dependencies`]: super::dependencies
+//! [`inferred`]: super::inferred
 
-use crate::elements::Element;
+use crate::value_table::ValueId;
 
 use super::evidence::{Anomalies, Evidence};
 use super::log::TransactionLog;
-use super::versions::{Id, UNKNOWN, Versions};
+use super::versions::{UNKNOWN, VersionId, Versions};
 use super::visibility::aborted_read;
 
-/// Finds out what every read saw and what is known of the order of versions.
-pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
+/// Resolves each read to a version, orders the versions, and reports anomalies of single reads.
+pub(super) fn infer_order(
+    log: &TransactionLog,
+    versions: &mut Versions,
+    anomalies: &mut Anomalies,
+) {
     // For each version, whether the steps so far include its write.
     let mut is_written = vec![false; versions.list.len()];
     for transaction in 0..log.transactions.len() as u32 {
@@ -23,140 +27,156 @@ pub(super) fn order(log: &TransactionLog, versions: &mut Versions, found: &mut A
             if versions.is_ambiguous(key) {
                 continue;
             }
-            if log.steps[step].writes {
-                follow(log, versions, step);
+            if log.steps[step].is_write {
+                order_write(log, versions, step);
             } else {
-                read(log, versions, step, found);
+                check_read(log, versions, step, anomalies);
             }
-            let version = versions.seen[step];
+            let version = versions.by_step[step];
             if version == UNKNOWN || versions.writer(version) != transaction {
                 continue;
             }
-            is_written[version as usize] |= log.steps[step].writes;
+            is_written[version as usize] |= log.steps[step].is_write;
             if !is_written[version as usize] {
-                found.add("future-read", || {
-                    let (key, value) = (log.text(key), shown(log, step));
-                    tell(
+                anomalies.add("future-read", || {
+                    let (key, value) = (log.text(key), format_value(log, step));
+                    step_evidence(
                         log,
                         step,
-                        &format!("read key {key} as {value} before it wrote that itself"),
+                        &format!("read key {key} as {value} before its own write of that value"),
                     )
                 });
             }
         }
     }
-    break_cycles(log, versions, found);
+    break_cycles(log, versions, anomalies);
 }
 
-fn tell(log: &TransactionLog, step: usize, told: &str) -> Evidence {
+fn step_evidence(log: &TransactionLog, step: usize, message: &str) -> Evidence {
     let transaction = log.transaction_of(step);
     Evidence {
-        text: format!("{} {told}", log.name(transaction)),
+        text: format!("{} {message}", log.name(transaction)),
         key: Some(log.steps[step].key),
         transactions: vec![transaction],
     }
 }
 
-/// What a read shows, as it may be printed.
-fn shown(log: &TransactionLog, step: usize) -> String {
+/// Formats the value of a step for display, or `null` for a read of the initial version.
+fn format_value(log: &TransactionLog, step: usize) -> String {
     let value = log.values(step).first();
     value.map_or_else(|| "null".to_owned(), |&value| log.text(value))
 }
 
-fn read(log: &TransactionLog, versions: &mut Versions, step: usize, found: &mut Anomalies) {
+fn check_read(
+    log: &TransactionLog,
+    versions: &mut Versions,
+    step: usize,
+    anomalies: &mut Anomalies,
+) {
     let key = log.steps[step].key;
     let version = match log.values(step).first() {
         None => Some(versions.initial(key)),
         Some(&value) => {
             let written = versions.find(key, value);
-            // In many languages a number that was never set is 0.
-            let unset = written.is_none() && log.elements.text(value) == "0";
+            // In many languages an unset number defaults to 0, so accept 0 as the initial value.
+            let unset = written.is_none() && log.interned.text(value) == "0";
             written.or_else(|| unset.then(|| versions.initial(key)))
         }
     };
-    versions.seen[step] = version.unwrap_or(UNKNOWN);
+    versions.by_step[step] = version.unwrap_or(UNKNOWN);
     if version.is_none() {
-        found.add("phantom", || {
-            let (key, value) = (log.text(key), shown(log, step));
-            tell(
+        anomalies.add("unexpected", || {
+            let (key, value) = (log.text(key), format_value(log, step));
+            step_evidence(
                 log,
                 step,
-                &format!("read key {key} as {value}, which nobody wrote"),
+                &format!("read key {key} as {value}, which no transaction wrote"),
             )
         });
     }
-    if let Some(version) = version.filter(|&version| versions.aborted(log, version)) {
-        found.add("G1a", || aborted_read(log, versions, step, version));
+    if let Some(version) = version.filter(|&version| versions.is_aborted(log, version)) {
+        anomalies.add("G1a", || aborted_read(log, versions, step, version));
     }
     let own_write = versions.own_write_before(step);
     let Some(earlier) = own_write.or(versions.steps_before(step).next()) else {
         return;
     };
-    let expected = versions.seen[earlier];
-    if expected != UNKNOWN && versions.seen[step] != expected {
-        let (kind, did) = match own_write {
+    let expected = versions.by_step[earlier];
+    if expected != UNKNOWN && versions.by_step[step] != expected {
+        let (kind, verb) = match own_write {
             Some(_) => ("internal", "written"),
             None => ("non-repeatable-read", "read"),
         };
-        found.add(kind, || {
-            let (key, now, then) = (log.text(key), shown(log, step), shown(log, earlier));
-            tell(
+        anomalies.add(kind, || {
+            let (key, actual, previous) = (
+                log.text(key),
+                format_value(log, step),
+                format_value(log, earlier),
+            );
+            step_evidence(
                 log,
                 step,
-                &format!("read key {key} as {now} after it had {did} {then}"),
+                &format!("read key {key} as {actual} after it had {verb} {previous}"),
             )
         });
     }
 }
 
-/// The last write of a key in its transaction comes after what that read of the key before it
-/// wrote there. Those before it are no versions that anyone else should see.
-fn follow(log: &TransactionLog, versions: &mut Versions, step: usize) {
-    let (key, version) = (log.steps[step].key, versions.seen[step]);
-    if version == UNKNOWN || versions.aborted(log, version) {
+/// Orders a transaction's final write of a key after the version that it read before writing.
+/// Intermediate writes are not ordered, because no other transaction should observe them.
+fn order_write(log: &TransactionLog, versions: &mut Versions, step: usize) {
+    let (key, version) = (log.steps[step].key, versions.by_step[step]);
+    if version == UNKNOWN || versions.is_aborted(log, version) {
         return;
     }
-    let seen = |step: usize| versions.seen[step];
+    let seen = |step: usize| versions.by_step[step];
     if versions.list[version as usize].intermediate {
         return;
     }
     let first = versions.steps_before(step).last();
-    let first = first.filter(|&step| !log.steps[step].writes);
+    let first = first.filter(|&step| !log.steps[step].is_write);
     let known = first
         .map(seen)
-        .filter(|&known| known != version && known != UNKNOWN && !versions.aborted(log, known));
-    versions.before[version as usize] = known.unwrap_or_else(|| versions.initial(key));
+        .filter(|&known| known != version && known != UNKNOWN && !versions.is_aborted(log, known));
+    versions.predecessor[version as usize] = known.unwrap_or_else(|| versions.initial(key));
 }
 
-/// Versions that come before one another: nothing is known of their order then.
-fn break_cycles(log: &TransactionLog, versions: &mut Versions, found: &mut Anomalies) {
-    // Per version: the walk that came by, towards the initial version.
-    let mut walks: Vec<Id> = vec![UNKNOWN; versions.list.len()];
-    for start in 0..versions.list.len() as Id {
+/// Reports each cycle in the version order, and resets its versions to follow the initial version.
+fn break_cycles(log: &TransactionLog, versions: &mut Versions, anomalies: &mut Anomalies) {
+    // For each version, the start of the walk toward the initial version that visited it.
+    let mut walks: Vec<VersionId> = vec![UNKNOWN; versions.list.len()];
+    for start in 0..versions.list.len() as VersionId {
         let mut version = start;
         while version != UNKNOWN && walks[version as usize] == UNKNOWN {
             walks[version as usize] = start;
-            version = versions.before[version as usize];
+            version = versions.predecessor[version as usize];
         }
         if version == UNKNOWN || walks[version as usize] != start {
             continue;
         }
         let mut cycle = Vec::new();
-        while versions.before[version as usize] != UNKNOWN {
+        while versions.predecessor[version as usize] != UNKNOWN {
             cycle.push(version);
-            version = std::mem::replace(&mut versions.before[version as usize], UNKNOWN);
+            version = std::mem::replace(&mut versions.predecessor[version as usize], UNKNOWN);
         }
         let key = versions.list[version as usize].key;
         for &version in &cycle {
-            versions.before[version as usize] = versions.initial(key);
+            versions.predecessor[version as usize] = versions.initial(key);
         }
-        found.add("cyclic-versions", || cyclic(log, versions, key, &cycle));
+        anomalies.add("cyclic-versions", || {
+            cyclic_versions(log, versions, key, &cycle)
+        });
     }
 }
 
-fn cyclic(log: &TransactionLog, versions: &Versions, key: Element, cycle: &[Id]) -> Evidence {
+fn cyclic_versions(
+    log: &TransactionLog,
+    versions: &Versions,
+    key: ValueId,
+    cycle: &[VersionId],
+) -> Evidence {
     let writers = cycle.iter().map(|&version| versions.list[version as usize]);
-    let told = writers.clone().map(|version| {
+    let entries = writers.clone().map(|version| {
         let value = version.value.map(|value| log.text(value));
         format!(
             "{} ({})",
@@ -164,12 +184,12 @@ fn cyclic(log: &TransactionLog, versions: &Versions, key: Element, cycle: &[Id])
             log.name(version.writer)
         )
     });
-    let told: Vec<String> = told.take(8).collect();
+    let entries: Vec<String> = entries.take(8).collect();
     Evidence {
         text: format!(
-            "of key {} each of these values was written by who had seen the next one, and the last by who had seen the first: {}",
+            "the versions of key {} form a cycle, in which each value's writer had read the next value: {}",
             log.text(key),
-            told.join(", ")
+            entries.join(", ")
         ),
         key: Some(key),
         transactions: writers.map(|version| version.writer).collect(),

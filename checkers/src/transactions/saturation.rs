@@ -12,17 +12,17 @@ use std::iter::successors;
 
 use rustc_hash::FxHashMap;
 
-use crate::elements::Element;
+use crate::value_table::ValueId;
 
 use super::accesses::{Access, Accesses};
 use super::budget::{Budget, EDGE, RECORD};
 use super::dag::{Dag, Label, Node, WriteOrder};
 use super::graph::{Graph, kind};
-use super::log::{Data, TransactionLog};
+use super::log::{DataType, TransactionLog};
 use super::proof::{Case, Failure};
 use super::reachability::{Site, sweep};
 use super::search::CycleStep;
-use super::versions::{Id, NOBODY, UNKNOWN, Versions};
+use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
 
 /// The first window of the causal check, in nodes, and the factor by which it grows.
 const WINDOW: usize = 1024;
@@ -42,10 +42,10 @@ pub(super) enum Visibility {
 /// A write that is visible to a read which returned another version.
 #[derive(Clone, Copy)]
 struct Superseded {
-    write: Id,
+    write: VersionId,
     read: Access,
     /// The version through which the reader observed the writer directly, if it did.
-    observed: Option<Id>,
+    observed: Option<VersionId>,
 }
 
 struct Saturation<'a> {
@@ -84,7 +84,10 @@ pub(super) fn check(
         log,
         versions,
         accesses,
-        commits: select(graph, kind::WW | kind::WW_OPEN | kind::WR | sessions),
+        commits: select(
+            graph,
+            kind::WW | kind::WW_INDETERMINATE | kind::WR | sessions,
+        ),
         reasons: FxHashMap::default(),
     };
     (saturation.commits).prefer(|node| log.transactions[node as usize].completed);
@@ -108,7 +111,7 @@ fn select(graph: &Graph, kinds: u16) -> Dag {
         dag.add_node(transaction);
     }
     for edge in graph.edges.iter().filter(|edge| edge.kind & kinds != 0) {
-        dag.add_edge(edge.from, edge.to, Label::Known(edge.kind, edge.why));
+        dag.add_edge(edge.from, edge.to, Label::Known(edge.kind, edge.version));
     }
     dag
 }
@@ -123,10 +126,10 @@ impl Saturation<'_> {
         let (write, read) = (reason.write, reason.read.version);
         let (earlier, later) = (self.versions.writer(write), self.versions.writer(read));
         let stale = Err(Failure::Refuted(Conflict::Stale(reason)));
-        if later == NOBODY {
+        if later == NO_TRANSACTION {
             return stale;
         }
-        if self.log.data == Data::Lists {
+        if self.log.data == DataType::Lists {
             let contained = (self.versions.index(write))
                 .is_some_and(|index| Some(index) <= self.versions.index(read));
             return if contained { Ok(()) } else { stale };
@@ -153,8 +156,8 @@ impl Saturation<'_> {
         budget: &mut Budget,
     ) -> Result<(), Failure<Conflict>> {
         let (versions, accesses) = (self.versions, self.accesses);
-        let is_list = self.log.data == Data::Lists;
-        let mut last_observer = vec![NOBODY; self.log.transactions.len()];
+        let is_list = self.log.data == DataType::Lists;
+        let mut last_observer = vec![NO_TRANSACTION; self.log.transactions.len()];
         let mut by_key = Vec::new();
         for reads in (accesses.reads).chunk_by(|a, b| a.transaction == b.transaction) {
             // One read cannot contradict itself.
@@ -166,9 +169,9 @@ impl Saturation<'_> {
             by_key.sort_unstable();
             // Of consecutive reads of one version, the last sees the most.
             by_key.dedup_by(|next, kept| {
-                let repeats = reads[next.1].version == reads[kept.1].version;
-                kept.1 = if repeats { next.1 } else { kept.1 };
-                repeats
+                let is_repeat = reads[next.1].version == reads[kept.1].version;
+                kept.1 = if is_repeat { next.1 } else { kept.1 };
+                is_repeat
             });
             for (index, read) in reads.iter().enumerate() {
                 let first_affected = match visibility {
@@ -176,11 +179,14 @@ impl Saturation<'_> {
                     _ => 0,
                 };
                 let observed = successors(Some(read.version), |&version| {
-                    Some(versions.before[version as usize]).filter(|&id| is_list && id != UNKNOWN)
+                    Some(versions.predecessor[version as usize])
+                        .filter(|&id| is_list && id != UNKNOWN)
                 });
                 for observed in observed {
                     let writer = versions.writer(observed);
-                    if writer == NOBODY || last_observer[writer as usize] == read.transaction {
+                    if writer == NO_TRANSACTION
+                        || last_observer[writer as usize] == read.transaction
+                    {
                         continue;
                     }
                     last_observer[writer as usize] = read.transaction;
@@ -214,9 +220,10 @@ impl Saturation<'_> {
         // The node that a reader of each version depends on. For lists it is an auxiliary node
         // that follows every appender so far.
         let mut sources: Vec<Node> = versions.list.iter().map(|version| version.writer).collect();
-        let listed = || (0..versions.list.len() as Id).filter(|&id| versions.index(id).is_some());
+        let listed =
+            || (0..versions.list.len() as VersionId).filter(|&id| versions.index(id).is_some());
         for version in listed() {
-            sources[version as usize] = dag.add_node(NOBODY);
+            sources[version as usize] = dag.add_node(NO_TRANSACTION);
         }
         for version in listed() {
             let node = sources[version as usize];
@@ -225,22 +232,24 @@ impl Saturation<'_> {
                 node,
                 Label::Known(kind::WR, version),
             );
-            let previous = sources[versions.before[version as usize] as usize];
-            if previous != NOBODY {
-                dag.add_edge(previous, node, Label::ONWARD);
+            let previous = sources[versions.predecessor[version as usize] as usize];
+            if previous != NO_TRANSACTION {
+                dag.add_edge(previous, node, Label::CONTINUATION);
             }
         }
         for read in &self.accesses.reads {
             let label = match self.log.data {
-                Data::Lists => Label::ONWARD,
-                Data::Registers => Label::Known(kind::WR, read.version),
+                DataType::Lists => Label::CONTINUATION,
+                DataType::Registers => Label::Known(kind::WR, read.version),
             };
-            if sources[read.version as usize] != NOBODY {
+            if sources[read.version as usize] != NO_TRANSACTION {
                 dag.add_edge(sources[read.version as usize], read.transaction, label);
             }
         }
         let transactions = &self.log.transactions;
-        dag.prefer(|node| (transactions.get(node as usize)).map_or(u32::MAX, |t| t.completed));
+        dag.prefer(|node| {
+            (transactions.get(node as usize)).map_or(u32::MAX, |transaction| transaction.completed)
+        });
         dag.sort()
             .expect("the commit order contains happens-before");
         dag
@@ -264,15 +273,15 @@ impl Saturation<'_> {
                 &mut reads,
                 window,
                 budget,
-                |block, site, of_key, budget| {
+                |block, site, same_key, budget| {
                     let read = Access {
                         transaction: site.nodes[0],
                         key: site.key,
                         version: site.version,
                     };
-                    let mut visible = of_key & block.reaching(read.transaction)[0];
+                    let mut visible = same_key & block.reaching(read.transaction)[0];
                     // Writes that happen before an ordered write need no edge of their own.
-                    if self.versions.writer(read.version) != NOBODY {
+                    if self.versions.writer(read.version) != NO_TRANSACTION {
                         visible &= !block.reaching(self.versions.writer(read.version))[0];
                     }
                     while let Some(write) = block.pop(&mut visible) {
@@ -316,11 +325,11 @@ impl Saturation<'_> {
     /// Returns the cycle that arises if the version that was read precedes the visible write.
     fn stale_read(&self, reason: Superseded, causality: &Dag) -> Case {
         let (writer, reader) = (self.versions.writer(reason.write), reason.read.transaction);
-        let step = |from, to, kind, why| CycleStep {
+        let step = |from, to, kind, version| CycleStep {
             from,
             to,
             kind,
-            why,
+            version,
         };
         let mut cycle = match reason.observed {
             Some(version) => vec![step(writer, reader, kind::WR, version)],
@@ -342,7 +351,11 @@ impl Saturation<'_> {
 
 /// Returns the keys and versions that `writer` installed, at least those that occur in `reads`.
 /// Iterates over the smaller side, which gives AWDIT's O(n^1.5) bound.
-fn overlap(accesses: &Accesses, writer: u32, reads: &[(Element, usize)]) -> Vec<(Element, Id)> {
+fn overlap(
+    accesses: &Accesses,
+    writer: u32,
+    reads: &[(ValueId, usize)],
+) -> Vec<(ValueId, VersionId)> {
     let writes = accesses.writes_of(writer);
     if writes.len() <= reads.len() {
         return writes
@@ -350,6 +363,6 @@ fn overlap(accesses: &Accesses, writer: u32, reads: &[(Element, usize)]) -> Vec<
             .map(|write| (write.key, write.version))
             .collect();
     }
-    let written = |&(key, _): &(Element, usize)| Some((key, accesses.written(writer, key)?));
+    let written = |&(key, _): &(ValueId, usize)| Some((key, accesses.written(writer, key)?));
     reads.iter().filter_map(written).collect()
 }

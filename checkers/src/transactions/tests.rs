@@ -10,11 +10,11 @@ use std::collections::BTreeSet;
 
 use super::Analysis;
 use super::decide::{BUDGET, Decider, Status};
-use super::log::{Data, TransactionLog};
+use super::log::{DataType, TransactionLog};
 use super::models::Model;
 
 fn model(name: &str) -> Model {
-    Model::named(name).unwrap()
+    Model::from_name(name).unwrap()
 }
 
 fn status(log: &TransactionLog, model: Model) -> Status {
@@ -23,27 +23,27 @@ fn status(log: &TransactionLog, model: Model) -> Status {
 
 /// Returns the kinds of anomalies that the first stage finds.
 fn kinds(log: &TransactionLog) -> BTreeSet<&'static str> {
-    Analysis::new(log).found.0.into_keys().collect()
+    Analysis::new(log).anomalies.0.into_keys().collect()
 }
 
-/// A log as text, for messages.
-fn text(log: &TransactionLog) -> String {
-    let mut text = String::new();
+/// Formats a log for assertion messages.
+fn format_log(log: &TransactionLog) -> String {
+    let mut format_log = String::new();
     for (index, transaction) in log.transactions.iter().enumerate() {
         let steps = log.steps_of(index).map(|step| {
-            let name = if log.steps[step].writes {
-                log.data.write()
+            let name = if log.steps[step].is_write {
+                log.data.write_name()
             } else {
                 "r"
             };
             format!(
                 "{name} {} {}",
                 log.text(log.steps[step].key),
-                log.shown(step)
+                log.format_values(step)
             )
         });
         let steps: Vec<String> = steps.collect();
-        text += &format!(
+        format_log += &format!(
             "T{index} p{} {}–{} {:?}: {}\n",
             transaction.process,
             transaction.invoked,
@@ -52,7 +52,7 @@ fn text(log: &TransactionLog) -> String {
             steps.join(", ")
         );
     }
-    text
+    format_log
 }
 
-const BOTH: [Data; 2] = [Data::Lists, Data::Registers];
+const DATA_TYPES: [DataType; 2] = [DataType::Lists, DataType::Registers];

@@ -1,9 +1,9 @@
-//! Built-in nodes as real processes.
+//! Runs built-in nodes as child processes.
 //!
-//! A live run of a built-in node starts this same binary once per node. It may be
-//! somebody's test, whose `main` is not ours, so a function that runs before `main`
-//! looks for `ENVIRONMENT` and becomes the node; see
-//! [`supervisor`](crate::supervisor) for the same device.
+//! A live run of a built-in node re-executes the current binary once per node. That binary may be a
+//! user's test executable, whose `main` Swelkie does not control. A constructor that runs before
+//! `main` therefore checks `SWELKIE_BUILTIN` and, if it is set, runs the node and exits. The
+//! [`supervisor`](crate::supervisor) is started in the same way.
 
 use std::io;
 
@@ -11,46 +11,46 @@ use swelkie_nodes::{registry, stdio};
 
 use crate::programs::NodeCommand;
 
-/// Set in a process that is to be a built-in node: its spec.
-const ENVIRONMENT: &str = "SWELKIE_BUILTIN";
+/// The environment variable that holds the spec of the built-in node to run.
+const SPEC_VARIABLE: &str = "SWELKIE_BUILTIN";
 
 ctor::declarative::ctor! {
     #[ctor(unsafe)]
     fn before_main() {
-        become_node_if_asked();
+        run_node_if_requested();
     }
 }
 
-fn become_node_if_asked() {
-    let Some(spec) = std::env::var_os(ENVIRONMENT) else {
+fn run_node_if_requested() {
+    let Some(spec) = std::env::var_os(SPEC_VARIABLE) else {
         return;
     };
     let spec = spec.to_string_lossy();
     let status = match registry::build(&spec) {
         Ok(node) => match stdio::run(node) {
             Ok(()) => 0,
-            Err(err) => complain(&err.to_string()),
+            Err(err) => report_failure(&err.to_string()),
         },
-        Err(err) => complain(&err.to_string()),
+        Err(err) => report_failure(&err.to_string()),
     };
     std::process::exit(status);
 }
 
-fn complain(text: &str) -> i32 {
-    eprintln!("swelkie node: {text}");
+fn report_failure(message: &str) -> i32 {
+    eprintln!("swelkie node: {message}");
     1
 }
 
-/// The command that starts a built-in node.
+/// Returns the command that runs the built-in node described by `spec`.
 ///
 /// # Errors
-/// If this binary's own path is not known.
+/// Returns an error if the path of the current executable cannot be determined.
 pub fn command(spec: &str) -> io::Result<NodeCommand> {
     Ok(NodeCommand {
         program: std::env::current_exe()?,
-        // For people who look at a list of processes.
+        // The arguments are ignored. They only make the output of `ps` readable.
         args: vec!["node".into(), spec.into()],
-        env: vec![(ENVIRONMENT.into(), spec.into())],
+        env: vec![(SPEC_VARIABLE.into(), spec.into())],
         ..NodeCommand::default()
     })
 }

@@ -1,14 +1,38 @@
-//! What plays a run: an [`Engine`](swelkie_engine::Engine) and the nodes it speaks to.
+//! Drivers that connect an [`Engine`](swelkie_engine::Engine) to the nodes under test.
 //!
-//! [`live`] starts them as child processes, kept by a [`supervisor`] that outlives nobody,
-//! by the wall clock; [`traced`] in virtual time; [`sim`] has built-in nodes in this process, in
-//! virtual time. Here the clock is read and signals are caught, and nowhere below.
+//! | driver | nodes | clock |
+//! |---|---|---|
+//! | [`live`] | child processes | real time |
+//! | [`traced`] | child processes under `ptrace` | virtual time |
+//! | [`sim`] | built-in nodes in the current process | virtual time |
 //!
-//! Drivers know nothing of how a run is judged or looks.
+//! Child processes are started by a [`supervisor`], which ensures that none outlives the run. The
+//! drivers read the clock and handle signals, so that the engine does not have to. They are
+//! independent of how a run is checked and reported.
+//!
+//! # Examples
+//!
+//! Configure a cluster of three processes for [`live::run`] or [`traced::run`]:
+//!
+//! ```
+//! use swelkie_drivers::programs::{NodeCommand, NodeSettings, ProgramSettings};
+//! use swelkie_protocol::Seed;
+//!
+//! let command = NodeCommand {
+//!     program: "/usr/local/bin/my-node".into(),
+//!     ..NodeCommand::default()
+//! };
+//! let nodes = ["n0", "n1", "n2"].map(|name| NodeSettings {
+//!     name: name.into(),
+//!     command: command.clone(),
+//! });
+//! let settings = ProgramSettings::new(nodes.to_vec(), "store/my-run", Seed(7));
+//! assert_eq!(settings.queue_limit, 1 << 30);
+//! ```
 
 pub mod builtin;
 pub mod live;
-pub mod platform;
+pub(crate) mod platform;
 pub mod programs;
 pub mod sim;
 pub mod supervisor;

@@ -1,9 +1,8 @@
-//! What Linux does for the live driver and the supervisor: epoll, pipes, signals,
-//! limits, the process table; and what a processor does if asked. Safe functions over
-//! `rustix` and `signal-hook`; the rest of the crate knows no system call.
+//! Safe wrappers for the Linux system calls that the drivers and the supervisor use: epoll, pipes,
+//! signals, resource limits, namespaces and procfs.
 //!
-//! Contract: nothing here blocks except `Poller::wait`. A read or write that
-//! would block returns `None`; an interrupted call is made again.
+//! Only `Poller::wait` and `wait_for_exit` block. A read or write that would block returns `None`.
+//! Calls that fail with `EINTR` are retried.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -24,20 +23,20 @@ use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use rustix::process::{Pid, PidfdFlags, Resource, Rlimit, getrlimit, pidfd_open, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
-/// How long the machine has been up, asleep or awake. Never goes back.
+/// Returns `CLOCK_BOOTTIME`, which is monotonic and includes time spent in suspend.
 pub(crate) fn uptime() -> Duration {
     let time = clock_gettime(ClockId::Boottime);
     Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)
 }
 
-/// What a poller reports about one descriptor.
+/// A readiness event for one file descriptor.
 #[derive(Clone, Copy)]
 pub(crate) struct Ready {
-    /// The number it was added under.
+    /// The token with which the file descriptor was registered.
     pub(crate) token: u64,
 }
 
-/// Waits for many descriptors at once, level-triggered.
+/// A level-triggered epoll instance.
 pub(crate) struct Poller {
     epoll: OwnedFd,
     events: Vec<epoll::Event>,
@@ -51,41 +50,47 @@ impl Poller {
         })
     }
 
-    /// Reports the descriptor when it can be read, or has ended.
+    /// Registers `fd` for `EPOLLIN`. The poller also reports EOF.
     pub(crate) fn add_reader(&self, fd: impl AsFd, token: u64) -> io::Result<()> {
         let data = epoll::EventData::new_u64(token);
         Ok(epoll::add(&self.epoll, fd, data, epoll::EventFlags::IN)?)
     }
 
-    /// Reports the descriptor when it can be written, or nobody reads it any more.
+    /// Registers `fd` for `EPOLLOUT`. The poller also reports when the read end is closed.
     pub(crate) fn add_writer(&self, fd: impl AsFd, token: u64) -> io::Result<()> {
         let data = epoll::EventData::new_u64(token);
         Ok(epoll::add(&self.epoll, fd, data, epoll::EventFlags::OUT)?)
     }
 
-    /// Reports a descriptor added as a reader also when it can be written, or no longer.
-    pub(crate) fn also_writer(&self, fd: impl AsFd, token: u64, on: bool) -> io::Result<()> {
+    /// Enables or disables `EPOLLOUT` for a file descriptor that is registered as a reader.
+    pub(crate) fn set_write_interest(
+        &self,
+        fd: impl AsFd,
+        token: u64,
+        enabled: bool,
+    ) -> io::Result<()> {
         let mut flags = epoll::EventFlags::IN;
-        flags.set(epoll::EventFlags::OUT, on);
+        flags.set(epoll::EventFlags::OUT, enabled);
         let data = epoll::EventData::new_u64(token);
         Ok(epoll::modify(&self.epoll, fd, data, flags)?)
     }
 
-    /// Reports the descriptor no more. Closing it does the same.
+    /// Deregisters `fd`. Closing the file descriptor has the same effect.
     pub(crate) fn remove(&self, fd: impl AsFd) -> io::Result<()> {
         Ok(epoll::delete(&self.epoll, fd)?)
     }
 
-    /// Waits until something is ready or `timeout` has passed, to the nanosecond as far as
-    /// the kernel keeps it. May return early with nothing.
+    /// Waits until a file descriptor is ready or `timeout` has elapsed. May return early without
+    /// events.
     ///
-    /// `epoll_pwait2` would do, but needs Linux 5.11. Plain epoll counts milliseconds:
-    /// it waits for the whole ones, and `ppoll` on the epoll descriptor for the rest.
+    /// `epoll_pwait2` has nanosecond resolution, but requires Linux 5.11. This function therefore
+    /// uses `epoll_wait` for whole milliseconds, and `ppoll` on the epoll instance for shorter
+    /// timeouts.
     pub(crate) fn wait(&mut self, timeout: Duration, ready: &mut Vec<Ready>) -> io::Result<()> {
         ready.clear();
         self.events.clear();
-        let mut whole = Duration::from_millis(timeout.as_millis().min(60_000) as u64);
-        if whole.is_zero() && !timeout.is_zero() {
+        let mut whole_millis = Duration::from_millis(timeout.as_millis().min(60_000) as u64);
+        if whole_millis.is_zero() && !timeout.is_zero() {
             let mut fds = [PollFd::new(&self.epoll, PollFlags::IN)];
             match poll(&mut fds, Some(&timespec(timeout))) {
                 Ok(0) => return Ok(()),
@@ -96,13 +101,13 @@ impl Poller {
         while let Err(error) = epoll::wait(
             &self.epoll,
             spare_capacity(&mut self.events),
-            Some(&timespec(whole)),
+            Some(&timespec(whole_millis)),
         ) {
             if error != Errno::INTR {
                 return Err(error.into());
             }
-            // Much may have come since, if this process was stopped.
-            whole = Duration::ZERO;
+            // Poll again without blocking: events may have arrived if this process was stopped.
+            whole_millis = Duration::ZERO;
         }
         let tokens = self.events.iter().map(|event| event.data.u64());
         ready.extend(tokens.map(|token| Ready { token }));
@@ -110,37 +115,37 @@ impl Poller {
     }
 }
 
-/// A span of time as system calls take it.
-pub(crate) fn timespec(span: Duration) -> Timespec {
+/// Converts a duration to a `timespec`.
+pub(crate) fn timespec(duration: Duration) -> Timespec {
     Timespec {
-        tv_sec: span.as_secs().cast_signed(),
-        tv_nsec: span.subsec_nanos().into(),
+        tv_sec: duration.as_secs().cast_signed(),
+        tv_nsec: duration.subsec_nanos().into(),
     }
 }
 
-/// A pipe: the end to read, the end to write. Neither is inherited by accident.
+/// Creates a pipe with `O_CLOEXEC`. Returns the read end and the write end.
 pub(crate) fn pipe() -> io::Result<(OwnedFd, OwnedFd)> {
     Ok(pipe_with(PipeFlags::CLOEXEC)?)
 }
 
-/// Makes reads and writes on this end return `None` instead of waiting.
+/// Sets `O_NONBLOCK`, so that [`read`] and [`write()`] return `None` instead of blocking.
 pub(crate) fn set_nonblocking(fd: impl AsFd) -> io::Result<()> {
     Ok(rustix::io::ioctl_fionbio(fd, true)?)
 }
 
-/// Asks for a larger pipe; where that is not allowed it stays as it is.
+/// Tries to set the capacity of a pipe (`F_SETPIPE_SZ`). Failure is ignored.
 pub(crate) fn grow_pipe(fd: impl AsFd, bytes: usize) {
     let _ = fcntl_setpipe_size(fd, bytes);
 }
 
-/// Reads once: `None` if nothing is there yet, `Some(0)` at the end.
+/// Reads once. Returns `None` if the read would block, and `Some(0)` at EOF.
 pub(crate) fn read(fd: impl AsFd, buffer: &mut [u8]) -> io::Result<Option<usize>> {
     would_block(rustix::io::retry_on_intr(|| {
         rustix::io::read(&fd, &mut *buffer)
     }))
 }
 
-/// Writes once: `None` if nothing fits.
+/// Writes once. Returns `None` if the write would block.
 pub(crate) fn write(fd: impl AsFd, bytes: &[u8]) -> io::Result<Option<usize>> {
     would_block(rustix::io::retry_on_intr(|| rustix::io::write(&fd, bytes)))
 }
@@ -153,13 +158,13 @@ pub(crate) fn would_block<T>(result: rustix::io::Result<T>) -> io::Result<Option
     }
 }
 
-/// How many bytes wait in a pipe.
-pub(crate) fn unread(fd: impl AsFd) -> u64 {
+/// Returns the number of unread bytes in a pipe (`FIONREAD`).
+pub(crate) fn unread_bytes(fd: impl AsFd) -> u64 {
     rustix::io::ioctl_fionread(fd).unwrap_or(0)
 }
 
-/// Raises the limit of open files to what the system allows; returns what it
-/// was when this process began, which is what nodes shall get.
+/// Raises the soft `RLIMIT_NOFILE` to the hard limit. Returns the original soft limit, which nodes
+/// should inherit. `None` means unlimited.
 pub(crate) fn raise_file_limit() -> Option<u64> {
     static ORIGINAL: OnceLock<Option<u64>> = OnceLock::new();
     *ORIGINAL.get_or_init(|| {
@@ -169,58 +174,57 @@ pub(crate) fn raise_file_limit() -> Option<u64> {
     })
 }
 
-/// Sets the limit of open files, as far as the system allows.
+/// Sets the soft `RLIMIT_NOFILE`, capped at the hard limit.
 pub(crate) fn set_file_limit(files: Option<u64>) {
     let maximum = getrlimit(Resource::Nofile).maximum;
     let current = match (files, maximum) {
         (Some(files), Some(maximum)) => Some(files.min(maximum)),
         (files, maximum) => files.or(maximum),
     };
-    // A refusal leaves the limit as it is; running out of files is told where it happens.
+    // On failure the limit is unchanged, and `EMFILE` is reported where it occurs.
     let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
 }
 
-/// While it lives, this thread's time-outs are not rounded up to the kernel's
-/// default of 50 µs.
+/// A guard that reduces the calling thread's timer slack from the default of 50 µs to 1 ns.
 pub(crate) struct PreciseTimers {
-    before: libc::c_ulong,
+    previous_slack: libc::c_ulong,
 }
 
 impl PreciseTimers {
-    pub(crate) fn begin() -> PreciseTimers {
-        let before = replace_timer_slack(1);
-        PreciseTimers { before }
+    pub(crate) fn enable() -> PreciseTimers {
+        let previous_slack = replace_timer_slack(1);
+        PreciseTimers { previous_slack }
     }
 }
 
 impl Drop for PreciseTimers {
     fn drop(&mut self) {
-        replace_timer_slack(self.before);
+        replace_timer_slack(self.previous_slack);
     }
 }
 
-/// In nanoseconds; 0 is the default.
+/// Sets the timer slack in nanoseconds and returns the previous value. 0 restores the default.
 fn replace_timer_slack(slack: libc::c_ulong) -> libc::c_ulong {
-    // SAFETY: both take and give numbers alone.
+    // SAFETY: both `prctl` operations take only integer arguments and do not access memory.
     unsafe {
-        let before = libc::prctl(libc::PR_GET_TIMERSLACK);
+        let previous = libc::prctl(libc::PR_GET_TIMERSLACK);
         libc::prctl(libc::PR_SET_TIMERSLACK, slack);
-        before.try_into().unwrap_or(0)
+        previous.try_into().unwrap_or(0)
     }
 }
 
-/// Waits until a child that has not been reaped ends, so long at most.
-pub(crate) fn wait_for_exit(child: &Child, most: Duration) {
+/// Waits up to `timeout` for an unreaped child to exit, without reaping it.
+pub(crate) fn wait_for_exit(child: &Child, timeout: Duration) {
     match (
         pidfd_open(Pid::from_child(child), PidfdFlags::empty()),
-        Timespec::try_from(most),
+        Timespec::try_from(timeout),
     ) {
-        (Ok(fd), Ok(most)) => drop(poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(&most))),
-        _ => std::thread::sleep(most),
+        (Ok(fd), Ok(timeout)) => drop(poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(&timeout))),
+        _ => std::thread::sleep(timeout),
     }
 }
 
-/// A descriptor that becomes readable whenever the signal comes.
+/// Returns a socket that becomes readable whenever `signal` is delivered (the self-pipe trick).
 pub(crate) fn signal_stream(signal: i32) -> io::Result<UnixStream> {
     let (reader, writer) = UnixStream::pair()?;
     reader.set_nonblocking(true)?;
@@ -228,124 +232,128 @@ pub(crate) fn signal_stream(signal: i32) -> io::Result<UnixStream> {
     Ok(reader)
 }
 
-/// Makes a signal do nothing in this process, and what it always does in its children.
-pub(crate) fn disregard(signal: i32) -> io::Result<()> {
+/// Installs a no-op handler for `signal`. Unlike `SIG_IGN`, a handler is reset by `execve`, so
+/// child processes get the default disposition.
+pub(crate) fn ignore_signal(signal: i32) -> io::Result<()> {
     signal_hook::flag::register(signal, Arc::new(AtomicBool::new(false)))?;
     Ok(())
 }
 
-/// Becomes two processes: the new one gets none, the old one its number.
+/// Forks. Returns `None` in the child and the child's PID in the parent.
 ///
 /// # Errors
-/// If the system refuses, or this process has more than one thread.
+/// Returns an error if the process has more than one thread, or if `fork` fails.
 pub(crate) fn fork() -> io::Result<Option<Pid>> {
     if fs::read_dir("/proc/self/task")?.count() != 1 {
-        return Err(io::Error::other("a process with threads cannot be doubled"));
+        return Err(io::Error::other("cannot fork a multithreaded process"));
     }
-    // SAFETY: there is no other thread that may hold a lock which the new process needs.
+    // SAFETY: the process is single-threaded, so the child cannot inherit a lock held by another
+    // thread.
     match unsafe { libc::fork() } {
         -1 => Err(io::Error::last_os_error()),
         pid => Ok(Pid::from_raw(pid)),
     }
 }
 
-/// The next process that this one makes is number 1 of a world of its own, and everybody in it dies
-/// with it. Without this process's rights that takes a user of its own as well, who has the same ones
-/// outside.
-pub(crate) fn leave_process_names() -> io::Result<()> {
-    let alone = libc::CLONE_NEWPID | libc::CLONE_NEWNS;
-    // SAFETY: this process has one thread, and shares no open files with others by number.
-    if unsafe { libc::unshare(alone) } == 0 {
+/// Creates PID and mount namespaces. The next child becomes PID 1 of the PID namespace, and when it
+/// exits, the kernel kills all other processes in the namespace.
+///
+/// Without `CAP_SYS_ADMIN`, this also creates a user namespace that maps the current UID and GID to
+/// themselves.
+pub(crate) fn unshare_namespaces() -> io::Result<()> {
+    let flags = libc::CLONE_NEWPID | libc::CLONE_NEWNS;
+    // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
+    if unsafe { libc::unshare(flags) } == 0 {
         return Ok(());
     }
-    let (user, group) = (rustix::process::getuid(), rustix::process::getgid());
-    // SAFETY: as above.
-    if unsafe { libc::unshare(alone | libc::CLONE_NEWUSER) } != 0 {
+    let (uid, gid) = (rustix::process::getuid(), rustix::process::getgid());
+    // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
+    if unsafe { libc::unshare(flags | libc::CLONE_NEWUSER) } != 0 {
         return Err(io::Error::last_os_error());
     }
     fs::write("/proc/self/setgroups", "deny")?;
-    fs::write("/proc/self/uid_map", format!("{0} {0} 1", user.as_raw()))?;
-    fs::write("/proc/self/gid_map", format!("{0} {0} 1", group.as_raw()))
+    fs::write("/proc/self/uid_map", format!("{0} {0} 1", uid.as_raw()))?;
+    fs::write("/proc/self/gid_map", format!("{0} {0} 1", gid.as_raw()))
 }
 
-/// After [`leave_process_names`]: the process table shows this world alone.
-pub(crate) fn show_own_processes() -> io::Result<()> {
+/// Mounts a procfs for the new PID namespace. Requires [`unshare_namespaces`].
+pub(crate) fn mount_proc() -> io::Result<()> {
     let flags = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
     rustix::mount::mount_change("/", flags)?;
     mount(OsStr::new("proc"), Path::new("/proc"))
 }
 
-/// After [`leave_process_names`]: puts a new file system of this kind there.
-pub(crate) fn mount(kind: &OsStr, place: &Path) -> io::Result<()> {
+/// Mounts a new filesystem of type `fs_type` on `target`. Requires [`unshare_namespaces`].
+pub(crate) fn mount(fs_type: &OsStr, target: &Path) -> io::Result<()> {
     Ok(rustix::mount::mount(
-        kind,
-        place,
-        kind,
+        fs_type,
+        target,
+        fs_type,
         MountFlags::empty(),
         None,
     )?)
 }
 
-/// After [`leave_process_names`]: shows a directory in another place as well.
-pub(crate) fn bind(directory: &Path, place: &Path) -> io::Result<()> {
-    Ok(rustix::mount::mount_bind(directory, place)?)
+/// Bind-mounts `directory` on `target`. Requires [`unshare_namespaces`].
+pub(crate) fn bind_mount(directory: &Path, target: &Path) -> io::Result<()> {
+    Ok(rustix::mount::mount_bind(directory, target)?)
 }
 
-/// What the machine calls the user of this process.
+/// Looks up the name of the effective user in `/etc/passwd`.
 pub(crate) fn user_name() -> Option<String> {
-    let number = rustix::process::geteuid().as_raw().to_string();
+    let uid = rustix::process::geteuid().as_raw().to_string();
     let users = std::fs::read_to_string("/etc/passwd").ok()?;
     let mut users = users.lines().map(|line| line.split(':'));
     users.find_map(|mut user| {
         let name = user.next()?;
-        (user.nth(1)? == number).then(|| name.to_owned())
+        (user.nth(1)? == uid).then(|| name.to_owned())
     })
 }
 
-/// SIGKILLs a process group, if it exists.
+/// Sends SIGKILL to a process group, if it exists.
 pub(crate) fn kill_group(pid: i32) {
     if let Some(group) = Pid::from_raw(pid) {
         let _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
     }
 }
 
-/// One line of the process table.
+/// Selected fields of `/proc/<pid>/stat`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessEntry {
     pub(crate) pid: i32,
     pub(crate) parent: i32,
     pub(crate) group: i32,
-    /// As in `ps`: `R`, `S`, `T` stopped, `Z` ended and not yet reaped, …
+    /// The state code, as in `ps`: `R` running, `S` sleeping, `T` stopped, `Z` zombie, and so on.
     pub(crate) state: char,
 }
 
 impl ProcessEntry {
-    /// Whether it can still do something.
-    pub(crate) fn lives(&self) -> bool {
+    /// Returns `true` unless the process is a zombie or dead.
+    pub(crate) fn is_alive(&self) -> bool {
         !matches!(self.state, 'Z' | 'X')
     }
 }
 
-/// The process table, in the order of the process numbers.
+/// Returns all processes, sorted by PID.
 pub(crate) fn processes() -> io::Result<Vec<ProcessEntry>> {
     let mut table = Vec::new();
     for entry in fs::read_dir("/proc")? {
         let name = entry?.file_name();
         let pid = name.to_str().and_then(|name| name.parse().ok());
-        // A process may end between the listing and the reading.
+        // A process may exit between listing the directory and reading its entry.
         table.extend(pid.and_then(process));
     }
     table.sort_by_key(|entry| entry.pid);
     Ok(table)
 }
 
-/// One process, if it exists.
+/// Returns the entry of process `pid`, or `None` if it does not exist.
 pub(crate) fn process(pid: i32) -> Option<ProcessEntry> {
     let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
     parse_stat(&stat)
 }
 
-/// `PID (NAME) STATE PARENT GROUP …`, where the name may hold anything.
+/// Parses `pid (comm) state ppid pgrp …`. `comm` may contain spaces and parentheses.
 fn parse_stat(stat: &[u8]) -> Option<ProcessEntry> {
     let open = stat.iter().position(|&byte| byte == b'(')?;
     let close = stat.iter().rposition(|&byte| byte == b')')?;
@@ -360,8 +368,8 @@ fn parse_stat(stat: &[u8]) -> Option<ProcessEntry> {
     })
 }
 
-/// The value of a variable in the environment a process was started with.
-pub(crate) fn variable_of(pid: i32, name: &str) -> Option<String> {
+/// Returns the value of a variable in the initial environment of process `pid`.
+pub(crate) fn environment_variable(pid: i32, name: &str) -> Option<String> {
     let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
     environment.split(|&byte| byte == 0).find_map(|entry| {
         let value = entry.strip_prefix(name.as_bytes())?.strip_prefix(b"=")?;
@@ -374,50 +382,54 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_whose_name_holds_parentheses_and_spaces_is_read() {
+    fn parses_comm_with_parentheses_and_spaces() {
         let entry = parse_stat(b"42 (a) S (b) T 7 40 40 0 -1").unwrap();
         assert_eq!((entry.pid, entry.parent, entry.group), (42, 7, 40));
         assert_eq!(entry.state, 'T');
     }
 
     #[test]
-    fn this_process_is_in_the_table() {
-        let own = std::process::id() as i32;
+    fn lists_current_process() {
+        let pid = std::process::id() as i32;
         let table = processes().unwrap();
-        assert!(table.iter().any(|entry| entry.pid == own && entry.lives()));
+        assert!(
+            table
+                .iter()
+                .any(|entry| entry.pid == pid && entry.is_alive())
+        );
     }
 
     #[test]
-    fn a_wait_lasts_as_long_as_asked_and_not_a_whole_millisecond_more() {
-        let _timers = PreciseTimers::begin();
+    fn wait_has_submillisecond_precision() {
+        let _timers = PreciseTimers::enable();
         let mut poller = Poller::new().unwrap();
         for micros in [150, 1150] {
-            let asked = Duration::from_micros(micros);
+            let timeout = Duration::from_micros(micros);
             let waited = (0..50).map(|_| {
                 let before = uptime();
-                while uptime() - before < asked {
-                    let rest = asked.saturating_sub(uptime() - before);
-                    poller.wait(rest, &mut Vec::new()).unwrap();
+                while uptime() - before < timeout {
+                    let remaining = timeout.saturating_sub(uptime() - before);
+                    poller.wait(remaining, &mut Vec::new()).unwrap();
                 }
                 uptime() - before
             });
             let shortest = waited.min().unwrap();
             assert!(
-                shortest < asked + Duration::from_micros(500),
+                shortest < timeout + Duration::from_micros(500),
                 "{shortest:?}"
             );
         }
     }
 
     #[test]
-    fn a_full_pipe_takes_nothing_and_says_how_much_waits() {
+    fn full_pipe_would_block() {
         let (reader, writer) = pipe().unwrap();
         set_nonblocking(&writer).unwrap();
         let mut written = 0;
         while let Some(bytes) = write(&writer, &[0; 4096]).unwrap() {
             written += bytes as u64;
         }
-        assert_eq!(unread(&reader), written);
+        assert_eq!(unread_bytes(&reader), written);
         drop(writer);
         let mut buffer = vec![0; written as usize];
         assert_eq!(read(&reader, &mut buffer).unwrap(), Some(written as usize));

@@ -1,16 +1,16 @@
-//! The simulation driver: in-process nodes under virtual time.
+//! The simulation driver: runs built-in nodes in the current process, in virtual time.
 //!
-//! Time jumps to whatever is due next, so ten seconds of a quiet cluster take
-//! milliseconds; the same seed gives the same bytes.
+//! The clock jumps to the next deadline, so ten seconds of an idle cluster take milliseconds. Runs
+//! are deterministic for a given seed.
 //!
 //! ```text
-//!   loop:  drain outputs ─► deliver to hosts ─► their sends go back as inputs
-//!          nothing left  ─► now := min(engine's deadline, earliest timer)
+//!   loop:  drain outputs ─► deliver to hosts ─► their messages become inputs
+//!          no outputs    ─► now := min(engine's deadline, earliest timer)
 //! ```
 //!
-//! A node's store survives its kill, its timers do not. While a node is paused its
-//! timers wait; overdue ones fire in order when it resumes. Each node has a clock of its own,
-//! as processes do: what nodes do every so often they do not do together.
+//! A node's store survives a kill, but its timers do not. Timers that expire while a node is paused
+//! fire in order when it resumes. Each node's clock has its own offset, as with real processes, so
+//! the periodic timers of different nodes are not synchronized.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -22,27 +22,27 @@ use swelkie_protocol::{Message, NodeId, Seed, Time};
 
 use crate::programs::node_seed;
 
-/// A wait longer than this, in virtual time, is a moment to look at the cluster.
-const REST: Duration = Duration::from_millis(1);
+/// The tick callback is invoked before any jump of virtual time that is longer than this.
+const IDLE_THRESHOLD: Duration = Duration::from_millis(1);
 
-/// Makes a node's incarnation.
-pub type Make<'a> = dyn FnMut(usize) -> Box<dyn Node> + 'a;
+/// A factory that creates a new incarnation of the node with the given index.
+pub(crate) type NodeFactory<'a> = dyn FnMut(usize) -> Box<dyn Node> + 'a;
 
-/// Bounds that keep a simulation from running for ever.
+/// Limits that ensure that a simulation terminates.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// More bytes in flight than this end the run as an overload.
+    /// The number of in-flight bytes above which the run ends with an overload.
     pub queue_bytes: u64,
-    /// More inputs than this without the clock moving end it as well: a storm over
-    /// links without latency would never let time pass.
-    pub inputs_at_once: u64,
+    /// The maximum number of inputs at one instant of virtual time. Without this limit, a message
+    /// storm over zero-latency links would keep the clock from advancing.
+    pub inputs_per_instant: u64,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
             queue_bytes: 1 << 30,
-            inputs_at_once: 20_000_000,
+            inputs_per_instant: 20_000_000,
         }
     }
 }
@@ -50,64 +50,66 @@ impl Default for Limits {
 /// One simulated process.
 #[derive(Default)]
 struct SimulatedNode {
-    /// How far its clock is ahead of the run's.
-    ahead: Duration,
+    /// The offset of the node's clock from the run's clock.
+    clock_offset: Duration,
     host: Option<Host>,
     incarnation: u32,
     paused: bool,
-    /// Timers that fell due during a pause, in order.
+    /// Timers that expired during a pause, in order.
     overdue: Vec<Timer>,
     store: Vec<u8>,
 }
 
-/// A timer in the queue: due time, order of setting, node, incarnation, token.
-type Alarm = Reverse<(Time, u64, usize, u32, u64)>;
+/// A queued timer: `(deadline, sequence number, node, incarnation, token)`.
+type QueuedTimer = Reverse<(Time, u64, usize, u32, u64)>;
 
 /// A simulated cluster.
 pub struct Simulation<'a> {
     engine: &'a mut Engine,
-    make: &'a mut Make<'a>,
+    factory: &'a mut NodeFactory<'a>,
     seed: Seed,
     names: Vec<NodeId>,
-    cells: Vec<SimulatedNode>,
-    alarms: BinaryHeap<Alarm>,
-    alarms_set: u64,
+    nodes: Vec<SimulatedNode>,
+    timers: BinaryHeap<QueuedTimer>,
+    timer_sequence: u64,
     limits: Limits,
     inputs: u64,
     events: u64,
 }
 
 impl<'a> Simulation<'a> {
-    /// A cluster of these nodes that `engine` will start.
+    /// Creates a cluster with the given node ids. `engine` starts the nodes once the simulation
+    /// runs.
     pub fn new(
         engine: &'a mut Engine,
-        make: &'a mut Make<'a>,
+        factory: &'a mut NodeFactory<'a>,
         seed: Seed,
         names: &[NodeId],
         limits: Limits,
     ) -> Simulation<'a> {
         Simulation {
-            cells: (0..names.len() as u32)
+            nodes: (0..names.len() as u32)
                 .map(|node| SimulatedNode {
-                    ahead: Clocks::Apart(seed).ahead(node),
+                    clock_offset: Clocks::Skewed(seed).offset(node),
                     ..SimulatedNode::default()
                 })
                 .collect(),
             names: names.to_vec(),
             engine,
-            make,
+            factory,
             seed,
-            alarms: BinaryHeap::new(),
-            alarms_set: 0,
+            timers: BinaryHeap::new(),
+            timer_sequence: 0,
             limits,
             inputs: 0,
             events: 0,
         }
     }
 
-    /// Runs to the end. `tick` is called now and then, whenever nothing happens for a while,
-    /// and as soon as there is much to record: to empty the journal, show progress or hand
-    /// in an interrupt.
+    /// Runs the simulation until the engine finishes.
+    ///
+    /// `tick` is called periodically, before the clock jumps over an idle period, and whenever the
+    /// journal is full. Use it to flush the journal, show progress or interrupt the engine.
     pub fn run(mut self, tick: &mut dyn FnMut(&mut Engine, Time)) {
         let mut now = Time::ZERO;
         self.engine.handle(now, Input::Deadline);
@@ -115,14 +117,14 @@ impl<'a> Simulation<'a> {
             self.drain(now, tick);
             self.tick(now, tick);
             let mut next = self.next_deadline();
-            if next.is_some_and(|next| next - now > REST) {
+            if next.is_some_and(|next| next - now > IDLE_THRESHOLD) {
                 tick(self.engine, now);
                 next = self.next_deadline();
             }
             if self.engine.is_finished() {
                 return;
             }
-            let next = next.expect("a run that is not over has a time-out that is due");
+            let next = next.expect("an unfinished run has a pending deadline");
             if next > now {
                 self.inputs = 0;
                 now = next;
@@ -131,35 +133,39 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// An event takes a microsecond: to call `tick` after each would be noticed.
+    /// Calls `tick` on every 16th event. An event takes about 1 µs, so more calls would be costly.
     fn tick(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
         self.events += 1;
-        if self.events.is_multiple_of(16) || self.engine.journal().is_full() {
+        if self.events.is_multiple_of(16) || self.engine.journal().should_flush() {
             tick(self.engine, now);
         }
     }
 
     fn next_deadline(&mut self) -> Option<Time> {
-        let alarm = self.alarms.peek().map(|alarm| alarm.0.0);
+        let queued = self.timers.peek().map(|queued| queued.0.0);
         let deadline = self.engine.next_deadline();
-        alarm.into_iter().chain(deadline).min()
+        queued.into_iter().chain(deadline).min()
     }
 
-    /// Does what is due: the engine's part first, then one timer.
+    /// Handles the engine's deadline if it is due, and otherwise the earliest timer.
     fn step(&mut self, now: Time) {
-        if self.engine.next_deadline().is_some_and(|due| due <= now) {
+        if self
+            .engine
+            .next_deadline()
+            .is_some_and(|deadline| deadline <= now)
+        {
             self.engine.handle(now, Input::Deadline);
             return;
         }
-        let Some(Reverse((_, _, node, incarnation, token))) = self.alarms.pop() else {
+        let Some(Reverse((_, _, node, incarnation, token))) = self.timers.pop() else {
             return;
         };
-        let cell = &mut self.cells[node];
-        if cell.incarnation != incarnation || cell.host.is_none() {
+        let state = &mut self.nodes[node];
+        if state.incarnation != incarnation || state.host.is_none() {
             return;
         }
-        if cell.paused {
-            cell.overdue.push(Timer(token));
+        if state.paused {
+            state.overdue.push(Timer(token));
         } else {
             self.fire(now, node, Timer(token));
         }
@@ -167,7 +173,8 @@ impl<'a> Simulation<'a> {
 
     fn drain(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
         while let Some(output) = self.engine.poll_output() {
-            // A cluster of thousands starts in one moment, which takes a while.
+            // Thousands of nodes can start at one virtual instant, which takes noticeable real
+            // time.
             self.tick(now, tick);
             if self.engine.is_finished() {
                 return;
@@ -177,13 +184,13 @@ impl<'a> Simulation<'a> {
                 Output::Deliver {
                     node, src, body, ..
                 } => {
-                    let clock = now + self.cells[node].ahead;
-                    let Some(host) = &mut self.cells[node].host else {
+                    let clock = now + self.nodes[node].clock_offset;
+                    let Some(host) = &mut self.nodes[node].host else {
                         continue;
                     };
                     let dest = self.names[node].clone();
                     host.deliver(clock, &Message { src, dest, body });
-                    self.carry_out(now, node);
+                    self.apply_effects(now, node);
                 }
                 Output::Start {
                     node,
@@ -191,37 +198,37 @@ impl<'a> Simulation<'a> {
                     wipe,
                 } => self.start(now, node, incarnation, wipe),
                 Output::Kill { node, .. } | Output::Terminate { node } => self.kill(now, node),
-                Output::Pause { node } => self.cells[node].paused = true,
+                Output::Pause { node } => self.nodes[node].paused = true,
                 Output::Resume { node } => self.resume(now, node),
-                // Their clocks are the run's, and they write at once.
-                Output::Clock { .. } | Output::Close { .. } => {}
+                // Built-in nodes do not support clock faults, and do not buffer their output.
+                Output::SetClock { .. } | Output::CloseStdin { .. } => {}
                 Output::Finished => return,
             }
-            self.watch_limits(now);
+            self.check_limits(now);
         }
     }
 
     fn start(&mut self, now: Time, node: usize, incarnation: u32, wipe: bool) {
-        // Each life has its own random stream, the same as it would have as a process.
+        // Each incarnation gets the same seed that it would get as a child process.
         let seed = node_seed(self.seed, &self.names[node], incarnation);
-        let cell = &mut self.cells[node];
+        let state = &mut self.nodes[node];
         if wipe {
-            cell.store.clear();
+            state.store.clear();
         }
-        cell.host = Some(Host::new((self.make)(node), seed, cell.store.clone()));
-        cell.incarnation = incarnation;
-        cell.paused = false;
-        cell.overdue.clear();
+        state.host = Some(Host::new((self.factory)(node), seed, state.store.clone()));
+        state.incarnation = incarnation;
+        state.paused = false;
+        state.overdue.clear();
         self.engine
             .handle(now, Input::Started { node, incarnation });
     }
 
     fn kill(&mut self, now: Time, node: usize) {
-        let cell = &mut self.cells[node];
-        if cell.host.take().is_some() {
+        let state = &mut self.nodes[node];
+        if state.host.take().is_some() {
             let input = Input::Exited {
                 node,
-                incarnation: cell.incarnation,
+                incarnation: state.incarnation,
                 exit: Exit::Signal(9),
                 stderr_tail: String::new(),
             };
@@ -230,60 +237,72 @@ impl<'a> Simulation<'a> {
     }
 
     fn resume(&mut self, now: Time, node: usize) {
-        let cell = &mut self.cells[node];
-        cell.paused = false;
-        for timer in std::mem::take(&mut cell.overdue) {
+        let state = &mut self.nodes[node];
+        state.paused = false;
+        for timer in std::mem::take(&mut state.overdue) {
             self.fire(now, node, timer);
         }
     }
 
     fn fire(&mut self, now: Time, node: usize, timer: Timer) {
         self.inputs += 1;
-        self.watch_limits(now);
-        let clock = now + self.cells[node].ahead;
-        if let Some(host) = &mut self.cells[node].host {
+        self.check_limits(now);
+        let clock = now + self.nodes[node].clock_offset;
+        if let Some(host) = &mut self.nodes[node].host {
             host.fire(clock, timer);
-            self.carry_out(now, node);
+            self.apply_effects(now, node);
         }
     }
 
-    /// Carries out what a node asked for, in order.
-    fn carry_out(&mut self, now: Time, node: usize) {
-        let began = Time::ZERO + self.cells[node].ahead;
-        let cell = &mut self.cells[node];
-        let Some(host) = &mut cell.host else { return };
+    /// Applies the effects that a node has requested, in order.
+    fn apply_effects(&mut self, now: Time, node: usize) {
+        let clock_origin = Time::ZERO + self.nodes[node].clock_offset;
+        let state = &mut self.nodes[node];
+        let Some(host) = &mut state.host else { return };
         for effect in host.drain() {
             match effect {
                 Effect::Send { dest, body } => {
                     self.engine.handle(now, Input::Message { node, dest, body });
                 }
-                Effect::SetTimer { timer, at } => {
-                    let at = Time::ZERO + (at - began);
-                    self.alarms_set += 1;
-                    let alarm = (at, self.alarms_set, node, cell.incarnation, timer.0);
-                    self.alarms.push(Reverse(alarm));
+                Effect::SetTimer {
+                    timer,
+                    at: deadline,
+                } => {
+                    let deadline = Time::ZERO + (deadline - clock_origin);
+                    self.timer_sequence += 1;
+                    let queued = (
+                        deadline,
+                        self.timer_sequence,
+                        node,
+                        state.incarnation,
+                        timer.0,
+                    );
+                    self.timers.push(Reverse(queued));
                 }
-                Effect::Store(line) => cell.store.extend_from_slice(&line),
-                // What was stored stays in any case.
+                Effect::Store(line) => state.store.extend_from_slice(&line),
+                // Stored data is always durable here.
                 Effect::Sync => {}
             }
         }
     }
 
-    fn watch_limits(&mut self, now: Time) {
+    fn check_limits(&mut self, now: Time) {
         let bytes = self.engine.in_flight_bytes();
-        let story = if bytes > self.limits.queue_bytes {
+        let description = if bytes > self.limits.queue_bytes {
             format!(
-                "{bytes} bytes are in flight, more than --queue-limit allows: the nodes send more than the network delivers"
+                "{bytes} bytes are in flight, which exceeds --queue-limit: the nodes are sending \
+                 faster than the network delivers"
             )
-        } else if self.inputs > self.limits.inputs_at_once {
+        } else if self.inputs > self.limits.inputs_per_instant {
             format!(
-                "{} messages and timers came at {now} without the clock moving on: a storm over links without latency, or of timers without a wait, never ends; give the network some --latency",
+                "{} messages and timers were handled at {now} without virtual time advancing: a \
+                 storm of zero-latency messages or zero-delay timers never ends; set a nonzero \
+                 --latency",
                 self.inputs
             )
         } else {
             return;
         };
-        self.engine.handle(now, Input::Overload { story });
+        self.engine.handle(now, Input::Overload { description });
     }
 }

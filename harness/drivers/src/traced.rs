@@ -1,13 +1,13 @@
-//! The traced driver: any program as a node, under virtual time.
+//! The traced driver: runs unmodified programs as nodes, in virtual time.
 //!
 //! ```text
-//!   loop:  drain outputs ─► start, feed, kill, pause nodes
-//!          somebody can go on ─► run the first of them until it waits; its lines are inputs
-//!          nobody ─► now := min(engine's deadline, every node's next moment)
+//!   loop:  drain outputs      ─► start, kill, pause or write to nodes
+//!          a node is runnable ─► run the first one until it blocks; its lines become inputs
+//!          all are blocked    ─► now := min(engine's deadline, every node's next wakeup)
 //! ```
 //!
-//! What live runs promise of lines, exits and stderr holds here too. How the tracer makes programs
-//! wait, and what a node's clock shows, is told in [`swelkie_tracer`].
+//! Lines, exits and stderr are handled with the same guarantees as in the [live](crate::live)
+//! driver. See [`swelkie_tracer`] for how programs are scheduled and how their clocks behave.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -21,71 +21,72 @@ use rustix::event::{PollFd, PollFlags, poll};
 use swelkie_engine::{Engine, Exit, Input, Output};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, list};
-use swelkie_store::report::{Level, VirtualTime};
-use swelkie_tracer::{Halt, Random, Start, Tracer};
+use swelkie_store::report::{Determinism, VirtualTime};
+use swelkie_tracer::{Halt, RandomSource, Tracee, Tracer};
 
 use crate::platform;
 use crate::programs::{
-    Error, Fragment, Home, Hooks, LineReader, Places, ProgramSettings, make_data_dir, node_seed,
-    open_homes, push_line,
+    Error, Fragment, Hooks, LineReader, NodeFiles, NodePaths, ProgramSettings, create_data_dir,
+    create_node_files, node_seed, push_line,
 };
-use crate::supervisor::{Life, ProcessEvent, Supervisor};
+use crate::supervisor::{IncarnationId, ProcessEvent, Supervisor};
 
-/// How long nodes have to end by themselves after their stdin was closed, in virtual time.
-const FAREWELL: Duration = Duration::from_millis(200);
-/// For so long, in steps of 10 ms of real time, nodes may compute meanwhile.
-const PATIENCE: u32 = 50;
-/// Programs begin one after the other, so many nanoseconds apart or up to half as much more or less: many
-/// seed their random numbers with the time in milliseconds or nanoseconds, as Java does for all of them, and would
-/// all draw the same ones.
-const APART: u64 = 3_000_000;
-/// And they would draw the same ones with every seed if the run did not begin at another time of these days.
-const DAYS: u64 = 10 * 86_400 * 1_000_000_000;
-/// How long a line may have no end.
-const HALF_LINE: Duration = Duration::from_millis(200);
-/// Some runtimes wait in busy loops, each turn of which would have to be looked at, unless they are told not to.
-/// .NET also waits for a debugger, and compiles what is used often once more, which takes longer than most runs.
-const RUNTIMES: [[&str; 2]; 4] = [
+/// The virtual time that nodes have to exit after their stdin is closed.
+const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_millis(200);
+/// The real time that nodes may compute during shutdown, in watchdog ticks of 10 ms.
+const SHUTDOWN_TICKS: u32 = 50;
+/// The interval in nanoseconds between the starts of consecutive nodes, which jitter varies by up
+/// to half. Many programs, including all JVMs, seed their random number generators from the clock,
+/// and would otherwise all draw the same numbers.
+const START_INTERVAL_NANOS: u64 = 3_000_000;
+/// The range in nanoseconds (10 days) of the run's random wall-clock offset. Without the offset,
+/// programs that seed from the clock would draw the same numbers for every seed.
+const MAX_WALL_OFFSET_NANOS: u64 = 10 * 86_400 * 1_000_000_000;
+/// The virtual time after which an incomplete line is reported.
+const INCOMPLETE_LINE_TIMEOUT: Duration = Duration::from_millis(200);
+/// Environment variables that disable busy-waiting in some runtimes, since the tracer would have to
+/// handle every iteration. They also disable .NET's debugger listener and its tiered compilation,
+/// which takes longer than most runs.
+const RUNTIME_VARIABLES: [[&str; 2]; 4] = [
     ["ERL_ZFLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none"],
     ["DOTNET_TieredCompilation", "0"],
     ["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0"],
     ["DOTNET_EnableDiagnostics", "0"],
 ];
-/// More outputs and turns than this without the clock moving are a storm that never ends.
-const MOST_AT_ONCE: u64 = 1_000_000;
+/// The maximum number of steps at one instant of virtual time. More indicates an endless storm.
+const MAX_STEPS_PER_INSTANT: u64 = 1_000_000;
 
-/// A node over all its lives.
+/// The state of a node across all of its incarnations.
 struct TracedNode {
-    home: Home,
+    files: NodeFiles,
     process: Option<TracedProcess>,
     paused: bool,
-    /// By how much the time of day is ahead, and how much faster clocks are.
-    clock: (Duration, f64),
+    /// The node's wall-clock offset and clock drift.
+    clock_skew: (Duration, f64),
 }
 
-/// One life of a node.
+/// One incarnation of a node.
 struct TracedProcess {
-    life: u32,
-    /// Its number with the tracer.
-    number: usize,
+    incarnation: u32,
+    /// The index that the tracer has assigned to this incarnation.
+    tracer_index: usize,
     lines: LineReader,
-    /// It was given something, and has not run since.
+    /// `true` if the process has received input or a signal since it last ran.
     woken: bool,
-    /// We sent SIGTERM: half a line is no anomaly.
-    ended_by_us: bool,
-    /// When half a line, with nothing after it, is told of; never again once it was.
-    half_line: Option<Time>,
-    /// Whether the engine knows that it closed stdin, and stdout.
-    told_closed: (bool, bool),
+    /// `true` if the harness has sent SIGTERM. An incomplete line is then not an anomaly.
+    signaled: bool,
+    /// The time at which to report the incomplete line. `Time::MAX` once it has been reported.
+    incomplete_line_deadline: Option<Time>,
+    /// The closed state of `(stdin, stdout)` that was last reported to the engine.
+    reported_closed: (bool, bool),
 }
 
-/// How a run went, apart from what the engine knows.
+/// The driver's observations of a traced run, which complement the engine's results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TracedReport {
-    /// How far it can be repeated.
+    /// The degree to which the run is deterministic.
     pub time: VirtualTime,
-    /// What may be otherwise in a repetition, who was slowed down, and why something that a node wrote to
-    /// stderr is not in its log.
+    /// Warnings about sources of nondeterminism, throttled nodes and errors while writing logs.
     pub warnings: Vec<String>,
     /// The first panic in the stderr of each node's last incarnation.
     pub panics: Vec<Option<String>>,
@@ -95,155 +96,167 @@ struct Driver<'a> {
     engine: &'a mut Engine,
     settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
-    // Before the supervisor: it cannot end what is traced.
+    // Must be dropped before the supervisor, which cannot reap processes that are still traced.
     tracer: Tracer,
     supervisor: Supervisor,
     nodes: Vec<TracedNode>,
-    shared: PathBuf,
-    /// By how much the time of day is ahead in all nodes.
-    day: Duration,
+    shared_dir: PathBuf,
+    /// The wall-clock offset that is common to all nodes.
+    wall_offset: Duration,
     now: Time,
-    /// Outputs and turns since the clock moved.
+    /// The number of loop iterations since virtual time last advanced.
     steps: u64,
-    /// Nodes that never come to rest.
-    endless: BTreeSet<usize>,
-    unlogged: Option<String>,
+    /// Nodes that the tracer throttled because they never became idle.
+    throttled: BTreeSet<usize>,
+    log_error: Option<String>,
 }
 
-/// Runs the engine with traced processes until it is finished; when it returns, in whatever way, no
-/// process of the run is left.
+/// Runs `engine` against traced processes until it finishes. No process of the run remains when
+/// this function returns or panics.
 ///
 /// # Errors
-/// If this system does not let programs be traced, the run's directory cannot be written, or a hook
-/// fails.
+/// Returns an error if the system does not permit `ptrace`, if the run directory cannot be written,
+/// or if a hook fails.
 pub fn run<'a>(
     engine: &'a mut Engine,
     settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
 ) -> Result<TracedReport, Error> {
-    let scratch = settings.temporary.then_some(&*settings.run_dir);
-    let (homes, shared) = open_homes(settings)?;
-    let run_dir = shared.parent().expect("the run's directory");
-    let supervisor = Supervisor::start(scratch, Some(run_dir))
-        .map_err(|error| Error::new("starting the supervisor of the node processes", error))?;
-    let nodes = homes.into_iter().map(|home| TracedNode {
-        home,
+    let temp_dir = settings.temporary.then_some(&*settings.run_dir);
+    let (node_files, shared_dir) = create_node_files(settings)?;
+    let run_dir = shared_dir
+        .parent()
+        .expect("the shared directory is in the run directory");
+    let supervisor = Supervisor::start(temp_dir, Some(run_dir))
+        .map_err(|error| Error::new("failed to start the node supervisor", error))?;
+    let nodes = node_files.into_iter().map(|files| TracedNode {
+        files,
         process: None,
         paused: false,
-        clock: (Duration::ZERO, 0.0),
+        clock_skew: (Duration::ZERO, 0.0),
     });
     let mut driver = Driver {
         engine,
         settings,
         hooks,
         supervisor,
-        tracer: Tracer::new().map_err(|error| Error::new("tracing programs", error))?,
+        tracer: Tracer::new().map_err(|error| Error::new("failed to start the tracer", error))?,
         nodes: nodes.collect(),
-        shared,
-        day: Duration::from_nanos(settings.seed.fork("day").next_u64() % DAYS),
+        shared_dir,
+        wall_offset: Duration::from_nanos(
+            settings.seed.fork("day").next_u64() % MAX_WALL_OFFSET_NANOS,
+        ),
         now: Time::ZERO,
         steps: 0,
-        endless: BTreeSet::new(),
-        unlogged: None,
+        throttled: BTreeSet::new(),
+        log_error: None,
     };
-    driver.serve()?;
-    driver.finish()
+    driver.event_loop()?;
+    driver.shut_down()
 }
 
 impl Driver<'_> {
-    fn serve(&mut self) -> Result<(), Error> {
+    fn event_loop(&mut self) -> Result<(), Error> {
         self.engine.handle(self.now, Input::Deadline);
         loop {
             while let Some(output) = self.engine.poll_output() {
-                self.carry_out(output)?;
+                self.execute(output)?;
             }
             self.tick()?;
             if self.engine.is_finished() {
                 return Ok(());
             }
-            if let Some(node) = self.next_to_run() {
+            if let Some(node) = self.next_runnable() {
                 self.run_node(node)?;
             } else if self
                 .engine
                 .next_deadline()
-                .is_some_and(|due| due <= self.now)
+                .is_some_and(|deadline| deadline <= self.now)
             {
                 self.engine.handle(self.now, Input::Deadline);
             } else {
                 let deadline = self.engine.next_deadline();
-                let moments = (0..self.nodes.len()).filter_map(|node| self.moment(node));
-                let next = moments.chain(deadline).min();
-                self.now = next.expect("a run that is not over has a time-out that is due");
+                let wakeups = (0..self.nodes.len()).filter_map(|node| self.next_wakeup(node));
+                let next = wakeups.chain(deadline).min();
+                self.now = next.expect("an unfinished run has a pending deadline");
                 self.steps = 0;
             }
-            self.watch_limits();
+            self.check_limits();
         }
     }
 
-    /// When a node goes on by itself.
-    fn moment(&self, node: usize) -> Option<Time> {
+    /// Returns the time at which a node next needs to run if it receives no input.
+    fn next_wakeup(&self, node: usize) -> Option<Time> {
         let node = &self.nodes[node];
         let process = node.process.as_ref().filter(|_| !node.paused)?;
-        let next = self.tracer.next(process.number).map(Time);
-        let half_line = process.half_line.filter(|&at| at != Time::MAX);
-        next.into_iter().chain(half_line).min()
+        let next = self.tracer.next_wakeup(process.tracer_index).map(Time);
+        let incomplete_line_deadline = process
+            .incomplete_line_deadline
+            .filter(|&deadline| deadline != Time::MAX);
+        next.into_iter().chain(incomplete_line_deadline).min()
     }
 
-    /// Before then nothing happens but what this node does.
-    fn alone_until(&mut self, node: usize) -> Time {
+    /// Returns the time up to which `node` can run before any other event is due.
+    fn run_horizon(&mut self, node: usize) -> Time {
         let deadline = self.engine.next_deadline();
         let others = (0..self.nodes.len()).filter(|&other| other != node);
-        let moments = others.filter_map(|other| {
+        let wakeups = others.filter_map(|other| {
             let state = &self.nodes[other];
             let woken = state.process.as_ref().is_some_and(|process| process.woken);
-            let waits = !woken || state.paused;
-            if waits {
-                self.moment(other)
+            let is_blocked = !woken || state.paused;
+            if is_blocked {
+                self.next_wakeup(other)
             } else {
                 Some(self.now)
             }
         });
-        let half_line = self.nodes[node]
+        let incomplete_line_deadline = self.nodes[node]
             .process
             .as_ref()
-            .and_then(|process| process.half_line);
-        let next = moments.chain(deadline).chain(half_line).min();
+            .and_then(|process| process.incomplete_line_deadline);
+        let next = wakeups
+            .chain(deadline)
+            .chain(incomplete_line_deadline)
+            .min();
         next.unwrap_or(self.now).max(self.now)
     }
 
-    fn next_to_run(&self) -> Option<usize> {
-        let goes_on = |&node: &usize| {
+    fn next_runnable(&self) -> Option<usize> {
+        let is_runnable = |&node: &usize| {
             let state = &self.nodes[node];
             let woken = state.process.as_ref().is_some_and(|process| process.woken);
-            !state.paused && (woken || self.moment(node).is_some_and(|next| next <= self.now))
+            !state.paused && (woken || self.next_wakeup(node).is_some_and(|next| next <= self.now))
         };
-        (0..self.nodes.len()).find(goes_on)
+        (0..self.nodes.len()).find(is_runnable)
     }
 
     fn tick(&mut self) -> Result<(), Error> {
-        let done = (self.hooks.tick)(self.engine, self.now);
-        done.map_err(|error| Error::new("writing the run's results", error))
+        let result = (self.hooks.tick)(self.engine, self.now);
+        result.map_err(|error| Error::new("failed to write the results", error))
     }
 
-    fn watch_limits(&mut self) {
+    fn check_limits(&mut self) {
         self.steps += 1;
         let bytes = self.engine.in_flight_bytes();
-        let story = if bytes > self.settings.queue_limit {
+        let description = if bytes > self.settings.queue_limit {
             format!(
-                "{bytes} bytes are in flight, more than --queue-limit allows: the nodes send more than the network delivers"
+                "{bytes} bytes are in flight, which exceeds --queue-limit: the nodes are sending \
+                 faster than the network delivers"
             )
-        } else if self.steps > MOST_AT_ONCE {
+        } else if self.steps > MAX_STEPS_PER_INSTANT {
             format!(
-                "nodes answered each other {MOST_AT_ONCE} times at {} without the clock moving on; give the network some --latency",
+                "nodes replied to each other {MAX_STEPS_PER_INSTANT} times at {} without virtual \
+                 time advancing; set a nonzero --latency",
                 self.now
             )
         } else {
             return;
         };
-        self.engine.handle(self.now, Input::Overload { story });
+        self.engine
+            .handle(self.now, Input::Overload { description });
     }
 
-    fn carry_out(&mut self, output: Output) -> Result<(), Error> {
+    fn execute(&mut self, output: Output) -> Result<(), Error> {
         match output {
             Output::Deliver {
                 node,
@@ -251,14 +264,14 @@ impl Driver<'_> {
                 src,
                 body,
             } => {
-                let TracedNode { home, process, .. } = &mut self.nodes[node];
+                let TracedNode { files, process, .. } = &mut self.nodes[node];
                 if let Some(process) = process {
                     let mut line = Vec::new();
-                    push_line(&mut line, id, &src, &home.name, &body);
-                    self.tracer.write(process.number, &line);
+                    push_line(&mut line, id, &src, &files.name, &body);
+                    self.tracer.write_stdin(process.tracer_index, &line);
                     process.woken = true;
                     if self.engine.directory().is_client(src.as_str()) {
-                        self.tracer.request(line.len());
+                        self.tracer.record_request(line.len());
                     }
                 }
             }
@@ -266,30 +279,30 @@ impl Driver<'_> {
                 node,
                 incarnation,
                 wipe,
-            } => self.start(Life { node, incarnation }, wipe)?,
-            Output::Kill { node, power } => self.kill(node, power)?,
-            Output::Clock { node, ahead, drift } => {
-                self.nodes[node].clock = (ahead, drift);
+            } => self.start(IncarnationId { node, incarnation }, wipe)?,
+            Output::Kill { node, power_loss } => self.kill(node, power_loss)?,
+            Output::SetClock { node, ahead, drift } => {
+                self.nodes[node].clock_skew = (ahead, drift);
                 self.set_clock(node);
             }
-            Output::Close { node } => {
+            Output::CloseStdin { node } => {
                 if let Some(process) = &mut self.nodes[node].process {
-                    self.tracer.close_stdin(process.number);
+                    self.tracer.close_stdin(process.tracer_index);
                     process.woken = true;
                 }
             }
             Output::Terminate { node } => {
                 if let Some(process) = &mut self.nodes[node].process {
-                    self.tracer.terminate(process.number);
+                    self.tracer.terminate(process.tracer_index);
                     process.woken = true;
-                    process.ended_by_us = true;
+                    process.signaled = true;
                 }
             }
             Output::Pause { node } => self.nodes[node].paused = true,
             Output::Resume { node } => {
                 self.nodes[node].paused = false;
                 if let Some(process) = &mut self.nodes[node].process {
-                    process.woken |= self.tracer.continue_stopped(process.number);
+                    process.woken |= self.tracer.continue_stopped(process.tracer_index);
                 }
             }
             Output::Finished => {}
@@ -297,32 +310,33 @@ impl Driver<'_> {
         Ok(())
     }
 
-    fn start(&mut self, life: Life, wipe: bool) -> Result<(), Error> {
-        let Life { node, incarnation } = life;
+    fn start(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
+        let IncarnationId { node, incarnation } = incarnation_id;
         let state = &mut self.nodes[node];
-        state.home.stderr.begin_life();
+        state.files.stderr.start_incarnation();
         state.paused = false;
-        let data = &state.home.data;
-        make_data_dir(data, wipe)
-            .map_err(|error| Error::at("making a place to work in at", data, error))?;
-        let input = match self.spawn(life) {
-            Ok(number) => {
+        let data_dir = &state.files.data_dir;
+        create_data_dir(data_dir, wipe).map_err(|error| {
+            Error::with_path("failed to create the data directory", data_dir, error)
+        })?;
+        let input = match self.spawn(incarnation_id) {
+            Ok(tracer_index) => {
                 self.nodes[node].process = Some(TracedProcess {
-                    life: incarnation,
-                    number,
+                    incarnation,
+                    tracer_index,
                     lines: LineReader::new(self.settings.line_limit),
                     woken: true,
-                    ended_by_us: false,
-                    half_line: None,
-                    told_closed: (false, false),
+                    signaled: false,
+                    incomplete_line_deadline: None,
+                    reported_closed: (false, false),
                 });
                 self.set_clock(node);
                 Input::Started { node, incarnation }
             }
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                let doing = "tracing programs, which virtual time needs (`swelkie doctor` says what \
-                     helps; without --sim they run as they are)";
-                return Err(Error::new(doing, error));
+                let context = "failed to trace the node, which simulation requires (run `swelkie \
+                             doctor` for advice, or omit --sim to run in real time)";
+                return Err(Error::new(context, error));
             }
             Err(error) => Input::SpawnFailed {
                 node,
@@ -334,58 +348,60 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Starts a process and has it traced; gives its number with the tracer.
-    fn spawn(&mut self, life: Life) -> io::Result<usize> {
-        const LARGE_PIPE: usize = 1 << 20;
-        let home = &self.nodes[life.node].home;
-        let places = Places {
-            data: &home.data,
-            shared: &self.shared,
+    /// Spawns a process and attaches the tracer to it. Returns the tracer's index for the process.
+    fn spawn(&mut self, incarnation_id: IncarnationId) -> io::Result<usize> {
+        const PIPE_SIZE: usize = 1 << 20;
+        let files = &self.nodes[incarnation_id.node].files;
+        let paths = NodePaths {
+            data_dir: &files.data_dir,
+            shared_dir: &self.shared_dir,
             trace: None,
         };
-        let command = &self.settings.nodes[life.node].command;
-        let mut spawn = command.spawn(life, &home.name, places, self.settings.seed);
-        let runtimes = RUNTIMES.map(|variable| variable.map(OsString::from).into());
-        spawn.env.splice(..0, runtimes);
-        let seed = node_seed(self.settings.seed, &home.name, life.incarnation);
-        let random = |purpose: &str| -> Random {
+        let command = &self.settings.nodes[incarnation_id.node].command;
+        let mut spawn =
+            command.spawn_request(incarnation_id, &files.name, paths, self.settings.seed);
+        let runtime_variables =
+            RUNTIME_VARIABLES.map(|variable| variable.map(OsString::from).into());
+        spawn.env.splice(..0, runtime_variables);
+        let seed = node_seed(self.settings.seed, &files.name, incarnation_id.incarnation);
+        let random = |purpose: &str| -> RandomSource {
             let mut random = seed.fork(purpose);
             Box::new(move |bytes| random.fill_bytes(bytes))
         };
-        let late = seed.fork("start").next_u64() % (APART / 2);
-        let begins = self.now.0 + life.node as u64 * APART + late;
-        let disk = self.settings.power_fails.then(|| home.data.clone());
+        let jitter = seed.fork("start").next_u64() % (START_INTERVAL_NANOS / 2);
+        let start_ns = self.now.0 + incarnation_id.node as u64 * START_INTERVAL_NANOS + jitter;
+        let data_dir = self.settings.power_failures.then(|| files.data_dir.clone());
         let (child_stdin, stdin) = platform::pipe()?;
         let (stdout, child_stdout) = platform::pipe()?;
         let (stderr, child_stderr) = platform::pipe()?;
         for end in [&stdin, &stdout, &stderr] {
             platform::set_nonblocking(end)?;
-            platform::grow_pipe(end, LARGE_PIPE);
+            platform::grow_pipe(end, PIPE_SIZE);
         }
         self.supervisor
             .spawn(spawn, [child_stdin, child_stdout, child_stderr])?;
-        let process = self.wait_for_process()?;
-        self.tracer.attach(Start {
-            process,
+        let pidfd = self.wait_for_pidfd()?;
+        self.tracer.attach(Tracee {
+            pidfd,
             stdin,
             stdout,
             stderr,
-            begins,
+            start_ns,
             random: random("system"),
             explore: self.settings.explore.then(|| random("explore")),
-            calls: self.settings.calls,
-            disk,
+            log_syscalls: self.settings.log_syscalls,
+            data_dir,
         })
     }
 
-    fn wait_for_process(&mut self) -> io::Result<std::os::fd::OwnedFd> {
+    fn wait_for_pidfd(&mut self) -> io::Result<std::os::fd::OwnedFd> {
         loop {
-            match self.supervisor.poll_event_and_handle()? {
-                Some((ProcessEvent::Spawned { .. }, Some(handle))) => return Ok(handle),
+            match self.supervisor.poll_event_with_pidfd()? {
+                Some((ProcessEvent::Spawned { .. }, Some(pidfd))) => return Ok(pidfd),
                 Some((ProcessEvent::SpawnFailed { error, .. }, _)) => {
                     return Err(io::Error::other(error));
                 }
-                // Of lives whose end the tracer has told.
+                // The exit of an earlier incarnation, which the tracer has already reported.
                 Some(_) => {}
                 None => {
                     let mut fds = [PollFd::from_borrowed_fd(
@@ -398,85 +414,107 @@ impl Driver<'_> {
         }
     }
 
-    /// A node's clocks are set, or it has a new process that looks at them.
+    /// Applies a node's clock offset and drift to its current process.
     fn set_clock(&mut self, node: usize) {
-        let TracedNode { process, clock, .. } = &self.nodes[node];
+        let TracedNode {
+            process,
+            clock_skew,
+            ..
+        } = &self.nodes[node];
         if let Some(process) = process {
-            let ahead = (self.day + clock.0).as_nanos() as u64;
-            let gain = (clock.1 * 1e6) as i64;
+            let offset_ns = (self.wall_offset + clock_skew.0).as_nanos() as u64;
+            let drift_ppm = (clock_skew.1 * 1e6) as i64;
             self.tracer
-                .set_clock(process.number, self.now.0, ahead, gain);
+                .set_clock(process.tracer_index, self.now.0, offset_ns, drift_ppm);
         }
     }
 
-    fn kill(&mut self, node: usize, power: bool) -> Result<(), Error> {
+    fn kill(&mut self, node: usize, power_loss: bool) -> Result<(), Error> {
         if let Some(process) = self.nodes[node].process.take() {
-            self.tracer.kill(process.number);
-            if power {
-                let data = &self.nodes[node].home.data;
-                make_data_dir(data, true)
-                    .and_then(|()| self.tracer.restore_synced(process.number))
-                    .map_err(|error| Error::at("restoring the synced files in", data, error))?;
+            self.tracer.kill(process.tracer_index);
+            if power_loss {
+                let data_dir = &self.nodes[node].files.data_dir;
+                create_data_dir(data_dir, true)
+                    .and_then(|()| self.tracer.restore_synced(process.tracer_index))
+                    .map_err(|error| {
+                        Error::with_path("failed to restore the synced files in", data_dir, error)
+                    })?;
             }
-            self.hear_stderr(node, process.number);
-            // What it wrote in its last moment was written.
-            self.hand_in(node, process, Some(Exit::Signal(9)), true);
+            self.write_logs(node, process.tracer_index);
+            // Output that was written just before the kill is still delivered.
+            self.report_output(node, process, Some(Exit::Signal(9)), true);
         }
         Ok(())
     }
 
-    /// Lets a node go on until it waits, and hands in what it has written.
+    /// Runs a node until it blocks, and passes its output to the engine.
     fn run_node(&mut self, node: usize) -> Result<(), Error> {
-        let until = self.alone_until(node);
-        let mut process = self.nodes[node].process.take().expect("it goes on");
+        let until = self.run_horizon(node);
+        let mut process = self.nodes[node]
+            .process
+            .take()
+            .expect("a runnable node has a process");
         process.woken = false;
         let (engine, tick, now) = (&mut *self.engine, &mut self.hooks.tick, self.now);
-        let mut watched = Ok(());
-        let (ran, then) = self.tracer.run(process.number, now.0, until.0, &mut || {
-            watched = tick(engine, now);
-            watched.is_ok() && !engine.is_finished()
-        });
-        watched.map_err(|error| Error::new("writing the run's results", error))?;
-        let now = Time(then);
+        let mut tick_result = Ok(());
+        let (halt, stopped_at) = self
+            .tracer
+            .run(process.tracer_index, now.0, until.0, &mut || {
+                tick_result = tick(engine, now);
+                tick_result.is_ok() && !engine.is_finished()
+            });
+        tick_result.map_err(|error| Error::new("failed to write the results", error))?;
+        let now = Time(stopped_at);
         if now > self.now {
             self.now = now;
             self.steps = 0;
         }
-        if self.tracer.is_endless(process.number) {
-            self.engine.handle(self.now, Input::Restless);
-            // Otherwise it was a storm, and that is told.
+        if self.tracer.is_throttled(process.tracer_index) {
+            self.engine.handle(self.now, Input::NeverIdle);
+            // If the engine has finished, it has already reported a message storm.
             if !self.engine.is_finished() {
-                self.endless.insert(node);
+                self.throttled.insert(node);
             }
         }
-        self.hear_stderr(node, process.number);
-        let exit = self.tracer.exit(process.number).map(|exit| match exit {
-            swelkie_tracer::Exit::Code(code) => Exit::Code(code),
-            swelkie_tracer::Exit::Signal(signal) => Exit::Signal(signal),
-        });
+        self.write_logs(node, process.tracer_index);
+        let exit = self
+            .tracer
+            .exit_status(process.tracer_index)
+            .map(|exit| match exit {
+                swelkie_tracer::Exit::Code(code) => Exit::Code(code),
+                swelkie_tracer::Exit::Signal(signal) => Exit::Signal(signal),
+            });
         if exit.is_some() {
-            // What it started and left behind.
-            self.tracer.kill(process.number);
+            // Kill any descendants that the process left behind.
+            self.tracer.kill(process.tracer_index);
         }
-        let by_us = process.ended_by_us;
-        self.hand_in(node, process, exit, by_us);
-        let name = &self.nodes[node].home.name;
-        let input = match ran {
-            Halt::Waits | Halt::Interrupted => return Ok(()),
-            Halt::Spins => Input::Endless {
-                story: format!("{name} computed for seconds without waiting for anything: a loop that never ends?"),
+        let was_signaled = process.signaled;
+        self.report_output(node, process, exit, was_signaled);
+        let name = &self.nodes[node].files.name;
+        let input = match halt {
+            Halt::Idle | Halt::Interrupted => return Ok(()),
+            Halt::InfiniteLoop => Input::Runaway {
+                description: format!(
+                    "{name} ran for seconds without blocking, and may be in an infinite loop"
+                ),
             },
-            Halt::Swells => Input::Endless {
-                story: format!("{name} has more than 2 GiB of memory: does it keep what it no longer needs?"),
+            Halt::MemoryLimit => Input::Runaway {
+                description: format!(
+                    "{name} uses more than 2 GiB of memory, and may have a memory leak"
+                ),
             },
-            Halt::BusyWaits => Input::SimulatorLimit {
+            Halt::BusyWait => Input::SimulatorLimit {
                 node,
-                reason: "a thread ran for seconds without blocking. It may be busy-waiting for another thread, a timer or a message, which the simulator holds back while the thread runs".to_owned(),
+                reason: "a thread ran for seconds without blocking. It may be busy-waiting for \
+                 another thread, a timer or a message, which the simulator holds back while the \
+                 thread runs"
+                    .to_owned(),
             },
             Halt::Blocked { call } => Input::SimulatorLimit {
                 node,
                 reason: format!(
-                    "a thread is blocked in a system call{}, waiting for an event that the simulator does not model",
+                    "a thread is blocked in a system call{}, waiting for an event that the \
+                     simulator does not model",
                     call.map_or_else(String::new, |call| format!(" (`{call}`)"))
                 ),
             },
@@ -485,28 +523,28 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Hands in what a node wrote, and its end if it has one.
-    fn hand_in(
+    /// Passes a node's output to the engine, followed by its exit if it has exited.
+    fn report_output(
         &mut self,
         node: usize,
         mut process: TracedProcess,
         exit: Option<Exit>,
-        by_us: bool,
+        was_signaled: bool,
     ) {
-        let incarnation = process.life;
-        let output = self.tracer.take_output(process.number);
+        let incarnation = process.incarnation;
+        let output = self.tracer.take_stdout(process.tracer_index);
         if !output.is_empty() {
-            process.half_line = None;
+            process.incomplete_line_deadline = None;
         }
         let completed = process.lines.feed(&output);
         let fragment = |Fragment {
-                            start,
+                            prefix,
                             len,
                             too_long,
-                        }| Input::Fragment {
+                        }| Input::DiscardedLine {
             node,
             incarnation,
-            start,
+            prefix,
             len,
             too_long,
         };
@@ -516,25 +554,25 @@ impl Driver<'_> {
                 incarnation,
                 line,
             },
-            Err(part) => fragment(part),
+            Err(overlong) => fragment(overlong),
         });
         for input in completed.overlong.map(fragment).into_iter().chain(lines) {
             self.engine.handle(self.now, input);
         }
         let Some(exit) = exit else {
-            self.look_closer(node, &mut process);
+            self.report_stream_state(node, &mut process);
             self.nodes[node].process = Some(process);
             return;
         };
-        let rest = process.lines.end();
-        if let Some(rest) = rest.filter(|rest| rest.too_long || !by_us) {
-            self.engine.handle(self.now, fragment(rest));
+        let remainder = process.lines.finish();
+        if let Some(remainder) = remainder.filter(|remainder| remainder.too_long || !was_signaled) {
+            self.engine.handle(self.now, fragment(remainder));
         }
         if let Some(hook) = &mut self.hooks.stderr {
-            let log = &mut self.nodes[node].home.stderr;
-            log.end_line(&mut |line| hook(node, line));
+            let log = &mut self.nodes[node].files.stderr;
+            log.flush_line(&mut |line| hook(node, line));
         }
-        let stderr_tail = self.nodes[node].home.stderr.last_words();
+        let stderr_tail = self.nodes[node].files.stderr.tail_excerpt();
         let input = Input::Exited {
             node,
             incarnation,
@@ -544,41 +582,46 @@ impl Driver<'_> {
         self.engine.handle(self.now, input);
     }
 
-    /// Tells of what a node that goes on does not do any more.
-    fn look_closer(&mut self, node: usize, process: &mut TracedProcess) {
-        let incarnation = process.life;
-        match (process.lines.unfinished(), process.half_line) {
-            (None, _) => process.half_line = None,
-            (Some(_), None) => process.half_line = Some(self.now + HALF_LINE),
-            (Some(Fragment { start, len, .. }), Some(at)) if at <= self.now => {
-                process.half_line = Some(Time::MAX);
-                let input = Input::Unfinished {
+    /// Reports a stalled incomplete line, and a closed stdin or stdout, of a running node.
+    fn report_stream_state(&mut self, node: usize, process: &mut TracedProcess) {
+        let incarnation = process.incarnation;
+        match (
+            process.lines.incomplete_line(),
+            process.incomplete_line_deadline,
+        ) {
+            (None, _) => process.incomplete_line_deadline = None,
+            (Some(_), None) => {
+                process.incomplete_line_deadline = Some(self.now + INCOMPLETE_LINE_TIMEOUT)
+            }
+            (Some(Fragment { prefix, len, .. }), Some(deadline)) if deadline <= self.now => {
+                process.incomplete_line_deadline = Some(Time::MAX);
+                let input = Input::PartialLine {
                     node,
                     incarnation,
-                    start,
+                    prefix,
                     len,
                 };
                 self.engine.handle(self.now, input);
             }
             _ => {}
         }
-        let closed = self.tracer.closed(process.number);
-        let told = std::mem::replace(&mut process.told_closed, closed);
-        if closed.0 && !told.0 {
+        let closed = self.tracer.closed_streams(process.tracer_index);
+        let reported = std::mem::replace(&mut process.reported_closed, closed);
+        if closed.0 && !reported.0 {
             self.engine
-                .handle(self.now, Input::Deaf { node, incarnation });
+                .handle(self.now, Input::StdinClosed { node, incarnation });
         }
-        if closed.1 && !told.1 {
+        if closed.1 && !reported.1 {
             self.engine
-                .handle(self.now, Input::Closed { node, incarnation });
+                .handle(self.now, Input::StdoutClosed { node, incarnation });
         }
     }
 
-    fn hear_stderr(&mut self, node: usize, number: usize) {
-        let calls = self.tracer.take_calls(number);
+    fn write_logs(&mut self, node: usize, tracer_index: usize) {
+        let calls = self.tracer.take_syscall_log(tracer_index);
         if !calls.is_empty() {
             let path = self.nodes[node]
-                .home
+                .files
                 .stderr
                 .path()
                 .with_extension("")
@@ -586,84 +629,97 @@ impl Driver<'_> {
             let file = fs::OpenOptions::new().create(true).append(true).open(&path);
             let written = file.and_then(|mut file| writeln!(file, "{}", calls.join("\n")));
             if let Err(error) = written {
-                let text = Error::at("writing", &path, error).to_string();
-                self.unlogged.get_or_insert(text);
+                let message = Error::with_path("failed to write", &path, error).to_string();
+                self.log_error.get_or_insert(message);
             }
         }
-        let chunk = self.tracer.take_errors(number);
+        let chunk = self.tracer.take_stderr(tracer_index);
         if chunk.is_empty() {
             return;
         }
-        let log = &mut self.nodes[node].home.stderr;
+        let log = &mut self.nodes[node].files.stderr;
         if let Some(hook) = &mut self.hooks.stderr {
-            log.lines(&chunk, &mut |line| hook(node, line));
+            log.for_each_line(&chunk, &mut |line| hook(node, line));
         }
         if let Err(error) = log.write(&chunk) {
-            let text = Error::at("writing", log.path(), error).to_string();
-            self.unlogged.get_or_insert(text);
+            let message = Error::with_path("failed to write", log.path(), error).to_string();
+            self.log_error.get_or_insert(message);
         }
     }
 
-    /// Ends the nodes: their stdin first, then a moment to end by themselves.
-    fn finish(mut self) -> Result<TracedReport, Error> {
+    /// Closes each node's stdin, waits for a grace period, and then kills the node.
+    fn shut_down(mut self) -> Result<TracedReport, Error> {
         // Collected first, because many nodes panic when their stdin closes.
         let panics = self
             .nodes
             .iter()
-            .map(|node| node.home.stderr.first_panic())
+            .map(|node| node.files.stderr.first_panic())
             .collect();
-        let end = self.now + FAREWELL;
-        let mut patience = PATIENCE;
+        let end = self.now + SHUTDOWN_GRACE_PERIOD;
+        let mut ticks_left = SHUTDOWN_TICKS;
         for node in 0..self.nodes.len() {
             let Some(process) = &self.nodes[node].process else {
                 continue;
             };
-            let number = process.number;
-            self.tracer.close_stdin(number);
+            let tracer_index = process.tracer_index;
+            self.tracer.close_stdin(tracer_index);
             let mut now = self.now;
-            while now <= end && self.tracer.exit(number).is_none() {
-                let mut watch = || {
-                    patience = patience.saturating_sub(1);
-                    patience > 0
+            while now <= end && self.tracer.exit_status(tracer_index).is_none() {
+                let mut keep_running = || {
+                    ticks_left = ticks_left.saturating_sub(1);
+                    ticks_left > 0
                 };
-                if self.tracer.run(number, now.0, now.0, &mut watch).0 != Halt::Waits {
+                if self
+                    .tracer
+                    .run(tracer_index, now.0, now.0, &mut keep_running)
+                    .0
+                    != Halt::Idle
+                {
                     break;
                 }
-                match self.tracer.next(number) {
+                match self.tracer.next_wakeup(tracer_index) {
                     Some(next) => now = Time(next).max(now),
                     None => break,
                 }
             }
-            self.tracer.kill(number);
-            self.hear_stderr(node, number);
+            self.tracer.kill(tracer_index);
+            self.write_logs(node, tracer_index);
         }
-        let ended = self.supervisor.end();
-        ended.map_err(|error| Error::new("ending the node processes", error))?;
+        let result = self.supervisor.shut_down();
+        result.map_err(|error| Error::new("failed to stop the node processes", error))?;
         self.tick()?;
-        let disturbances = self.tracer.disturbances();
-        let level = match (disturbances.is_empty(), self.tracer.hides_processor()) {
-            (true, true) => Level::Exact,
-            (true, false) => Level::Repeatable,
-            (false, _) => Level::Virtual,
+        let sources = self.tracer.nondeterminism();
+        let determinism = match (sources.is_empty(), self.tracer.emulates_cpuid()) {
+            (true, true) => Determinism::Exact,
+            (true, false) => Determinism::SameMachine,
+            (false, _) => Determinism::BestEffort,
         };
-        let disturbed = disturbances.iter().map(|(what, &times)| {
-            let times = counted(times, "time", "times");
-            format!("the same seed may give something else another time: {what} ({times})")
+        let nondeterminism_warnings = sources.iter().map(|(source, &count)| {
+            let times = counted(count, "time", "times");
+            format!("this run may not be reproducible from its seed: {source} ({times})")
         });
-        let processors = swelkie_tracer::PROCESSORS;
-        let endless: Vec<&str> = (self.endless.iter())
-            .map(|&node| self.nodes[node].home.name.as_str())
+        let processors = swelkie_tracer::CPU_COUNT;
+        let throttled: Vec<&str> = (self.throttled.iter())
+            .map(|&node| self.nodes[node].files.name.as_str())
             .collect();
-        let slowed = (!endless.is_empty()).then(|| {
+        let throttle_warning = (!throttled.is_empty()).then(|| {
             format!(
-                "{} never came to rest, and had to be slowed down: a node that tells others what it hears has to remember what it has told, and one that waits for something has to sleep",
-                list(&endless, 5)
+                "{} never became idle and had to be throttled: a node that forwards messages must \
+                 remember what it has already sent, and a node that waits must block instead of \
+                 spinning",
+                list(&throttled, 5)
             )
         });
         Ok(TracedReport {
             panics,
-            time: VirtualTime { level, processors },
-            warnings: disturbed.chain(slowed).chain(self.unlogged).collect(),
+            time: VirtualTime {
+                determinism,
+                processors,
+            },
+            warnings: nondeterminism_warnings
+                .chain(throttle_warning)
+                .chain(self.log_error)
+                .collect(),
         })
     }
 }

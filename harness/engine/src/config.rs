@@ -1,4 +1,4 @@
-//! What a run is to be: everything resolved, nothing left to look up.
+//! The fully resolved configuration of a run.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,83 +10,83 @@ use swelkie_workloads::Workload;
 
 use crate::services::Service;
 
-/// The run an [`Engine`](super::Engine) drives.
+/// The configuration of an [`Engine`](super::Engine).
 pub struct Config {
-    /// The names of the nodes under test.
+    /// The ids of the nodes under test.
     pub nodes: Vec<NodeId>,
-    /// What clients do.
+    /// The workload, which generates operations and interprets replies.
     pub workload: Box<dyn Workload>,
     /// The body of the `topology` request, for workloads that send one.
     pub topology: Option<Body>,
-    /// The services nodes may ask.
+    /// The services that nodes can send requests to.
     pub services: Vec<Box<dyn Service>>,
-    /// Where every random stream is forked from.
+    /// The seed from which all random streams are derived.
     pub seed: Seed,
-    /// How long operations are invoked.
+    /// The length of the main phase, during which operations are generated.
     pub time_limit: Duration,
-    /// How often.
+    /// The rate at which operations are invoked.
     pub rate: Rate,
-    /// How many client slots there are; slot i is bound to node i modulo nodes.
+    /// Number of client slots. Slot `i` sends its requests to node `i % nodes.len()`.
     pub concurrency: usize,
-    /// How long a node may take to answer `init` (from its own spawn) and `topology`.
+    /// The timeout for each node's replies to `init` (counted from its own start) and `topology`.
     pub init_timeout: Duration,
-    /// How long a client waits for a reply.
+    /// The timeout for a reply to a client request.
     pub rpc_timeout: Duration,
-    /// How the run waits for the nodes to recover before it judges them.
+    /// The settings for the recovery phase, which precedes the check.
     pub recovery: Recovery,
-    /// How long they must then go on agreeing, up to the bound of recovery.
+    /// The time for which final reads must stay correct before recovery ends. Capped by
+    /// [`Recovery::timeout`].
     pub agreement: Duration,
-    /// The network before any fault.
+    /// The behavior of the network in the absence of faults.
     pub network: NetworkConfig,
-    /// The faults.
+    /// The fault schedule.
     pub schedule: Schedule,
-    /// What the user says and nobody has to resolve.
+    /// The options that are passed through from the command line.
     pub options: EngineOptions,
-    /// What is recorded.
+    /// The journal settings.
     pub journal: JournalConfig,
 }
 
-/// What a user may set and the engine takes as it is: whatever is added here needs a flag
-/// and a use, and nothing between them.
+/// User options that need no resolution. A new option only needs a flag and a use in the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EngineOptions {
-    /// So many operations are invoked at most; then the time limit has come. The run keeps
-    /// all of them in memory.
-    pub most_operations: usize,
-    /// Whether a restarted node has lost its data directory.
+    /// The maximum number of operations, all of which are kept in memory. Reaching it ends the main
+    /// phase early.
+    pub max_operations: usize,
+    /// `true` to empty a node's data directory when it restarts.
     pub wipe: bool,
-    /// Where messages spread: how many copies of one may be on their way from one node to
-    /// another before the run ends as a [`storm`](crate::storm).
+    /// The maximum number of copies of one message in flight from one node to another. Exceeding it
+    /// ends the run as a [message storm](crate::storm). Applies to workloads that propagate values.
     pub storm_limit: u64,
-    /// How many nodes may be starting (spawned, `init` not yet answered) at once.
+    /// The maximum number of nodes that have been spawned but have not yet replied to `init`.
     pub spawn_limit: usize,
 }
 
 impl Default for EngineOptions {
     fn default() -> EngineOptions {
         EngineOptions {
-            most_operations: 10_000_000,
+            max_operations: 10_000_000,
             wipe: false,
-            storm_limit: crate::storm::LIMIT,
+            storm_limit: crate::storm::DEFAULT_LIMIT,
             spawn_limit: 32,
         }
     }
 }
 
-/// How often operations are invoked, over all clients.
+/// The rate at which operations are invoked, summed over all clients.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Rate {
-    /// On average this many per second: intervals are uniform on 0…2/rate, with
-    /// no catching up. Zero is none but the final reads.
+    /// A mean number of operations per second. Intervals are uniform between 0 and `2 / rate`, and
+    /// delays are not made up for. With a rate of zero, only the final reads are performed.
     PerSecond(f64),
-    /// As soon as a client is free.
+    /// An operation is invoked as soon as a client is free.
     Max,
 }
 
 impl Rate {
     /// Returns the longest time between two invocations, provided that a client is free.
     #[must_use]
-    pub fn longest_gap(self) -> Duration {
+    pub fn max_interval(self) -> Duration {
         match self {
             Rate::PerSecond(rate) => crate::clients::interval(rate, 1.0),
             Rate::Max => Duration::ZERO,
@@ -103,35 +103,35 @@ impl fmt::Display for Rate {
     }
 }
 
-/// Recovery ends when rounds of reads of every node have satisfied the workload's final
-/// rule for a while.
+/// Settings for the recovery phase. Recovery ends once repeated reads of every node have satisfied
+/// the workload for [`Config::agreement`], or when it times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// No new round begins later than this after the last node is up again.
-    pub bound: Duration,
-    /// Wait out the whole bound and read once, as the reference does.
+    /// The time after which no new round of reads starts, counted from when the last node is up.
+    pub timeout: Duration,
+    /// `true` to wait for the whole timeout and then read once, as Maelstrom does.
     pub fixed: bool,
 }
 
-/// The network before any fault.
+/// The behavior of the network in the absence of scheduled faults.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NetworkConfig {
     /// Latency of links without a client at either end.
     pub latency: Latency,
     /// Latency of links with a client at either end.
     pub client_latency: Latency,
-    /// What else is so all the time: base loss, per-link overrides, …
-    pub always: Vec<(Links, LinkFault)>,
+    /// Link faults that last for the whole run, such as base loss and per-link overrides.
+    pub permanent_faults: Vec<(Links, LinkFault)>,
 }
 
-/// What is recorded.
+/// Settings for the [`Journal`](crate::Journal).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JournalConfig {
     /// Record every send, delivery and drop.
     pub messages: bool,
     /// Record every operation.
     pub history: bool,
-    /// Past this many bytes of messages only headers are kept, past this many
-    /// bytes of history results of reads are left out.
+    /// The size limit of each file, in bytes. Beyond it, the message log omits bodies and the
+    /// history omits read results.
     pub body_limit: u64,
 }

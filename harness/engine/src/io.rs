@@ -1,4 +1,4 @@
-//! What goes into the engine and what comes out.
+//! The events that a driver passes to the engine, and the commands that it receives.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,145 +6,148 @@ use std::time::Duration;
 use bytes::Bytes;
 use swelkie_protocol::{Body, NodeId};
 
-/// What happened to a node. `incarnation` (from 0, one more per [`Output::Start`])
-/// lets the engine ignore what an earlier life of the node left behind.
+/// An event that a driver reports to the engine.
+///
+/// `incarnation` starts at 0 and increases with each [`Output::Start`] for the node. The engine
+/// uses it to ignore stale events from a process that has since been replaced.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The process was started.
     Started {
-        /// Which node.
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
     },
     /// The process could not be started.
     SpawnFailed {
-        /// Which node.
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
-        /// The operating system's words: `No such file or directory (os error 2)`.
+        /// The OS error message, such as `No such file or directory (os error 2)`.
         error: String,
     },
-    /// The node wrote a line to stdout; newline not included.
+    /// The node wrote a line to stdout.
     Line {
-        /// Which node.
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
-        /// The bytes, any bytes.
+        /// The line without its newline. Not necessarily valid UTF-8.
         line: Bytes,
     },
-    /// The node's stdout ended, or a line passed the length limit, in the middle of a line.
-    Fragment {
-        /// Which node.
+    /// A line was discarded because stdout ended before its newline or it exceeded the length
+    /// limit.
+    DiscardedLine {
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
-        /// The first bytes of it.
-        start: Bytes,
-        /// How many bytes there were.
+        /// The first bytes of the line.
+        prefix: Bytes,
+        /// The length of the line, in bytes.
         len: u64,
-        /// True if the line was longer than the limit; false if stdout ended.
+        /// `true` if the line exceeded the limit, `false` if stdout ended.
         too_long: bool,
     },
-    /// The node has begun a line and does not go on with it. If it does after all, the line
-    /// comes as any other.
-    Unfinished {
-        /// Which node.
+    /// The node wrote part of a line and then stalled. If it completes the line later, the driver
+    /// reports the whole line as an [`Input::Line`].
+    PartialLine {
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
-        /// The first bytes of it.
-        start: Bytes,
-        /// How many bytes there are.
+        /// The first bytes of the line.
+        prefix: Bytes,
+        /// Number of bytes written so far.
         len: u64,
     },
-    /// The node closed its stdout but lives on.
-    Closed {
-        /// Which node.
+    /// The node closed its stdout but is still running.
+    StdoutClosed {
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
     },
-    /// The node closed its stdin but lives on: what it is sent from now on is lost.
-    Deaf {
-        /// Which node.
+    /// The node closed its stdin but is still running. Further messages to it are lost.
+    StdinClosed {
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
     },
-    /// The process ended, and all it wrote before has been handed in.
+    /// The process exited. The driver has already reported all of its output.
     Exited {
-        /// Which node.
+        /// The node's index.
         node: usize,
-        /// Which life.
+        /// The node's incarnation.
         incarnation: u32,
-        /// How.
+        /// The exit status.
         exit: Exit,
-        /// What it said last on stderr, in a few lines.
+        /// The last few lines of stderr.
         stderr_tail: String,
     },
     /// An in-process node sent a message.
     Message {
-        /// Which node.
+        /// The sender's index.
         node: usize,
-        /// To whom.
+        /// The recipient's id.
         dest: NodeId,
-        /// What.
+        /// The message body.
         body: Body,
     },
-    /// Time passed: `next_deadline`, or any other moment.
+    /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
-    /// The harness did not run for so long (stopped, suspended, frozen): it heard nothing
-    /// and told nobody anything. The driver's time stood still meanwhile.
-    Away {
-        /// In real time.
-        lasted: Duration,
+    /// The harness was stopped, suspended or frozen, so it neither read nor delivered messages. The
+    /// driver's clock did not advance during that time.
+    Suspended {
+        /// The wall-clock duration.
+        duration: Duration,
     },
-    /// The process that starts and ends the nodes was ended by somebody, and the nodes with
-    /// it: end the run.
-    Orphaned {
-        /// How it ended.
+    /// The reaper, which starts and kills the nodes, was terminated externally and the nodes with
+    /// it. Ends the run.
+    ReaperExited {
+        /// The reaper's exit status.
         exit: Exit,
     },
-    /// More is queued for slow readers than the queue limit allows: end the run.
+    /// The data queued for slow readers exceeds the queue limit. Ends the run.
     Overload {
-        /// Who wrote, who did not read, how much.
-        story: String,
+        /// A description naming the writer, the reader and the amount of data.
+        description: String,
     },
-    /// A node does something that never ends: end the run.
-    Endless {
-        /// Who does what.
-        story: String,
+    /// A node is doing something that would never terminate. Ends the run.
+    Runaway {
+        /// A description naming the node and its activity.
+        description: String,
     },
-    /// The simulator cannot run a node any further: end the run without blaming the node.
+    /// The simulator cannot run a node any further. Ends the run without blaming the node.
     SimulatorLimit {
         /// The node's index.
         node: usize,
-        /// The behaviour that cannot be simulated.
+        /// The behavior that cannot be simulated.
         reason: String,
     },
-    /// A node never comes to rest, for which there may be a good reason: end the run if it is a
-    /// [storm](crate::storm).
-    Restless,
-    /// The user wants to stop: finish with what there is.
+    /// A node never becomes idle. This can be legitimate, so it ends the run only during a
+    /// [message storm](crate::storm).
+    NeverIdle,
+    /// The user interrupted the run. Ends the run with the history recorded so far.
     Interrupt {
-        /// The signal's number: 2 or 15.
+        /// The signal number: 2 (`SIGINT`) or 15 (`SIGTERM`).
         signal: i32,
     },
 }
 
-/// How a process ended.
+/// The exit status of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Exit {
-    /// By itself, with this status.
+    /// The process exited with this code.
     Code(i32),
-    /// By this signal.
+    /// The process was killed by this signal.
     Signal(i32),
 }
 
-/// For people: `was ended by signal 9 (SIGKILL)`.
+/// Formats the status as a verb phrase, such as `was killed by signal 9 (SIGKILL)`.
 impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let signal = match self {
@@ -162,69 +165,70 @@ impl fmt::Display for Exit {
             15 => " (SIGTERM)",
             _ => "",
         };
-        write!(f, "was ended by signal {signal}{name}")
+        write!(f, "was killed by signal {signal}{name}")
     }
 }
 
-/// What the driver is to do to a node.
+/// A command from the engine to the driver.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Start its process. `wipe` empties its data directory first.
+    /// Start the node's process.
     Start {
-        /// Which node.
+        /// The node's index.
         node: usize,
-        /// Which life this is.
+        /// The incarnation of the new process.
         incarnation: u32,
-        /// Lose what earlier lives stored.
+        /// `true` to empty the node's data directory first.
         wipe: bool,
     },
-    /// SIGKILL it and everything it started. [`Input::Exited`] follows.
+    /// Send `SIGKILL` to the node and its descendants, then report [`Input::Exited`].
     Kill {
-        /// Which node.
+        /// The node's index.
         node: usize,
-        /// Its power fails: what it has not synced is lost.
-        power: bool,
+        /// `true` to simulate a power failure, which discards unsynced writes.
+        power_loss: bool,
     },
-    /// Set its clocks, in this life and later ones.
-    Clock {
-        /// Which node.
+    /// Skew the node's clocks, for the current and all later incarnations.
+    SetClock {
+        /// The node's index.
         node: usize,
-        /// By how much the time of day is ahead.
+        /// The offset to add to the wall clock.
         ahead: Duration,
-        /// How much faster all clocks are, as a share.
+        /// The fraction by which all of the node's clocks run fast.
         drift: f64,
     },
-    /// Close its stdin: what it writes may still be in its buffers, up to its end.
-    Close {
-        /// Which node.
+    /// Close the node's stdin, so that it exits and flushes any buffered output.
+    CloseStdin {
+        /// The node's index.
         node: usize,
     },
-    /// SIGTERM it. [`Input::Exited`] follows, or a `Kill` when it takes too long.
+    /// Send `SIGTERM` to the node and report [`Input::Exited`] when it exits. If that takes too
+    /// long, the engine follows up with [`Output::Kill`].
     Terminate {
-        /// Which node.
+        /// The node's index.
         node: usize,
     },
-    /// SIGSTOP it and everything it started.
+    /// Send `SIGSTOP` to the node and its descendants.
     Pause {
-        /// Which node.
+        /// The node's index.
         node: usize,
     },
-    /// SIGCONT it and everything it started.
+    /// Send `SIGCONT` to the node and its descendants.
     Resume {
-        /// Which node.
+        /// The node's index.
         node: usize,
     },
-    /// Hand it a message: one line on stdin.
+    /// Write a message to the node's stdin, as one line.
     Deliver {
-        /// Which node.
+        /// The recipient's index.
         node: usize,
-        /// The message's number, the top-level `id` on the wire.
+        /// The message's top-level `id`.
         id: u64,
-        /// Its sender, as the node shall see it.
+        /// The `src` to show to the recipient.
         src: NodeId,
-        /// Its body.
+        /// The message body.
         body: Body,
     },
-    /// The run is over: close every stdin, kill survivors after 200 ms.
+    /// The run has ended. Close every node's stdin and kill those still running after 200 ms.
     Finished,
 }

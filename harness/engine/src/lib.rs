@@ -1,18 +1,19 @@
-//! The engine: clients, network, faults, services, history. Never nodes.
+//! The sans-IO core of a test run: clients, network, faults, services and history.
 //!
-//! A pure state machine. It reads no clock and does no IO: time is an argument,
-//! what nodes do comes in as an [`Input`], what is to be done to them goes out as
-//! an [`Output`]. A driver (live processes, simulation) owns the nodes.
+//! The [`Engine`] is a pure state machine that reads no clock and performs no I/O. A driver (live
+//! or simulated) owns the nodes. It passes each event to the engine as an [`Input`], together with
+//! the current time, and executes the [`Output`]s that the engine produces.
 //!
-//! Contract: after every input drain [`Engine::poll_output`], then wait for the
-//! next input or until [`Engine::next_deadline`], then hand in what came
-//! ([`Input::Deadline`] if nothing did; a spurious one is harmless). Stop after
-//! [`Output::Finished`].
+//! # Driver contract
+//! 1. Call [`Engine::handle`], starting with an [`Input::Deadline`] at time zero.
+//! 2. Drain [`Engine::poll_output`]. Stop after [`Output::Finished`].
+//! 3. Wait for the next event or until [`Engine::next_deadline`], then repeat. If no event
+//!    occurred, pass [`Input::Deadline`]. A spurious deadline is harmless.
 //!
 //! ```text
 //!   driver                                engine
 //!     │ handle(0, Deadline)                 │
-//!     │◄── Start n0, Start n1 ──────────────┤   spawns are throttled: Started makes room
+//!     │◄── Start n0, Start n1 ──────────────┤   at most `spawn_limit` nodes start at once
 //!     │ handle(t, Started n0)               │
 //!     │◄── Deliver init to n0 ──────────────┤
 //!     │ handle(t, Line "init_ok")           │   … topology, operations, faults, recovery
@@ -20,6 +21,45 @@
 //!     │◄── Finished ────────────────────────┤
 //! ```
 //!
+//! # Examples
+//! A minimal driver, whose nodes start instantly and never reply:
+//!
+//! ```
+//! use std::collections::VecDeque;
+//!
+//! use swelkie_engine::{Config, Engine, Exit, FinishedRun, Input, Output};
+//! use swelkie_protocol::Time;
+//!
+//! fn run(config: Config) -> FinishedRun {
+//!     let mut engine = Engine::new(config);
+//!     let mut now = Time::ZERO;
+//!     let mut inputs = VecDeque::from([Input::Deadline]);
+//!     while let Some(input) = inputs.pop_front() {
+//!         engine.handle(now, input);
+//!         while let Some(output) = engine.poll_output() {
+//!             match output {
+//!                 Output::Start { node, incarnation, .. } => {
+//!                     inputs.push_back(Input::Started { node, incarnation });
+//!                 }
+//!                 Output::Kill { node, .. } => inputs.push_back(Input::Exited {
+//!                     node,
+//!                     incarnation: 0,
+//!                     exit: Exit::Signal(9),
+//!                     stderr_tail: String::new(),
+//!                 }),
+//!                 _ => {}
+//!             }
+//!         }
+//!         if inputs.is_empty() && let Some(deadline) = engine.next_deadline() {
+//!             now = deadline;
+//!             inputs.push_back(Input::Deadline);
+//!         }
+//!     }
+//!     engine.into_outcome()
+//! }
+//! ```
+//!
+//! # Modules
 //! | module | responsibility |
 //! |---|---|
 //! | `clients` | invokes operations, records the history, performs final reads |
@@ -51,75 +91,75 @@ use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
 use clients::{Clients, PeerMonitor, RecoveryState};
-use lifecycle::{Control, Fleet};
+use lifecycle::{ControlClient, Fleet};
 use nemesis::Nemesis;
-use storm::Watch;
+use storm::StormDetector;
 
 pub use config::{Config, EngineOptions, JournalConfig, NetworkConfig, Rate, Recovery};
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::FaultRecord;
-pub use outcome::{Absence, Ended, FinishedRun, Milestones, Progress};
-pub use violations::{Conduct, Offence, OffenceRecord};
+pub use outcome::{EndReason, FinishedRun, Milestones, Progress, Suspension};
+pub use violations::{Violation, ViolationKind, ViolationLog};
 
-/// What a packet carries: the body, and the sender it gives if that is not who wrote it.
+/// The contents of a network packet.
 #[derive(Clone, Debug)]
 pub(crate) struct Payload {
     body: Body,
-    claimed: Option<Box<NodeId>>,
+    /// The `src` that the message states, if it differs from the actual sender.
+    claimed_src: Option<Box<NodeId>>,
 }
 
-/// Where the run stands.
+/// The current stage of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// Nodes are started and answer init and topology.
+    /// Nodes are being spawned and initialized.
     Starting,
-    /// Operations are invoked and faults act.
+    /// The main phase: clients invoke operations and faults are injected.
     Operating,
-    /// The time limit has passed and faults have ended; operations in flight complete.
+    /// The time limit has passed and faults are healed. Operations in flight are completing.
     Draining,
-    /// Rounds of final reads.
+    /// Clients are performing rounds of final reads.
     Recovering,
-    /// Over.
+    /// The run has ended.
     Finished,
 }
 
-/// See the module's page.
+/// The state machine of one run. See the [crate documentation](crate) for how to drive it.
 pub struct Engine {
     config: Config,
     directory: Directory,
     network: Network<Payload>,
     fleet: Fleet,
-    control: Control,
+    control: ControlClient,
     clients: Clients,
     nemesis: Nemesis,
     recovery: RecoveryState,
     history: History,
-    /// Operations that ended ok, fail, info.
+    /// Number of operations that completed as `ok`, `fail` and `info`.
     completed: [u64; 3],
     journal: Journal,
     traffic: Traffic,
-    /// Looks for storms, where elements spread.
-    storm: Option<Watch>,
-    /// A monitor for each node that has answered no client since one timed out.
+    /// The message storm detector, for workloads that propagate values.
+    storm: Option<StormDetector>,
+    /// A monitor for each node that has not replied to a client since a request timed out.
     monitors: BTreeMap<usize, PeerMonitor>,
-    conduct: Conduct,
+    violations: ViolationLog,
     outputs: VecDeque<Output>,
     stage: Stage,
     milestones: Milestones,
-    absences: Vec<Absence>,
-    ended: Option<Ended>,
+    suspensions: Vec<Suspension>,
+    end_reason: Option<EndReason>,
     workload_rng: Rng,
     arrivals_rng: Rng,
     services_rng: Rng,
     next_operation: Time,
-    next_message: u64,
+    next_message_id: u64,
 }
 
 impl Engine {
-    /// An engine at time zero: nothing has happened yet. Hand it a first
-    /// [`Input::Deadline`].
+    /// Creates an engine at time zero. Pass it an [`Input::Deadline`] to start the run.
     #[must_use]
     pub fn new(config: Config) -> Engine {
         let services: Vec<&str> = config
@@ -136,39 +176,39 @@ impl Engine {
         };
         let seed = config.seed;
         let mut network = Network::new(settings, seed.child("network"));
-        let nemesis = Nemesis::new(&config.schedule, &config.network.always);
-        nemesis.apply_always(&config.network.always, &mut network);
+        let nemesis = Nemesis::new(&config.schedule, &config.network.permanent_faults);
+        nemesis.apply_permanent(&config.network.permanent_faults, &mut network);
         let nodes = config.nodes.iter().map(|name| NodeRecord {
             name: name.to_string(),
-            judged: true,
-            served: 0,
+            checked: true,
+            last_served: 0,
         });
         let history = History {
             nodes: nodes.collect(),
             ..History::default()
         };
-        let control = Control::new(&mut directory);
+        let control = ControlClient::new(&mut directory);
         Engine {
             clients: Clients::new(config.concurrency, config.nodes.len(), &mut directory),
             fleet: Fleet::new(config.nodes.len(), config.options.spawn_limit),
             recovery: RecoveryState::default(),
             journal: Journal::new(config.journal),
             traffic: Traffic::new(layout),
-            storm: (config.workload.spreads())
-                .then(|| Watch::new(config.options.storm_limit, layout.nodes)),
+            storm: (config.workload.propagates())
+                .then(|| StormDetector::new(config.options.storm_limit, layout.nodes)),
             monitors: BTreeMap::new(),
-            conduct: Conduct::default(),
+            violations: ViolationLog::default(),
             outputs: VecDeque::new(),
             stage: Stage::Starting,
             milestones: Milestones::default(),
-            absences: Vec::new(),
+            suspensions: Vec::new(),
             completed: [0; 3],
-            ended: None,
+            end_reason: None,
             workload_rng: seed.fork("workload"),
             arrivals_rng: seed.fork("arrivals"),
             services_rng: seed.fork("services"),
             next_operation: Time::MAX,
-            next_message: 0,
+            next_message_id: 0,
             config,
             directory,
             network,
@@ -178,7 +218,9 @@ impl Engine {
         }
     }
 
-    /// Takes in what happened at time `now`; times never go back.
+    /// Processes an event that occurred at `now`, and everything else that is due by then.
+    ///
+    /// `now` must not decrease between calls. Events after the end of the run are ignored.
     pub fn handle(&mut self, now: Time, input: Input) {
         if self.stage == Stage::Finished {
             return;
@@ -191,37 +233,40 @@ impl Engine {
                 node,
                 incarnation,
                 line,
-            } if self.fleet.is_current(node, incarnation) => self.read_line(now, node, &line),
+            } if self.fleet.is_current(node, incarnation) => self.handle_line(now, node, &line),
             Input::Line { .. } | Input::Deadline => {}
-            Input::Away { lasted } => self.absences.push(Absence { at: now, lasted }),
-            Input::Overload { story } => {
-                let story = format!("{story}; {}", self.who_filled_it());
-                self.finish(now, Ended::Overload { story });
+            Input::Suspended { duration } => self.suspensions.push(Suspension {
+                time: now,
+                duration,
+            }),
+            Input::Overload { description } => {
+                let description = format!("{description}; {}", self.describe_busiest_links());
+                self.finish(now, EndReason::Overload { description });
             }
-            Input::Endless { story } => self.finish(now, Ended::Overload { story }),
+            Input::Runaway { description } => self.finish(now, EndReason::Overload { description }),
             Input::SimulatorLimit { node, reason } => {
-                self.finish(now, Ended::SimulatorLimit { node, reason });
+                self.finish(now, EndReason::SimulatorLimit { node, reason });
             }
-            Input::Restless => {
-                if let Some(storm) = self.storm.as_ref().and_then(Watch::rages) {
+            Input::NeverIdle => {
+                if let Some(storm) = self.storm.as_ref().and_then(StormDetector::ongoing_storm) {
                     let storm = storm.clone();
-                    self.finish(now, Ended::Storm(storm));
+                    self.finish(now, EndReason::Storm(storm));
                 }
             }
-            Input::Orphaned { exit } => self.finish(now, Ended::Orphaned { exit }),
-            Input::Interrupt { signal } => self.finish(now, Ended::Interrupted { signal }),
-            other => self.node_event(now, other),
+            Input::ReaperExited { exit } => self.finish(now, EndReason::ReaperExited { exit }),
+            Input::Interrupt { signal } => self.finish(now, EndReason::Interrupted { signal }),
+            other => self.handle_node_event(now, other),
         }
         self.advance(now);
     }
 
-    /// What is to be done next; drain it before waiting.
+    /// Returns the next command for the driver. Drain all commands before waiting.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// When the engine wants to be called next, whatever happens. `None` when it
-    /// waits for nodes only, or is finished.
+    /// Returns the time by which [`Engine::handle`] must be called again, or `None` if the engine
+    /// is finished or is only waiting for nodes.
     #[must_use]
     pub fn next_deadline(&mut self) -> Option<Time> {
         if self.stage == Stage::Finished {
@@ -232,38 +277,38 @@ impl Engine {
         (earliest < Time::MAX).then_some(earliest)
     }
 
-    /// Bytes of message bodies that are on their way in the network, or wait for
-    /// a node that is paused or starting.
+    /// Returns the total size of the message bodies that are in flight, or queued for a node that
+    /// is paused or starting.
     #[must_use]
     pub fn in_flight_bytes(&self) -> u64 {
-        self.network.in_flight().bytes + self.fleet.waiting_bytes()
+        self.network.in_flight().bytes + self.fleet.queued_bytes()
     }
 
-    /// Whether the run is over.
+    /// Returns `true` if the run has ended.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         self.stage == Stage::Finished
     }
 
-    /// When the run was over.
+    /// Returns the time at which the run ended, or zero if it is still running.
     #[must_use]
-    pub fn ended_at(&self) -> Time {
+    pub fn end_time(&self) -> Time {
         self.milestones.end
     }
 
-    /// The lines recorded since they were last taken.
+    /// Returns the journal, from which the driver takes the lines to write.
     pub fn journal(&mut self) -> &mut Journal {
         &mut self.journal
     }
 
-    /// The names behind numbers.
+    /// Returns the names of the network endpoints.
     #[must_use]
     pub fn directory(&self) -> &Directory {
         &self.directory
     }
 
-    /// Does everything that is due by `now`, in the order of due times; what is
-    /// due at the same time happens in the order faults, time-outs, operations, messages.
+    /// Processes everything that is due by `now`, in deadline order. Ties are broken in the order
+    /// faults, timeouts, operations, messages.
     fn advance(&mut self, now: Time) {
         while self.stage != Stage::Finished {
             let timer = self.timer_deadline();
@@ -273,19 +318,19 @@ impl Engine {
                         self.arrive(now, arrival);
                     }
                 }
-                _ if timer <= now => self.fire(now, timer),
+                _ if timer <= now => self.fire_timer(now, timer),
                 _ => break,
             }
         }
     }
 
-    /// The earliest of everything but messages; [`Time::MAX`] if there is nothing.
+    /// Returns the earliest deadline other than a message delivery, or [`Time::MAX`] if none.
     fn timer_deadline(&mut self) -> Time {
         let faults = self.nemesis.next_deadline();
         let timeout = self.clients.next_timeout().unwrap_or(Time::MAX);
         let startup = self.control.next_deadline().unwrap_or(Time::MAX);
         let stage = match self.stage {
-            Stage::Starting if !self.fleet.begun() => Time::ZERO,
+            Stage::Starting if !self.fleet.has_started() => Time::ZERO,
             Stage::Starting | Stage::Draining | Stage::Finished => Time::MAX,
             Stage::Operating => self.milestones.limit.min(self.operation_deadline()),
             Stage::Recovering => self.recovery.next_deadline(),
@@ -293,78 +338,78 @@ impl Engine {
         faults.min(timeout).min(startup).min(stage)
     }
 
-    /// Does one thing that was due at `deadline`.
-    fn fire(&mut self, now: Time, deadline: Time) {
+    /// Handles one timer that was due at `deadline`.
+    fn fire_timer(&mut self, now: Time, deadline: Time) {
         if self.nemesis.next_deadline() == deadline {
             self.step_fault(now);
         } else if self.control.next_deadline() == Some(deadline) {
-            self.startup_timeout(now);
+            self.handle_startup_timeout(now);
         } else if let Some(slot) = self.clients.poll_timeout(deadline) {
-            self.operation_timeout(now, slot);
+            self.time_out_operation(now, slot);
         } else {
             match self.stage {
-                Stage::Starting => self.begin(),
+                Stage::Starting => self.start_nodes(),
                 Stage::Operating if self.milestones.limit <= deadline => self.heal(now),
                 Stage::Operating => self.invoke_next(now),
                 Stage::Recovering => self.recovery_round(now),
                 Stage::Draining | Stage::Finished => {}
             }
         }
-        self.settle(now);
+        self.update_stage(now);
     }
 
-    /// Moves on to the next stage when the present one has nothing left to do.
-    fn settle(&mut self, now: Time) {
+    /// Moves to the next stage if the current one is complete.
+    fn update_stage(&mut self, now: Time) {
         match self.stage {
             Stage::Starting => {
-                self.maybe_operate(now);
+                self.maybe_start_operations(now);
                 self.maybe_abort_startup(now);
             }
-            Stage::Draining if self.clients.idle() && self.fleet.settled() => {
-                self.begin_recovery(now);
+            Stage::Draining if self.clients.is_idle() && self.fleet.is_settled() => {
+                self.start_recovery(now);
             }
             Stage::Recovering => self.maybe_finish_round(now),
             _ => {}
         }
         let operating = !matches!(self.stage, Stage::Starting | Stage::Finished);
         if operating && self.fleet.all_crashed() {
-            self.finish(now, Ended::AllCrashed);
+            self.finish(now, EndReason::AllCrashed);
         }
     }
 
-    /// Who sent most, for the story of an overload.
-    fn who_filled_it(&self) -> String {
-        let name = |end| self.directory.name(end);
+    /// Describes the links that carried the most data, to explain an overload.
+    fn describe_busiest_links(&self) -> String {
+        let name = |endpoint| self.directory.name(endpoint);
         let links = self.traffic.busiest_links(3);
-        let links = links.iter().map(|(src, dest, tally)| {
-            let size = short_size(tally.bytes);
+        let links = links.iter().map(|(src, dest, volume)| {
+            let size = short_size(volume.bytes);
             format!(
                 "{} to {}: {} messages, {size}",
                 name(*src),
                 name(*dest),
-                tally.messages
+                volume.messages
             )
         });
-        format!("most was sent by {}", links.collect::<Vec<_>>().join("; "))
+        format!("busiest links: {}", links.collect::<Vec<_>>().join("; "))
     }
 
-    /// Ends the run.
-    fn finish(&mut self, now: Time, ended: Ended) {
+    /// Ends the run, unless it has already ended.
+    fn finish(&mut self, now: Time, reason: EndReason) {
         if self.stage == Stage::Finished {
             return;
         }
-        let ended = match (ended, self.raging_storm()) {
-            (Ended::Complete, Some(storm)) => Ended::Storm(storm.clone()),
-            (ended, _) => ended,
+        let reason = match (reason, self.ongoing_storm()) {
+            (EndReason::Complete, Some(storm)) => EndReason::Storm(storm.clone()),
+            (reason, _) => reason,
         };
-        self.charge_unfinished(now);
-        let timeout = (self.config.recovery.bound / 2).max(self.config.rpc_timeout);
+        self.report_partial_lines(now);
+        let timeout = (self.config.recovery.timeout / 2).max(self.config.rpc_timeout);
         self.monitors
             .retain(|_, monitor| monitor.is_responsive(now, timeout));
         self.history.responsive_to_peers = self.monitors.keys().copied().collect();
         self.stage = Stage::Finished;
         self.milestones.end = now;
-        self.ended = Some(ended);
+        self.end_reason = Some(reason);
         self.outputs.push_back(Output::Finished);
     }
 }

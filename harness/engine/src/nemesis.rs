@@ -1,13 +1,13 @@
-//! Carries out the schedule.
+//! Executes the fault schedule.
 //!
-//! A fault begins and ends at planned times after time zero; the final heal ends
-//! what still lasts. Each end undoes only itself: a node is down while any kill
-//! lasts. What had no effect is recorded as such.
+//! Each fault starts and ends at a scheduled offset from time zero, and the final heal ends those
+//! that are still active. Ending a fault undoes only that fault, so a node stays down while any
+//! kill is active. Faults that had no effect are recorded as such.
 //!
 //! ```text
 //!   kill-1 on n0   |────────────|
 //!   kill-2 on n0         |────────────|
-//!   n0        up   |······· down ······| starts again
+//!   n0        up   |······· down ······| restarts
 //! ```
 
 use std::collections::BTreeSet;
@@ -21,58 +21,57 @@ use swelkie_protocol::Time;
 use crate::lifecycle::NodeStatus;
 use crate::{Engine, Output, Payload, Stage};
 
-/// What became of one fault of the schedule.
+/// The outcome of one scheduled fault.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FaultRecord {
-    /// Its name in the schedule.
+    /// The fault's name in the schedule.
     pub name: String,
-    /// What and where, in few words.
+    /// A short human-readable description of the action and its targets.
     pub summary: String,
-    /// What and where, for programs.
+    /// The action and its targets, in machine-readable form.
     #[serde(flatten)]
     pub scope: Scope,
-    /// When it began; none if the run ended before.
-    #[serde(rename = "began_ns")]
-    pub began: Option<Time>,
-    /// When it ended.
-    #[serde(rename = "ended_ns")]
-    pub ended: Option<Time>,
-    /// For faults of links: how many messages it touched. For faults of nodes:
-    /// how many nodes.
-    pub touched: u64,
-    /// The nodes it had an effect on, for faults of nodes.
+    /// The start time, or `None` if the run ended first.
+    #[serde(rename = "start_ns")]
+    pub start: Option<Time>,
+    /// The end time, or `None` if the fault never ended.
+    #[serde(rename = "end_ns")]
+    pub end: Option<Time>,
+    /// Number of messages (for a link fault) or nodes (for a process fault) that were affected.
+    pub affected: u64,
+    /// The indices of the nodes that a process fault affected.
     #[serde(skip)]
-    pub hit: BTreeSet<usize>,
-    /// Whether it acts on links, so that `touched` counts messages.
+    pub affected_nodes: BTreeSet<usize>,
+    /// `true` for a link fault, in which case `affected` counts messages.
     pub on_links: bool,
-    /// What had no effect, and why.
+    /// Explanations for targets on which the fault had no effect.
     pub notes: Vec<String>,
 }
 
-/// The schedule and how far it has been carried out.
-pub struct Nemesis {
+/// The fault schedule and its progress.
+pub(crate) struct Nemesis {
     schedule: Schedule,
-    /// What [`Schedule::steps`] says.
+    /// The result of [`Schedule::steps`].
     steps: Vec<(u64, FaultEdge, usize)>,
     next: usize,
     zero: Option<Time>,
     records: Vec<FaultRecord>,
-    always: Vec<String>,
+    permanent_names: Vec<String>,
     restarts: Vec<u64>,
 }
 
 impl Nemesis {
-    /// Nothing has happened yet.
+    /// Creates a nemesis whose clock has not started.
     #[must_use]
-    pub fn new(schedule: &Schedule, always: &[(Links, LinkFault)]) -> Nemesis {
+    pub(crate) fn new(schedule: &Schedule, permanent: &[(Links, LinkFault)]) -> Nemesis {
         let record = |fault: &swelkie_network::faults::Fault| FaultRecord {
             name: fault.name.clone(),
             summary: fault.summary.clone(),
             scope: fault.scope.clone(),
-            began: None,
-            ended: None,
-            touched: 0,
-            hit: BTreeSet::new(),
+            start: None,
+            end: None,
+            affected: 0,
+            affected_nodes: BTreeSet::new(),
             on_links: matches!(fault.action, Action::Link { .. }),
             notes: Vec::new(),
         };
@@ -82,104 +81,114 @@ impl Nemesis {
             schedule: schedule.clone(),
             next: 0,
             zero: None,
-            always: (0..always.len()).map(|_| "network".to_owned()).collect(),
+            permanent_names: (0..permanent.len()).map(|_| "network".to_owned()).collect(),
             restarts: Vec::new(),
         }
     }
 
-    /// Puts what is so all the time into the network.
-    pub fn apply_always(&self, always: &[(Links, LinkFault)], network: &mut Network<Payload>) {
+    /// Installs the link faults that last for the whole run.
+    pub(crate) fn apply_permanent(
+        &self,
+        permanent: &[(Links, LinkFault)],
+        network: &mut Network<Payload>,
+    ) {
         let first = self.records.len();
-        for (index, (links, fault)) in always.iter().enumerate() {
+        for (index, (links, fault)) in permanent.iter().enumerate() {
             let id = FaultId((first + index) as u32);
-            network.begin(Time::ZERO, id, links.clone(), fault.clone());
+            network.start_fault(Time::ZERO, id, links.clone(), fault.clone());
         }
     }
 
-    /// The name of a fault; `network` for what is so all the time.
+    /// Returns the name of a fault, which is `network` for permanent link faults.
     #[must_use]
-    pub fn name(&self, fault: FaultId) -> &str {
+    pub(crate) fn name(&self, fault: FaultId) -> &str {
         let index = fault.0 as usize;
         match self.records.get(index) {
             Some(record) => &record.name,
-            None => &self.always[index - self.records.len()],
+            None => &self.permanent_names[index - self.records.len()],
         }
     }
 
-    /// When the next fault begins or ends.
+    /// Returns the time at which the next fault starts or ends, or [`Time::MAX`] if none does.
     #[must_use]
-    pub fn next_deadline(&self) -> Time {
+    pub(crate) fn next_deadline(&self) -> Time {
         match (self.zero, self.steps.get(self.next)) {
             (Some(zero), Some(step)) => Time(zero.nanos().saturating_add(step.0)),
             _ => Time::MAX,
         }
     }
 
-    /// Operations begin: the schedule's clock starts.
-    pub fn start_clock(&mut self, zero: Time) {
+    /// Sets time zero of the schedule.
+    pub(crate) fn start_clock(&mut self, zero: Time) {
         self.zero = Some(zero);
     }
 
-    /// A node that was down when a pause began is started and paused now.
-    pub fn note_paused(&mut self, node: usize) {
+    /// Records that a node started during a pause fault and was paused immediately.
+    pub(crate) fn note_paused(&mut self, node: usize) {
         for index in 0..self.records.len() {
             let record = &self.records[index];
-            let lasts = record.began.is_some() && record.ended.is_none();
+            let is_active = record.start.is_some() && record.end.is_none();
             let action = &self.schedule.faults[index].action;
             let paused = matches!(action, Action::Process { nodes, fault: ProcessFault::Pause, .. }
                 if nodes.contains(&node));
-            if lasts && paused {
-                self.touch(index, node);
+            if is_active && paused {
+                self.mark_affected(index, node);
             }
         }
     }
 
-    /// A fault had an effect on a node.
-    fn touch(&mut self, index: usize, node: usize) {
+    /// Records that fault `index` affected `node`.
+    fn mark_affected(&mut self, index: usize, node: usize) {
         let record = &mut self.records[index];
-        record.hit.insert(node);
-        record.touched = record.hit.len() as u64;
+        record.affected_nodes.insert(node);
+        record.affected = record.affected_nodes.len() as u64;
     }
 
-    /// A killed node is up again.
-    pub fn note_restarted(&mut self, node: usize) {
+    /// Records that a killed node is up again.
+    pub(crate) fn note_restarted(&mut self, node: usize) {
         self.restarts.resize((node + 1).max(self.restarts.len()), 0);
         self.restarts[node] += 1;
     }
 
-    /// Whether since then a fault acted on links of a node, and has hit a message: nobody notices others.
-    pub fn hit_links_since(&self, node: usize, since: Time, network: &Network<Payload>) -> bool {
+    /// Returns `true` if a fault on the node's links was active at any time since `since`. Faults
+    /// that never affected a message are ignored, because they are unobservable.
+    pub(crate) fn affected_links_since(
+        &self,
+        node: usize,
+        since: Time,
+        network: &Network<Payload>,
+    ) -> bool {
         let faults = self.schedule.faults.iter().zip(&self.records);
         faults.enumerate().any(|(index, (fault, record))| {
-            let lasted = record.began.is_some() && record.ended.is_none_or(|ended| ended >= since);
+            let was_active = record.start.is_some() && record.end.is_none_or(|end| end >= since);
             let Action::Link { links, .. } = &fault.action else {
                 return false;
             };
-            lasted
-                && links.touch(Endpoint(node as u32))
-                && network.touched(FaultId(index as u32)) > 0
+            was_active
+                && links.involves(Endpoint(node as u32))
+                && network.affected(FaultId(index as u32)) > 0
         })
     }
 
-    /// How often nodes came up again.
+    /// Returns the total number of node restarts.
     #[must_use]
-    pub fn restarts(&self) -> u64 {
+    pub(crate) fn restarts(&self) -> u64 {
         self.restarts.iter().sum()
     }
 
-    /// The faults that last now.
-    pub fn active(&self) -> impl Iterator<Item = &FaultRecord> {
+    /// Returns the active faults.
+    pub(crate) fn active(&self) -> impl Iterator<Item = &FaultRecord> {
         self.records
             .iter()
-            .filter(|record| record.began.is_some() && record.ended.is_none())
+            .filter(|record| record.start.is_some() && record.end.is_none())
     }
 
-    /// What became of every fault.
-    pub fn records(&self, network: &Network<Payload>) -> Vec<FaultRecord> {
+    /// Returns the outcome of every fault.
+    pub(crate) fn records(&self, network: &Network<Payload>) -> Vec<FaultRecord> {
         let mut records = self.records.clone();
         for (index, record) in records.iter_mut().enumerate() {
             if record.on_links {
-                record.touched = network.touched(FaultId(index as u32));
+                record.affected = network.affected(FaultId(index as u32));
             }
         }
         records
@@ -187,17 +196,17 @@ impl Nemesis {
 }
 
 impl Engine {
-    /// Begins or ends the next fault of the schedule.
+    /// Starts or ends the next fault of the schedule.
     pub(super) fn step_fault(&mut self, now: Time) {
         let (_, edge, fault) = self.nemesis.steps[self.nemesis.next];
         self.nemesis.next += 1;
         match edge {
-            FaultEdge::Begin => self.begin_fault(now, fault),
+            FaultEdge::Start => self.start_fault(now, fault),
             FaultEdge::End => self.end_fault(now, fault),
         }
     }
 
-    /// The time limit has passed: every fault ends, kills for ever excepted.
+    /// Ends the main phase and heals all faults, except for permanent kills.
     pub(super) fn heal(&mut self, now: Time) {
         self.stage = Stage::Draining;
         self.milestones.healed = Some(now);
@@ -207,15 +216,16 @@ impl Engine {
         }
     }
 
-    fn begin_fault(&mut self, now: Time, index: usize) {
+    fn start_fault(&mut self, now: Time, index: usize) {
         let fault = self.nemesis.schedule.faults[index].clone();
-        self.nemesis.records[index].began = Some(now);
-        self.touch_nodes(now, &fault.action, 1);
+        self.nemesis.records[index].start = Some(now);
+        self.update_fault_counts(now, &fault.action, 1);
         self.journal
-            .fault(now, "begin", &fault.name, &fault.summary);
+            .record_fault(now, "begin", &fault.name, &fault.summary);
         match fault.action {
             Action::Link { links, fault } => {
-                self.network.begin(now, FaultId(index as u32), links, fault);
+                self.network
+                    .start_fault(now, FaultId(index as u32), links, fault);
             }
             Action::Process {
                 nodes,
@@ -228,56 +238,59 @@ impl Engine {
                             self.kill(now, index, node, forever, fault);
                         }
                         ProcessFault::Clock { .. } => {
-                            self.nemesis.touch(index, node);
+                            self.nemesis.mark_affected(index, node);
                             self.set_clock(node);
                         }
-                        ProcessFault::Pause => self.begin_pause(index, node),
+                        ProcessFault::Pause => self.start_pause(index, node),
                         ProcessFault::Restart if self.is_alive(node) => {
-                            self.nemesis.touch(index, node);
+                            self.nemesis.mark_affected(index, node);
                             self.take_down(now, node, fault);
                         }
-                        ProcessFault::Restart => self.no_effect(index, node, "was down already"),
+                        ProcessFault::Restart => {
+                            self.note_no_effect(index, node, "was already down")
+                        }
                     }
                 }
                 if fault == ProcessFault::Restart {
-                    self.nemesis.records[index].ended = Some(now);
+                    self.nemesis.records[index].end = Some(now);
                 }
             }
         }
     }
 
-    /// A fault begins (1) or ends (-1) to act on nodes. A restart is over at once.
-    fn touch_nodes(&mut self, now: Time, action: &Action, change: i32) {
+    /// Updates the active fault count of the targeted nodes by `change` (1 or -1). A restart is
+    /// instantaneous and never counts as active.
+    fn update_fault_counts(&mut self, now: Time, action: &Action, change: i32) {
         let Action::Process { nodes, fault, .. } = action else {
             return;
         };
-        let lasts = *fault != ProcessFault::Restart;
+        let is_active = *fault != ProcessFault::Restart;
         for &node in nodes {
             let state = self.fleet.node_mut(node);
             state.faults = state
                 .faults
-                .saturating_add_signed(change * i32::from(lasts));
-            state.touched = Some(now);
+                .saturating_add_signed(change * i32::from(is_active));
+            state.last_affected = Some(now);
         }
     }
 
     fn end_fault(&mut self, now: Time, index: usize) {
         let record = &mut self.nemesis.records[index];
-        if record.began.is_none() || record.ended.is_some() {
+        if record.start.is_none() || record.end.is_some() {
             return;
         }
         let fault = self.nemesis.schedule.faults[index].clone();
-        self.touch_nodes(now, &fault.action, -1);
+        self.update_fault_counts(now, &fault.action, -1);
         match fault.action {
             Action::Link { .. } => {
-                self.network.end(now, FaultId(index as u32));
+                self.network.end_fault(now, FaultId(index as u32));
             }
             Action::Process {
                 nodes,
                 forever: true,
                 ..
             } => {
-                nodes.iter().for_each(|&node| self.finish_off(node));
+                nodes.iter().for_each(|&node| self.force_kill(node));
                 return;
             }
             Action::Process { nodes, fault, .. } => {
@@ -292,7 +305,7 @@ impl Engine {
                             self.note_never_paused(index, node);
                         }
                         ProcessFault::Clock { .. } => {
-                            self.nemesis.records[index].ended = Some(now);
+                            self.nemesis.records[index].end = Some(now);
                             self.set_clock(node);
                         }
                         ProcessFault::Restart => {}
@@ -300,103 +313,104 @@ impl Engine {
                 }
             }
         }
-        self.nemesis.records[index].ended = Some(now);
-        self.journal.fault(now, "end", &fault.name, &fault.summary);
+        self.nemesis.records[index].end = Some(now);
+        self.journal
+            .record_fault(now, "end", &fault.name, &fault.summary);
     }
 
-    /// A node may be down when a pause begins and start while it lasts: only its end
-    /// tells whether it had an effect.
+    /// Adds a note if a pause never affected `node`. This is known only when the pause ends,
+    /// because a node that is down at the start may restart during it.
     fn note_never_paused(&mut self, index: usize, node: usize) {
         let record = &self.nemesis.records[index];
-        let about = format!("no effect on {}:", self.config.nodes[node]);
-        let said = record.notes.iter().any(|note| note.starts_with(&about));
-        if !record.hit.contains(&node) && !said {
-            self.no_effect(index, node, "was down all the time");
+        let prefix = format!("no effect on {}:", self.config.nodes[node]);
+        let already_noted = record.notes.iter().any(|note| note.starts_with(&prefix));
+        if !record.affected_nodes.contains(&node) && !already_noted {
+            self.note_no_effect(index, node, "was down for the whole duration");
         }
     }
 
     fn is_alive(&self, node: usize) -> bool {
-        let life = self.fleet.node(node).life;
+        let status = self.fleet.node(node).status;
         matches!(
-            life,
+            status,
             NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up
         )
     }
 
-    fn no_effect(&mut self, index: usize, node: usize, why: &str) {
+    fn note_no_effect(&mut self, index: usize, node: usize, reason: &str) {
         let name = &self.config.nodes[node];
-        let note = format!("no effect on {name}: it {why}");
+        let note = format!("no effect on {name}: it {reason}");
         self.nemesis.records[index].notes.push(note);
     }
 
     fn kill(&mut self, now: Time, index: usize, node: usize, forever: bool, fault: ProcessFault) {
         let alive = self.is_alive(node);
-        let crashed = self.fleet.node(node).life == NodeStatus::Crashed;
+        let crashed = self.fleet.node(node).status == NodeStatus::Crashed;
         let state = self.fleet.node_mut(node);
         state.kills += 1;
         if forever {
             state.forever = true;
-            self.history.nodes[node].judged = false;
+            self.history.nodes[node].checked = false;
         }
         if alive {
-            self.nemesis.touch(index, node);
+            self.nemesis.mark_affected(index, node);
             self.take_down(now, node, fault);
-        } else if self.fleet.node(node).life == NodeStatus::Waiting {
-            self.fleet.set_life(node, NodeStatus::Down);
-            self.drop_waiting(now, node);
-            self.nemesis.touch(index, node);
+        } else if self.fleet.node(node).status == NodeStatus::Waiting {
+            self.fleet.set_status(node, NodeStatus::Down);
+            self.drop_queued(now, node);
+            self.nemesis.mark_affected(index, node);
         } else if self.fleet.node(node).stopping && fault != ProcessFault::Stop {
-            self.nemesis.touch(index, node);
-            self.finish_off(node);
+            self.nemesis.mark_affected(index, node);
+            self.force_kill(node);
         } else {
-            let why = if crashed {
+            let reason = if crashed {
                 "had crashed"
             } else {
-                "was down already"
+                "was already down"
             };
-            self.no_effect(index, node, why);
+            self.note_no_effect(index, node, reason);
         }
     }
 
     fn take_down(&mut self, now: Time, node: usize, fault: ProcessFault) {
         let terminate = fault == ProcessFault::Stop;
-        self.fleet.set_life(node, NodeStatus::Dying);
+        self.fleet.set_status(node, NodeStatus::Dying);
         self.fleet.node_mut(node).stopping = terminate;
         self.outputs.push_back(if terminate {
             Output::Terminate { node }
         } else {
-            let power = fault == ProcessFault::Power;
-            Output::Kill { node, power }
+            let power_loss = fault == ProcessFault::Power;
+            Output::Kill { node, power_loss }
         });
         self.abandon(now, node);
-        self.spawn_more();
+        self.spawn_queued();
     }
 
-    /// Starts a node again if nothing keeps it down any more.
+    /// Restarts a node if no fault keeps it down any longer.
     pub(super) fn maybe_restart(&mut self, node: usize) {
         let state = self.fleet.node(node);
         if state.kills > 0 || state.forever {
             return;
         }
-        match state.life {
+        match state.status {
             NodeStatus::Down => {
                 self.fleet.enqueue(node);
-                self.spawn_more();
+                self.spawn_queued();
             }
-            _ => self.finish_off(node),
+            _ => self.force_kill(node),
         }
     }
 
-    /// Kills a node that was told to stop and has not yet: it has had its time.
-    fn finish_off(&mut self, node: usize) {
+    /// Kills a node that was sent `SIGTERM` and has not exited within its grace period.
+    fn force_kill(&mut self, node: usize) {
         if self.fleet.node(node).stopping {
             self.fleet.node_mut(node).stopping = false;
-            let power = false;
-            self.outputs.push_back(Output::Kill { node, power });
+            let power_loss = false;
+            self.outputs.push_back(Output::Kill { node, power_loss });
         }
     }
 
-    /// A node's clocks are as wrong as all faults make them that last.
+    /// Sets a node's clock skew to the sum of its active clock faults.
     fn set_clock(&mut self, node: usize) {
         let (mut ahead, mut drift) = (Duration::ZERO, 0.0);
         let faults = self.nemesis.schedule.faults.iter();
@@ -405,35 +419,36 @@ impl Engine {
                 nodes,
                 fault:
                     ProcessFault::Clock {
-                        ahead: more,
-                        drift: faster,
+                        ahead: offset,
+                        drift: rate,
                     },
                 ..
             } = &fault.action
-                && record.began.is_some()
-                && record.ended.is_none()
+                && record.start.is_some()
+                && record.end.is_none()
                 && nodes.contains(&node)
             {
-                ahead += *more;
-                drift += faster;
+                ahead += *offset;
+                drift += rate;
             }
         }
-        self.outputs.push_back(Output::Clock { node, ahead, drift });
+        self.outputs
+            .push_back(Output::SetClock { node, ahead, drift });
     }
 
-    fn begin_pause(&mut self, index: usize, node: usize) {
+    fn start_pause(&mut self, index: usize, node: usize) {
         self.fleet.node_mut(node).pauses += 1;
         if !self.is_alive(node) {
-            // It is paused as soon as it starts, if it does before the pause ends.
+            // The node is paused on startup if it restarts before the pause ends.
         } else if self.fleet.node(node).paused {
-            self.no_effect(index, node, "was paused already");
+            self.note_no_effect(index, node, "was already paused");
         } else {
-            self.nemesis.touch(index, node);
+            self.nemesis.mark_affected(index, node);
             self.pause(node);
         }
     }
 
-    /// Stops a node's process; what is due meanwhile waits.
+    /// Pauses a node's process. Messages to it are queued until it resumes.
     pub(super) fn pause(&mut self, node: usize) {
         self.fleet.node_mut(node).paused = true;
         self.outputs.push_back(Output::Pause { node });
@@ -448,6 +463,6 @@ impl Engine {
         state.paused = false;
         self.outputs.push_back(Output::Resume { node });
         self.control.postpone(node, now + self.config.init_timeout);
-        self.release_waiting(now, node);
+        self.deliver_queued(now, node);
     }
 }

@@ -1,4 +1,4 @@
-//! What a run leaves in memory when it is over, and how it stands meanwhile.
+//! The result of a finished run, and progress snapshots of a running one.
 
 use std::time::Duration;
 
@@ -9,155 +9,155 @@ use swelkie_workloads::Workload;
 
 use crate::config::Rate;
 use crate::storm::StormEvidence;
-use crate::{Conduct, Directory, Engine, Exit, FaultRecord, Stage, Traffic};
+use crate::{Directory, Engine, Exit, FaultRecord, Stage, Traffic, ViolationLog};
 
-/// Why a run ended.
+/// The reason that a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
-    /// It went all the way.
+pub enum EndReason {
+    /// The run went through all its stages.
     Complete,
     /// A process could not be started.
     SpawnFailed {
-        /// Which node.
+        /// The node's index.
         node: usize,
     },
-    /// A node did not come up before operations began.
+    /// A node failed to initialize before the first operation.
     StartFailed {
-        /// Which node.
+        /// The node's index.
         node: usize,
     },
     /// Every node had crashed.
     AllCrashed,
-    /// More was queued than the queue limit allows.
+    /// The queue limit was exceeded, or a node produced work without bound.
     Overload {
-        /// Who wrote, who did not read, how much.
-        story: String,
+        /// A description of the overload, naming the nodes involved.
+        description: String,
     },
     /// The simulator could not run a node any further.
     SimulatorLimit {
         /// The node's index.
         node: usize,
-        /// The behaviour that cannot be simulated.
+        /// The behavior that cannot be simulated.
         reason: String,
     },
-    /// Nodes answer copies of a message with more of them.
+    /// The nodes caused a [message storm](crate::storm).
     Storm(StormEvidence),
-    /// Somebody ended the process above the nodes, which ends them too.
-    Orphaned {
-        /// How it ended.
+    /// The reaper process was terminated externally, which also terminated the nodes.
+    ReaperExited {
+        /// The reaper's exit status.
         exit: Exit,
     },
-    /// The user stopped it.
+    /// The user interrupted the run.
     Interrupted {
-        /// The signal's number.
+        /// The signal number.
         signal: i32,
     },
 }
 
-impl Ended {
-    /// Whether the run ended while nodes still had time to mend what was not right yet.
+impl EndReason {
+    /// Returns `true` if the run ended before the nodes had their full time to recover.
     #[must_use]
     pub fn is_early(&self) -> bool {
         matches!(
             self,
-            Ended::Interrupted { .. }
-                | Ended::Orphaned { .. }
-                | Ended::SimulatorLimit { .. }
-                | Ended::Storm(_)
-                | Ended::Overload { .. }
+            EndReason::Interrupted { .. }
+                | EndReason::ReaperExited { .. }
+                | EndReason::SimulatorLimit { .. }
+                | EndReason::Storm(_)
+                | EndReason::Overload { .. }
         )
     }
 }
 
-/// When what happened, since the start of the run.
+/// The times at which a run moved between stages, relative to the start of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Milestones {
-    /// All nodes were up and operations began: time zero of the schedule.
+    /// The time at which all nodes were up and operations began. Time zero of the fault schedule.
     #[serde(rename = "zero_ns")]
     pub zero: Option<Time>,
-    /// The time limit.
+    /// The time after which no more operations are generated.
     #[serde(skip)]
     pub limit: Time,
-    /// All faults ended.
+    /// The time of the final heal.
     #[serde(rename = "healed_ns")]
     pub healed: Option<Time>,
-    /// The last operation had completed and the last node was up.
+    /// The time at which the last operation had completed and the last node was up again.
     #[serde(rename = "settled_ns")]
     pub settled: Option<Time>,
-    /// The final rule held from here on.
+    /// The time from which the final reads continuously satisfied the workload.
     #[serde(rename = "recovered_ns")]
     pub recovered: Option<Time>,
-    /// The end.
+    /// The end of the run.
     #[serde(rename = "end_ns")]
     pub end: Time,
 }
 
-/// A time during which the harness did not run, and the run's clock did not either.
+/// A period during which the harness was not running. The run's clock excludes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Absence {
-    /// At which moment of the run.
-    pub at: Time,
-    /// How long, in real time.
-    pub lasted: Duration,
+pub struct Suspension {
+    /// The time on the run's clock.
+    pub time: Time,
+    /// The wall-clock duration.
+    pub duration: Duration,
 }
 
-/// A run that is over.
+/// Everything that the engine recorded about a run.
 pub struct FinishedRun {
-    /// What clients did; it knows how to judge.
+    /// The workload, which can check the history.
     pub workload: Box<dyn Workload>,
-    /// The nodes' names.
+    /// The ids of the nodes.
     pub nodes: Vec<NodeId>,
-    /// What clients saw.
+    /// The client operations.
     pub history: History,
-    /// What the network carried.
+    /// The network statistics.
     pub traffic: Traffic,
-    /// What nodes did wrong.
-    pub conduct: Conduct,
-    /// What became of each fault.
+    /// The nodes' protocol violations.
+    pub violations: ViolationLog,
+    /// The outcome of each scheduled fault.
     pub faults: Vec<FaultRecord>,
-    /// How often nodes came up again after a kill.
+    /// Number of times that a node came up again after being killed.
     pub restarts: u64,
-    /// Why it ended.
-    pub ended: Ended,
-    /// When what happened.
+    /// The reason that the run ended.
+    pub end_reason: EndReason,
+    /// The times of the run's stages.
     pub milestones: Milestones,
-    /// When the harness was away; never in a simulation.
-    pub absences: Vec<Absence>,
-    /// How many rounds of final reads there were.
+    /// The periods during which the harness was suspended. Always empty in a simulation.
+    pub suspensions: Vec<Suspension>,
+    /// Number of rounds of final reads.
     pub rounds: u32,
-    /// Whether the whole time that the nodes had for recovery has passed, if they had any.
-    pub waited_out: bool,
-    /// Messages still on their way, or waiting for a node that is paused or starting.
+    /// `true` if the run completed and either used up the recovery timeout or has no final reads.
+    pub recovery_expired: bool,
+    /// Number of messages still in flight, or queued for a node that is paused or starting.
     pub in_flight: u64,
-    /// Bodies and read results the journal left out for its size bound.
+    /// Number of bodies, read results and messages that the journal omitted because of its limit.
     pub omitted: u64,
-    /// The names behind endpoint numbers.
+    /// The names of the network endpoints.
     pub directory: Directory,
 }
 
-/// How a run stands, for a person who watches.
+/// A snapshot of a run, for the progress display.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Progress {
-    /// `starting`, `running`, `draining`, `recovering`, `done`.
+    /// One of `starting`, `running`, `draining`, `recovering` and `done`.
     pub stage: &'static str,
-    /// Since operations began; since the start before that.
+    /// Time since operations began or, during startup, since the start of the run.
     pub elapsed: Time,
-    /// Operations that ended ok, fail, info.
+    /// Number of operations that completed as `ok`, `fail` and `info`.
     pub operations: [u64; 3],
-    /// Messages sent.
+    /// Number of messages sent.
     pub messages: u64,
-    /// Nodes that are up.
+    /// Number of nodes that are up.
     pub up: usize,
-    /// Faults that act, in few words.
+    /// Summaries of the active faults.
     pub faults: Vec<String>,
 }
 
 impl Engine {
-    /// Begins operations as soon as all nodes are up.
-    pub(super) fn maybe_operate(&mut self, now: Time) {
-        // The last ones first: they are the last to come up.
+    /// Starts the main phase if all nodes are up.
+    pub(super) fn maybe_start_operations(&mut self, now: Time) {
+        // The last nodes come up last, so checking in reverse fails fastest.
         let mut nodes = (0..self.config.nodes.len()).rev();
-        let all_up = self.fleet.begun() && nodes.all(|node| self.fleet.is_up(node));
+        let all_up = self.fleet.has_started() && nodes.all(|node| self.fleet.is_up(node));
         if !all_up {
             return;
         }
@@ -171,7 +171,7 @@ impl Engine {
         self.nemesis.start_clock(now);
     }
 
-    /// How the run stands at `now`.
+    /// Returns a snapshot of the run at time `now`.
     #[must_use]
     pub fn progress(&self, now: Time) -> Progress {
         let zero = self.milestones.zero.unwrap_or(Time::ZERO);
@@ -197,11 +197,11 @@ impl Engine {
         }
     }
 
-    /// What the run left.
+    /// Consumes the engine and returns its records. An unfinished run counts as interrupted.
     #[must_use]
     pub fn into_outcome(self) -> FinishedRun {
-        let complete = self.ended == Some(Ended::Complete);
-        let recovers = self.config.workload.final_invocation(0, 0).is_some();
+        let complete = self.end_reason == Some(EndReason::Complete);
+        let has_final_reads = self.config.workload.final_invocation(0, 0).is_some();
         FinishedRun {
             nodes: self.config.nodes,
             workload: self.config.workload,
@@ -209,13 +209,16 @@ impl Engine {
             faults: self.nemesis.records(&self.network),
             restarts: self.nemesis.restarts(),
             traffic: self.traffic,
-            conduct: self.conduct,
-            ended: self.ended.unwrap_or(Ended::Interrupted { signal: 0 }),
+            violations: self.violations,
+            end_reason: self
+                .end_reason
+                .unwrap_or(EndReason::Interrupted { signal: 0 }),
             milestones: self.milestones,
-            absences: self.absences,
+            suspensions: self.suspensions,
             rounds: self.recovery.rounds,
-            waited_out: complete && (!recovers || self.recovery.bound <= self.milestones.end),
-            in_flight: self.network.in_flight().messages + self.fleet.waiting(),
+            recovery_expired: complete
+                && (!has_final_reads || self.recovery.deadline <= self.milestones.end),
+            in_flight: self.network.in_flight().messages + self.fleet.queued_messages(),
             omitted: self.journal.omitted(),
             directory: self.directory,
         }

@@ -1,32 +1,34 @@
-//! What nodes do wrong: data, with evidence, never an error of ours.
+//! Protocol violations by nodes. These are results of a run, not errors of the harness.
 //!
-//! Each kind of offence is kept once per node with its first example and a count,
-//! so a node that writes a million lines of garbage costs one entry.
+//! Only the first example and a count are kept for each kind and node, so a node that writes a
+//! million invalid lines takes up a single entry.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 use swelkie_protocol::Time;
 
-/// A kind of offence. The word for it is stable: it stands in `results.json`.
+/// A kind of protocol violation, ordered from most to least severe.
+///
+/// The names returned by [`ViolationKind::as_str`] appear in `results.json` and must be stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Offence {
+pub enum ViolationKind {
     /// The process could not be started.
     SpawnFailed,
-    /// The process ended though nobody asked it to.
+    /// The process exited unexpectedly.
     Crashed,
-    /// No answer to `init` in time.
+    /// The node did not reply to `init` in time.
     InitTimeout,
-    /// An answer to `init` that is not `init_ok`.
-    InitRefused,
-    /// No answer to `topology` in time.
+    /// The node replied to `init` with something other than a valid `init_ok`.
+    InitRejected,
+    /// The node did not reply to `topology` in time.
     TopologyTimeout,
-    /// An answer to `topology` that is not `topology_ok`.
-    TopologyRefused,
-    /// The node closed its stdout and lives on.
+    /// The node replied to `topology` with something other than `topology_ok`.
+    TopologyRejected,
+    /// The node closed its stdout but kept running.
     StdoutClosed,
-    /// The node closed its stdin and lives on.
+    /// The node closed its stdin but kept running.
     StdinClosed,
     /// A line that is not JSON.
     NotJson,
@@ -34,162 +36,162 @@ pub enum Offence {
     SeveralObjects,
     /// JSON that is not a message.
     NotAMessage,
-    /// A line without an end.
-    HalfLine,
+    /// A line without a terminating newline.
+    IncompleteLine,
     /// A line longer than the limit.
     LineTooLong,
     /// A blank line.
     BlankLine,
-    /// A message to a name that nobody has.
+    /// A message whose `dest` does not exist.
     UnknownDestination,
-    /// A message in somebody else's name, as a relay sends it.
+    /// A message whose `src` is another endpoint, as when a node relays a message unchanged.
     ForgedSource,
-    /// A message in a name that nobody has.
+    /// A message whose `src` does not exist.
     UnknownSource,
-    /// A message or a good reply with a field that the protocol does not list.
+    /// A message or a successful reply with a field that the protocol does not define.
     ExtraField,
-    /// The `id` of a message or the `msg_id` of a good reply is no integer.
-    OddId,
+    /// A message whose `id`, or a successful reply whose `msg_id`, is not an integer.
+    InvalidId,
     /// A reply to a client that does not have the expected shape.
     MalformedReply,
-    /// A well-formed reply that cannot be true, such as a committed offset that nobody committed.
+    /// A well-formed reply that cannot be true, such as an offset that was never committed.
     InconsistentReply,
-    /// A message to a client that awaits no such reply.
-    UnawaitedReply,
-    /// A reply that came after the client had given up.
+    /// A message to a client that does not match any of its requests.
+    UnexpectedReply,
+    /// A reply that arrived after the client had timed out or had already received a reply.
     LateReply,
 }
 
-impl Offence {
-    /// What passes here, as long as nothing is lost by it, and not with the reference: it
-    /// fails the operation or listens to the node no more.
-    pub const REFUSED_BY_MAELSTROM: [Offence; 7] = [
-        Offence::NotJson,
-        Offence::NotAMessage,
-        Offence::BlankLine,
-        Offence::UnknownDestination,
-        Offence::UnknownSource,
-        Offence::ExtraField,
-        Offence::OddId,
+impl ViolationKind {
+    /// The violations that Swelkie tolerates as long as they cause no anomaly, but for which
+    /// Maelstrom fails the operation or stops reading from the node.
+    pub const REJECTED_BY_MAELSTROM: [ViolationKind; 7] = [
+        ViolationKind::NotJson,
+        ViolationKind::NotAMessage,
+        ViolationKind::BlankLine,
+        ViolationKind::UnknownDestination,
+        ViolationKind::UnknownSource,
+        ViolationKind::ExtraField,
+        ViolationKind::InvalidId,
     ];
 
-    /// Whether it breaks a promise by itself. The others change the verdict only
-    /// through what they lose, unless the user is strict.
+    /// Returns `true` if the violation alone makes the run invalid. Outside strict mode, other
+    /// violations affect the verdict only through the messages that they lose.
     #[must_use]
     pub fn is_fatal(self) -> bool {
-        self <= Offence::TopologyRefused
+        self <= ViolationKind::TopologyRejected
     }
 
-    /// Whether an answer may be lost by it: the node believes that it has answered.
+    /// Returns `true` if the violation can lose a reply that the node believes it has sent.
     #[must_use]
-    pub fn spoils_answers(self) -> bool {
+    pub(crate) fn can_lose_reply(self) -> bool {
         matches!(
             self,
-            Offence::NotJson
-                | Offence::SeveralObjects
-                | Offence::NotAMessage
-                | Offence::UnknownDestination
-                | Offence::UnawaitedReply
+            ViolationKind::NotJson
+                | ViolationKind::SeveralObjects
+                | ViolationKind::NotAMessage
+                | ViolationKind::UnknownDestination
+                | ViolationKind::UnexpectedReply
         )
     }
 
-    /// Whether it says anything against the node: late replies are the network's doing.
+    /// Returns `true` if the node is to blame. Late replies are attributed to the network.
     #[must_use]
-    pub fn is_offence(self) -> bool {
-        self != Offence::LateReply
+    pub fn blames_node(self) -> bool {
+        self != ViolationKind::LateReply
     }
 
-    /// The stable word: `not-json`.
+    /// Returns the name used in reports and `results.json`, such as `not-json`.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
-            Offence::SpawnFailed => "spawn-failed",
-            Offence::Crashed => "crashed",
-            Offence::InitTimeout => "init-timeout",
-            Offence::InitRefused => "init-refused",
-            Offence::TopologyTimeout => "topology-timeout",
-            Offence::TopologyRefused => "topology-refused",
-            Offence::StdoutClosed => "stdout-closed",
-            Offence::StdinClosed => "stdin-closed",
-            Offence::NotJson => "not-json",
-            Offence::SeveralObjects => "several-objects-on-a-line",
-            Offence::NotAMessage => "not-a-message",
-            Offence::HalfLine => "half-line",
-            Offence::LineTooLong => "line-too-long",
-            Offence::BlankLine => "blank-line",
-            Offence::UnknownDestination => "unknown-destination",
-            Offence::ForgedSource => "forged-src",
-            Offence::UnknownSource => "unknown-src",
-            Offence::ExtraField => "extra-field",
-            Offence::OddId => "odd-id",
-            Offence::MalformedReply => "malformed-reply",
-            Offence::InconsistentReply => "inconsistent-reply",
-            Offence::UnawaitedReply => "unawaited-reply",
-            Offence::LateReply => "late-reply",
+            ViolationKind::SpawnFailed => "spawn-failed",
+            ViolationKind::Crashed => "crashed",
+            ViolationKind::InitTimeout => "init-timeout",
+            ViolationKind::InitRejected => "init-rejected",
+            ViolationKind::TopologyTimeout => "topology-timeout",
+            ViolationKind::TopologyRejected => "topology-rejected",
+            ViolationKind::StdoutClosed => "stdout-closed",
+            ViolationKind::StdinClosed => "stdin-closed",
+            ViolationKind::NotJson => "not-json",
+            ViolationKind::SeveralObjects => "several-objects-on-a-line",
+            ViolationKind::NotAMessage => "not-a-message",
+            ViolationKind::IncompleteLine => "incomplete-line",
+            ViolationKind::LineTooLong => "line-too-long",
+            ViolationKind::BlankLine => "blank-line",
+            ViolationKind::UnknownDestination => "unknown-destination",
+            ViolationKind::ForgedSource => "forged-src",
+            ViolationKind::UnknownSource => "unknown-src",
+            ViolationKind::ExtraField => "extra-field",
+            ViolationKind::InvalidId => "invalid-id",
+            ViolationKind::MalformedReply => "malformed-reply",
+            ViolationKind::InconsistentReply => "inconsistent-reply",
+            ViolationKind::UnexpectedReply => "unexpected-reply",
+            ViolationKind::LateReply => "late-reply",
         }
     }
 }
 
-/// One kind of offence of one node.
+/// All violations of one kind by one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct OffenceRecord {
-    /// Which kind.
-    pub kind: Offence,
-    /// Which node, as an index.
+pub struct Violation {
+    /// The kind of violation.
+    pub kind: ViolationKind,
+    /// The node's index.
     pub node: usize,
-    /// When it did it first.
-    pub first: Time,
-    /// How often it did it.
+    /// The time of the first occurrence.
+    pub first_time: Time,
+    /// Number of occurrences.
     pub count: u64,
-    /// The first time: what, what was expected, what to do.
-    pub story: String,
-    /// The last of what the node wrote to stderr, where that may explain it.
+    /// A description of the first occurrence: what happened, what was expected, and how to fix it.
+    pub description: String,
+    /// The end of the node's stderr if the violation is fatal, and empty otherwise.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
 }
 
-/// All charges of a run.
+/// The protocol violations of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Conduct {
-    charges: BTreeMap<(Offence, usize), OffenceRecord>,
+pub struct ViolationLog {
+    entries: BTreeMap<(ViolationKind, usize), Violation>,
 }
 
-impl Conduct {
-    /// A node did something wrong; `story` is asked for only the first time.
-    pub fn charge(
+impl ViolationLog {
+    /// Records a violation. `description` is called only for the first one of each kind and node.
+    pub fn record(
         &mut self,
-        kind: Offence,
+        kind: ViolationKind,
         node: usize,
         now: Time,
-        story: impl FnOnce() -> String,
+        description: impl FnOnce() -> String,
     ) {
-        let charge = self
-            .charges
+        let violation = self
+            .entries
             .entry((kind, node))
-            .or_insert_with(|| OffenceRecord {
+            .or_insert_with(|| Violation {
                 kind,
                 node,
-                first: now,
+                first_time: now,
                 count: 0,
-                story: story(),
+                description: description(),
                 stderr_tail: String::new(),
             });
-        charge.count += 1;
+        violation.count += 1;
     }
 
-    /// Adds what the node wrote to stderr to its fatal charges.
-    pub fn attach_stderr(&mut self, node: usize, tail: &str) {
-        let of_node = self
-            .charges
+    /// Attaches the end of a node's stderr to each of its fatal violations.
+    pub(crate) fn attach_stderr(&mut self, node: usize, tail: &str) {
+        let node_violations = self
+            .entries
             .values_mut()
-            .filter(|charge| charge.node == node);
-        for charge in of_node.filter(|charge| charge.kind.is_fatal()) {
-            tail.clone_into(&mut charge.stderr_tail);
+            .filter(|violation| violation.node == node);
+        for violation in node_violations.filter(|violation| violation.kind.is_fatal()) {
+            tail.clone_into(&mut violation.stderr_tail);
         }
     }
 
-    /// The charges, worst kind first.
-    pub fn charges(&self) -> impl Iterator<Item = &OffenceRecord> {
-        self.charges.values()
+    /// Returns the violations, most severe kind first.
+    pub fn iter(&self) -> impl Iterator<Item = &Violation> {
+        self.entries.values()
     }
 }

@@ -1,4 +1,4 @@
-//! One combination of conditions.
+//! Cells: the individual combinations of conditions in an experiment.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::seq::SliceRandom as _;
 use swelkie_network::faults::{
-    self, Action, Fault, File, Participants as Roster, ProcessFault, Scope,
+    self, Action, Fault, Participants, ProcessFault, ScheduleSpec, Scope,
 };
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::registry::{self, SpecError};
@@ -17,71 +17,71 @@ use swelkie_workloads::topology::{Shape, TopologyError};
 
 use super::estimate::ExpectedValue;
 use super::interval::Moments;
-use super::measure::{Figure, Scale};
-use super::{Broadcast, Conditions, Neighbourhoods, Origin, typed};
+use super::measure::{Metric, Scale};
+use super::{Adjacency, Broadcast, Conditions, Origin, typed};
 
-/// One combination of conditions.
+/// One combination of conditions in an experiment, which is run for many trials.
 #[derive(Clone, Debug)]
 pub struct Cell {
-    /// The strategy and its parameters: `sample:fanout=7`.
+    /// The strategy and its parameters, such as `sample:fanout=7`.
     pub strategy: String,
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u32,
-    /// Who is whose neighbour.
+    /// The neighbor graph.
     pub topology: CellTopology,
-    /// How long a message takes.
+    /// The message latency.
     pub latency: Latency,
-    /// Whether all nodes begin their rounds together.
-    pub in_step: bool,
+    /// `true` if all nodes start their rounds at the same time.
+    pub synchronized: bool,
     /// The probability that a message is lost.
     pub loss: f64,
-    /// The share of nodes that take no part, drawn at random.
+    /// The fraction of nodes that are down from the start, chosen at random.
     pub immune: f64,
-    /// The share that takes no part because it has the most neighbours.
+    /// The fraction of nodes that are down from the start, chosen by highest degree.
     pub immune_hubs: f64,
-    /// Bytes per second at which a node's messages leave, one after the other.
+    /// The outgoing bandwidth of each node in bytes per second. `None` is unlimited.
     pub uplink: Option<f64>,
-    /// Bytes that each rumor adds to the messages that carry it.
+    /// The number of bytes that each rumor adds to a message.
     pub payload: u32,
-    /// What else goes wrong: the name of the schedule and what it says.
-    pub faults: Option<(String, Arc<File>)>,
-    /// Where rumors start.
+    /// The file name and contents of the fault schedule.
+    pub faults: Option<(String, Arc<ScheduleSpec>)>,
+    /// The node at which rumors start.
     pub origin: Origin,
-    /// How many rumors.
+    /// The number of rumors.
     pub broadcasts: u32,
-    /// The time from one to the next.
+    /// The interval between broadcasts.
     pub every: Duration,
-    /// When the first one starts.
+    /// The time of the first broadcast.
     pub start: Duration,
-    /// Whether a trial ends as soon as everybody knows everything.
-    pub until_everybody: bool,
-    /// It also ends once nobody passed a rumor on for so long.
+    /// `true` if a trial ends as soon as all nodes have all rumors.
+    pub until_reached_all: bool,
+    /// The time without rumor traffic after which a trial ends.
     pub idle: Option<Duration>,
-    /// When it ends at the latest.
+    /// The time limit of a trial.
     pub horizon: Duration,
-    /// The unit in which figures count rounds.
+    /// The length of a round in metrics.
     pub round: Duration,
-    /// Only for those with time: played when everything is asked for.
+    /// `true` if the cell is expensive and runs only with `--full`.
     pub full: bool,
-    /// What tells this cell from the others of its experiment: names and values.
+    /// The `(name, value)` pairs that distinguish this cell from the others in its experiment.
     pub labels: Vec<(String, String)>,
-    /// What it is compared with.
+    /// The expected results.
     pub expect: Vec<Expectation>,
 }
 
-/// Who is whose neighbour.
+/// The neighbor graph of a cell.
 #[derive(Clone, Debug)]
 pub enum CellTopology {
-    /// A shape by name.
+    /// A generated graph.
     Shape(Shape),
-    /// What a file says.
+    /// A graph loaded from a file.
     File {
-        /// As the experiment names it.
+        /// The path as written in the experiment.
         name: String,
-        /// A hash of its text.
+        /// A hash of the file's contents.
         digest: u64,
-        /// The neighbours.
-        neighbours: Arc<Neighbourhoods>,
+        /// The graph.
+        neighbors: Arc<Adjacency>,
     },
 }
 
@@ -94,41 +94,41 @@ impl fmt::Display for CellTopology {
     }
 }
 
-/// A figure that a cell is expected to show.
+/// The expected value of a metric.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expectation {
-    /// Which.
-    pub figure: Figure,
-    /// What it should be.
-    pub target: ExpectedValue,
+    /// The metric.
+    pub metric: Metric,
+    /// The expected value.
+    pub expected: ExpectedValue,
 }
 
-/// Trials longer than this many messages and timers are storms.
-const STORM: u64 = 200_000_000;
+/// A trial with more messages or timer events than this is a message storm.
+const MAX_EVENTS: u64 = 200_000_000;
 
-/// So are those with more messages on their way at once than this, and than so many times
-/// what everybody would send to tell everybody every rumor.
-const UNDERWAY: u64 = 100_000;
-const TIMES: u64 = 20;
+/// A trial is also a message storm if the number of messages in flight exceeds both this minimum
+/// and `IN_FLIGHT_FACTOR` times the cost of sending every rumor between every pair of nodes.
+const MIN_IN_FLIGHT_LIMIT: u64 = 100_000;
+const IN_FLIGHT_FACTOR: u64 = 20;
 
-/// More rumors for a node to know, over all nodes, would take gigabytes.
-const MOST_KNOWN: u64 = 1_000_000_000;
+/// The limit on nodes times rumors. Larger trials would need gigabytes of memory.
+const MAX_NODE_RUMOR_PAIRS: u64 = 1_000_000_000;
 
 /// The longest time that [`Moments`] can record.
-const MAX_HORIZON: Duration = Duration::from_nanos(Moments::LARGEST);
+const MAX_HORIZON: Duration = Duration::from_nanos(Moments::MAX_VALUE);
 
-/// What nodes are called.
-pub fn names(nodes: u32) -> Vec<NodeId> {
+/// Returns the ids of the nodes in a cluster of the given size.
+pub fn node_ids(nodes: u32) -> Vec<NodeId> {
     let names = node_names(nodes as usize);
     names.iter().map(|name| name.as_str().into()).collect()
 }
 
-/// These nodes take no part: they are down from the beginning, and nobody waits for them.
-fn down_for_good(nodes: Vec<usize>) -> Fault {
+/// Returns a fault that kills `nodes` at time zero, which removes them from the audience.
+fn immunity_fault(nodes: Vec<usize>) -> Fault {
     Fault {
         name: "immune".to_owned(),
         at: Duration::ZERO,
-        lasts: None,
+        duration: None,
         action: Action::Process {
             nodes,
             fault: ProcessFault::Kill,
@@ -140,11 +140,13 @@ fn down_for_good(nodes: Vec<usize>) -> Fault {
 }
 
 impl Cell {
-    /// All that determines its trials, as one line: equal lines, equal trials. Their seeds come
-    /// from it, so that another cell beside this one changes nothing.
+    /// Returns a one-line string that identifies everything the cell's trials depend on.
+    ///
+    /// Trial seeds are derived from the key, so results do not depend on the other cells of the
+    /// experiment. Changing the spelling of the key changes all results.
     #[must_use]
     pub fn key(&self) -> String {
-        let span = exact_duration;
+        let duration = exact_duration;
         let faults = self.faults.as_ref();
         let mut key = format!(
             "{} nodes={} topology={} latency={}{} loss={} faults={} origin={:?} broadcasts={} every={} start={} until={} idle={} horizon={} round={}",
@@ -152,22 +154,27 @@ impl Cell {
             self.nodes,
             self.topology,
             self.latency,
-            if self.in_step { " in-step" } else { "" },
+            if self.synchronized {
+                " synchronized"
+            } else {
+                ""
+            },
             self.loss,
-            faults.map_or(String::new(), |(_, file)| format!("{file:?}")),
+            faults.map_or(String::new(), |(_, file)| format!("{:?}", file.text())),
             self.origin,
             self.broadcasts,
-            span(self.every),
-            span(self.start),
-            match self.until_everybody {
-                true => "Everybody",
-                false => "Quiet",
+            duration(self.every),
+            duration(self.start),
+            match self.until_reached_all {
+                true => "reached-all",
+                false => "quiescent",
             },
-            self.idle.map_or(String::new(), span),
-            span(self.horizon),
-            span(self.round),
+            self.idle.map_or(String::new(), duration),
+            duration(self.horizon),
+            duration(self.round),
         );
-        // Named only where they are there, so that what is played without them stays as it is.
+        // Optional conditions are omitted when unset, so that they do not change other cells'
+        // seeds.
         if let CellTopology::File { digest, .. } = self.topology {
             let _ = write!(key, " graph={digest:x}");
         }
@@ -183,26 +190,31 @@ impl Cell {
         key
     }
 
-    /// Every condition by name, for programs and charts: spans in milliseconds, shares from 0 to 1,
-    /// sizes in bytes. A strategy's parameter that is called like a condition says whose it is.
+    /// Returns all conditions and strategy parameters as `(name, value)` pairs, for CSV and charts.
+    ///
+    /// Durations are in milliseconds, fractions range from 0 to 1, and sizes are in bytes. A
+    /// parameter with the same name as a condition is prefixed with the name of the strategy.
     #[must_use]
-    pub fn by_name(&self) -> Vec<(String, String)> {
-        let millis = |span: Duration| (span.as_nanos() as f64 / 1e6).to_string();
+    pub(crate) fn named_conditions(&self) -> Vec<(String, String)> {
+        let millis = |duration: Duration| (duration.as_nanos() as f64 / 1e6).to_string();
         let (strategy, settings) =
-            registry::settings(&self.strategy).expect("the cell was checked");
+            registry::settings(&self.strategy).expect("the strategy was validated");
         let origin = match self.origin {
             Origin::Node(node) => format!("n{}", node.0),
             Origin::Random => "random".to_owned(),
         };
-        let either = |first: bool, words: [&str; 2]| words[usize::from(!first)].to_owned();
+        let either = |first: bool, options: [&str; 2]| options[usize::from(!first)].to_owned();
         let optional = |value: Option<String>| value.unwrap_or("inf".to_owned());
-        let named = [
+        let conditions = [
             ("strategy", strategy.to_owned()),
             ("nodes", self.nodes.to_string()),
             ("topology", self.topology.to_string()),
             ("latency-ms", millis(self.latency.mean)),
             ("latency-shape", self.latency.shape.name().to_owned()),
-            ("clocks", either(self.in_step, ["in-step", "apart"])),
+            (
+                "clocks",
+                either(self.synchronized, ["synchronized", "unsynchronized"]),
+            ),
             ("loss", self.loss.to_string()),
             ("immune", self.immune.to_string()),
             ("immune-hubs", self.immune_hubs.to_string()),
@@ -220,24 +232,24 @@ impl Cell {
             ("start-ms", millis(self.start)),
             (
                 "until",
-                either(self.until_everybody, ["everybody", "quiet"]),
+                either(self.until_reached_all, ["reached-all", "quiescent"]),
             ),
             ("idle-ms", optional(self.idle.map(millis))),
             ("horizon-ms", millis(self.horizon)),
             ("round-ms", millis(self.round)),
         ];
-        let own = settings.plain().map(|(name, value)| {
-            match named.iter().any(|condition| condition.0 == name) {
+        let parameters = settings.unitless().map(|(name, value)| {
+            match conditions.iter().any(|condition| condition.0 == name) {
                 true => (format!("{strategy}.{name}"), value),
                 false => (name, value),
             }
         });
-        let own: Vec<(String, String)> = own.collect();
-        let named = named.map(|(name, value)| (name.to_owned(), value));
-        named.into_iter().chain(own).collect()
+        let parameters: Vec<(String, String)> = parameters.collect();
+        let conditions = conditions.map(|(name, value)| (name.to_owned(), value));
+        conditions.into_iter().chain(parameters).collect()
     }
 
-    /// Whether each trial has a topology, immune nodes or faults of its own.
+    /// Returns `true` if the topology, the immune nodes or the faults differ between trials.
     #[must_use]
     pub fn is_random(&self) -> bool {
         let topology = matches!(
@@ -254,69 +266,72 @@ impl Cell {
                 .is_some_and(|(_, file)| file.is_random())
     }
 
-    /// How many messages may be on their way at once.
-    fn underway(&self) -> u64 {
+    /// Returns the number of messages in flight above which a trial is a message storm.
+    fn max_in_flight(&self) -> u64 {
         let (nodes, rumors) = (u64::from(self.nodes), u64::from(self.broadcasts));
-        let everything = nodes.saturating_mul(nodes).saturating_mul(rumors);
-        everything.saturating_mul(TIMES).clamp(UNDERWAY, STORM)
+        let all_to_all = nodes.saturating_mul(nodes).saturating_mul(rumors);
+        all_to_all
+            .saturating_mul(IN_FLIGHT_FACTOR)
+            .clamp(MIN_IN_FLIGHT_LIMIT, MAX_EVENTS)
     }
 
-    /// What its trials are like, `closely` measured or not. `seed` is where a random topology
-    /// and random faults come from.
+    /// Builds the conditions of a trial, drawing any random topology and faults from `seed`.
+    ///
+    /// `detailed` enables the more expensive measurements. See [`Conditions::load_window`].
     ///
     /// # Errors
-    /// If the topology or the faults do not fit the cluster.
-    pub fn conditions(&self, seed: Seed, closely: bool) -> Result<Conditions, CellError> {
-        let broadcasts = (0..self.broadcasts).map(|number| Broadcast {
-            at: self.start + self.every * number,
+    /// Returns an error if the topology or the faults do not fit the cluster.
+    pub fn conditions(&self, seed: Seed, detailed: bool) -> Result<Conditions, CellError> {
+        let broadcasts = (0..self.broadcasts).map(|index| Broadcast {
+            at: self.start + self.every * index,
             origin: self.origin,
         });
-        let neighbours = match &self.topology {
+        let neighbors = match &self.topology {
             CellTopology::Shape(Shape::Total) => None,
-            CellTopology::File { neighbours, .. } => Some(neighbours.clone()),
+            CellTopology::File { neighbors, .. } => Some(neighbors.clone()),
             CellTopology::Shape(shape) => {
                 let mut rng = seed.fork("topology");
                 let topology = shape.build(self.nodes as usize, &mut rng)?;
-                Some(Arc::new(Neighbourhoods::from(&topology)))
+                Some(Arc::new(Adjacency::from(&topology)))
             }
         };
         let mut faults = match &self.faults {
             None => None,
             Some((_, file)) => {
-                let roster = Roster {
-                    nodes: names(self.nodes),
+                let participants = Participants {
+                    nodes: node_ids(self.nodes),
                     services: Vec::new(),
                     time_limit: self.horizon,
                 };
-                Some(faults::resolve(file, &roster, seed.child("faults"))?)
+                Some(faults::resolve(file, &participants, seed.child("faults"))?)
             }
         };
-        let immune = self.draw_immune(neighbours.as_deref(), seed);
+        let immune = self.draw_immune(neighbors.as_deref(), seed);
         if !immune.is_empty() {
             let plan = faults.get_or_insert_default();
-            plan.schedule.faults.push(down_for_good(immune));
+            plan.schedule.faults.push(immunity_fault(immune));
         }
         Ok(Conditions {
-            neighbours,
+            neighbors,
             broadcasts: broadcasts.collect(),
-            in_step: self.in_step,
+            synchronized: self.synchronized,
             loss: self.loss,
             uplink: self.uplink,
             payload: self.payload,
             faults: faults.map(Arc::new),
             horizon: self.horizon,
-            events: STORM,
-            underway: self.underway(),
-            until_everybody: self.until_everybody,
+            max_events: MAX_EVENTS,
+            max_in_flight: self.max_in_flight(),
+            until_reached_all: self.until_reached_all,
             idle: self.idle,
-            closely: closely.then_some(self.round),
+            load_window: detailed.then_some(self.round),
             ..Conditions::new(self.nodes, self.latency)
         })
     }
 
-    /// The nodes that take no part: those with the most neighbours, then any; not the origin.
-    fn draw_immune(&self, neighbours: Option<&Neighbourhoods>, seed: Seed) -> Vec<usize> {
-        let count = |share: f64| (share * f64::from(self.nodes)).round() as usize;
+    /// Chooses the immune nodes: first the hubs, then random nodes. A fixed origin is never immune.
+    fn draw_immune(&self, neighbors: Option<&Adjacency>, seed: Seed) -> Vec<usize> {
+        let count = |fraction: f64| (fraction * f64::from(self.nodes)).round() as usize;
         let (hubs, others) = (count(self.immune_hubs), count(self.immune));
         if hubs + others == 0 {
             return Vec::new();
@@ -327,8 +342,8 @@ impl Cell {
             .collect();
         let mut rng = seed.fork("immune");
         nodes.shuffle(&mut rng);
-        if let Some(neighbours) = neighbours.filter(|_| hubs > 0) {
-            nodes.sort_by_key(|&node| std::cmp::Reverse(neighbours.of(node).len()));
+        if let Some(neighbors) = neighbors.filter(|_| hubs > 0) {
+            nodes.sort_by_key(|&node| std::cmp::Reverse(neighbors.neighbors(node).len()));
             let others = hubs.min(nodes.len());
             nodes[others..].shuffle(&mut rng);
         }
@@ -338,7 +353,7 @@ impl Cell {
         immune
     }
 
-    /// What its figures are relative to.
+    /// Returns the quantities by which the cell's metrics are normalized.
     #[must_use]
     pub fn scale(&self) -> Scale {
         Scale {
@@ -348,24 +363,25 @@ impl Cell {
         }
     }
 
-    /// Checks that it can be played.
+    /// Checks that the cell can be run.
     ///
     /// # Errors
-    /// If there is no such strategy, the topology or the faults do not fit, or it is too large.
+    /// Returns an error if the strategy is invalid, if the topology or the faults do not fit the
+    /// cluster, or if the cell is too large.
     pub fn check(&self) -> Result<(), CellError> {
-        let known = u64::from(self.nodes) * u64::from(self.broadcasts);
-        if known > MOST_KNOWN {
-            return Err(CellError::TooLarge(known));
+        let pairs = u64::from(self.nodes) * u64::from(self.broadcasts);
+        if pairs > MAX_NODE_RUMOR_PAIRS {
+            return Err(CellError::TooLarge(pairs));
         }
         if self.horizon > MAX_HORIZON {
             return Err(CellError::HorizonTooLong(self.horizon));
         }
-        typed::nodes(&self.strategy, &self.conditions(Seed(0), false)?)?;
+        typed::create_nodes(&self.strategy, &self.conditions(Seed(0), false)?)?;
         Ok(())
     }
 }
 
-/// The reason why a cell cannot be run.
+/// An error that prevents a cell from running.
 #[derive(Debug, thiserror::Error)]
 pub enum CellError {
     /// The strategy is unknown or has invalid parameters.
@@ -379,7 +395,8 @@ pub enum CellError {
     Faults(#[from] Diagnostic),
     /// The product of nodes and broadcasts would need too much memory.
     #[error(
-        "`nodes` times `broadcasts` is {0}: expected at most {MOST_KNOWN}, to limit memory use"
+        "`nodes` times `broadcasts` is {0}: expected at most {MAX_NODE_RUMOR_PAIRS}, to limit \
+         memory use"
     )]
     TooLarge(u64),
     /// The horizon is too long for times to be summed exactly.
@@ -387,10 +404,10 @@ pub enum CellError {
     HorizonTooLong(Duration),
     /// The first trials all ended in a message storm.
     #[error(
-        "`{strategy}` does not come to rest with {nodes} nodes: every trial ended in a message \
-         storm; end trials sooner, with until = \"everybody\" or a horizon"
+        "`{strategy}` does not quiesce with {nodes} nodes: every trial ended in a message storm; \
+         end trials sooner with until = \"reached-all\" or a shorter `horizon`"
     )]
-    Storm {
+    MessageStorm {
         /// The strategy and its parameters.
         strategy: String,
         /// The cluster size.

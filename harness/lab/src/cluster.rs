@@ -1,20 +1,18 @@
-//! A cluster in virtual time: thousands of trials, one after the other.
+//! A simulated cluster that runs trials sequentially.
 //!
-//! Contract: [`Cluster::run`] plays one trial from its seed; the same seed gives the
-//! same trial. Memory is kept from trial to trial, so that after the first few a trial
-//! without faults allocates nothing of its own.
+//! [`Cluster::run`] is deterministic: the same seed gives the same trial. Memory is reused between
+//! trials, so after the first few, a fault-free trial does not allocate.
 //!
-//! What is due at the same moment happens in this order: faults end and begin, clients
-//! broadcast, messages arrive in the order they were sent, timers fire in the order they
-//! were set; a message that takes no time arrives before the next timer fires. The
-//! simulated runs of `swelkie test --sim` keep the same order.
+//! Simultaneous events run in this order: faults end and start, clients broadcast, messages arrive
+//! in send order, and timers fire in the order they were set. A message with zero latency arrives
+//! before the next timer fires. `swelkie test --sim` uses the same order.
 //!
 //! ```text
 //!   start all ─► ┌─► faults? ─► broadcast? ─► messages? ─► timers? ─► handler ─┐
-//!                └── now := what is due first ◄──── transport ◄──── requests ◄───┘
+//!                └── now := next due time ◄─────── transport ◄──── effects ◄───┘
 //! ```
 //!
-//! All nodes of a trial draw from one random stream, in the order of events.
+//! All nodes of a trial share one random stream, and draw from it in event order.
 
 use rand::RngExt;
 use swelkie_network::Sampler;
@@ -23,8 +21,8 @@ use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::conditions::{Broadcast, Conditions, Origin};
 use super::members::{MemberInput, Members, Nodes};
-use super::transport::{ClientAccess, NetworkTransport, Rounds, Transport};
-use super::trial::{End, Trial};
+use super::transport::{Admission, NetworkTransport, Rounds, Transport};
+use super::trial::{EndReason, Trial};
 use super::typed;
 
 /// A cluster whose nodes all run the same strategy.
@@ -33,23 +31,19 @@ pub struct Cluster {
     transport: AnyTransport,
 }
 
-/// What carries messages between the nodes.
+/// The transport that a cluster uses.
 pub(super) enum AnyTransport {
-    /// For a constant latency, no uplinks, no faults.
+    /// The fast path for a constant latency without uplink limits or faults.
     Rounds(Box<Rounds>),
-    /// For all other conditions.
+    /// The general transport.
     Network(Box<NetworkTransport>),
 }
 
 impl AnyTransport {
-    /// The fastest that can do what the conditions ask.
+    /// Creates the fastest transport that supports `conditions`.
     fn fastest(conditions: &Conditions) -> AnyTransport {
         let constant = matches!(conditions.latency.sampler(), Sampler::Constant(_));
-        if constant
-            && conditions.uplink.is_none()
-            && conditions.faults.is_none()
-            && std::env::var_os("ONE").is_none()
-        {
+        if constant && conditions.uplink.is_none() && conditions.faults.is_none() {
             AnyTransport::Rounds(Box::new(Rounds::new(conditions)))
         } else {
             AnyTransport::Network(Box::new(NetworkTransport::new(conditions)))
@@ -58,43 +52,50 @@ impl AnyTransport {
 }
 
 impl Cluster {
-    /// A cluster of nodes that run a strategy, `sample:fanout=7`, under these conditions.
+    /// Creates a cluster that runs `strategy`, such as `sample:fanout=7`.
     ///
     /// # Errors
-    /// If there is no such strategy.
+    /// Returns an error if the strategy is unknown or has invalid parameters.
     ///
     /// # Panics
-    /// If there are no nodes, the broadcasts are not in the order of time or at a node that
-    /// does not exist, the neighbourhoods are those of another number of nodes, or the loss
-    /// is not in 0…1.
+    /// Panics if there are no nodes, if the broadcasts are not sorted by time or start at a node
+    /// that does not exist, if the graph has a different number of nodes, or if the loss is outside
+    /// `0.0..=1.0`.
     pub fn new(strategy: &str, conditions: &Conditions) -> Result<Cluster, SpecError> {
-        let nodes = typed::nodes(strategy, conditions)?;
-        Ok(Cluster::of(
+        let nodes = typed::create_nodes(strategy, conditions)?;
+        Ok(Cluster::from_parts(
             nodes,
             AnyTransport::fastest(conditions),
             conditions,
         ))
     }
 
-    /// A cluster of these nodes, with this transport.
-    pub(super) fn of(
+    /// Creates a cluster from its nodes and transport.
+    pub(super) fn from_parts(
         nodes: Box<dyn Nodes>,
         transport: AnyTransport,
         conditions: &Conditions,
     ) -> Cluster {
         let (count, broadcasts) = (conditions.nodes, &conditions.broadcasts);
-        assert!(count > 0, "a cluster has nodes");
+        assert!(count > 0, "a cluster needs at least one node");
         assert!(
             broadcasts.is_sorted_by_key(|broadcast| broadcast.at),
-            "broadcasts are in the order of time"
+            "broadcasts must be sorted by time"
         );
         let exists = |broadcast: &Broadcast| match broadcast.origin {
             Origin::Node(node) => node.0 < count,
             Origin::Random => true,
         };
-        assert!(broadcasts.iter().all(exists), "a broadcast is at a node");
-        if let Some(neighbours) = &conditions.neighbours {
-            assert_eq!(neighbours.nodes(), count, "everybody has neighbours");
+        assert!(
+            broadcasts.iter().all(exists),
+            "the origin of a broadcast does not exist"
+        );
+        if let Some(neighbors) = &conditions.neighbors {
+            assert_eq!(
+                neighbors.nodes(),
+                count,
+                "the graph does not match the cluster size"
+            );
         }
         let idle = conditions.idle;
         Cluster {
@@ -104,13 +105,13 @@ impl Cluster {
                 next_broadcast: 0,
                 origins: Seed(0).rng(),
                 horizon: Time::ZERO + conditions.horizon,
-                idle: idle.map_or(u64::MAX, |span| (Time::ZERO + span).0),
+                idle: idle.map_or(u64::MAX, |timeout| (Time::ZERO + timeout).0),
             },
             transport,
         }
     }
 
-    /// Plays one trial.
+    /// Runs one trial.
     pub fn run(&mut self, seed: Seed) -> &Trial {
         match &mut self.transport {
             AnyTransport::Rounds(transport) => self.simulation.run(&mut **transport, seed),
@@ -118,21 +119,21 @@ impl Cluster {
         }
     }
 
-    /// How many messages are still on their way.
+    /// Returns the number of distinct messages that still have a copy in flight.
     #[cfg(test)]
-    pub(super) fn underway(&self) -> usize {
-        self.simulation.members.nodes.underway()
+    pub(super) fn in_flight(&self) -> usize {
+        self.simulation.members.nodes.in_flight()
     }
 }
 
-/// All of a cluster but the transport.
+/// The state of a cluster, apart from its transport.
 struct Simulation {
     members: Members,
     broadcasts: Vec<Broadcast>,
     next_broadcast: usize,
     origins: Rng,
     horizon: Time,
-    /// Nanoseconds without news after which nobody expects more.
+    /// The time without rumor traffic after which a trial ends, in nanoseconds.
     idle: u64,
 }
 
@@ -141,19 +142,19 @@ impl Simulation {
         self.members.reset(seed, self.broadcasts.len());
         transport.reset(seed);
         self.next_broadcast = 0;
-        let random = |broadcast: &Broadcast| broadcast.origin == Origin::Random;
-        if self.broadcasts.iter().any(random) {
+        let has_random_origin = |broadcast: &Broadcast| broadcast.origin == Origin::Random;
+        if self.broadcasts.iter().any(has_random_origin) {
             self.origins = seed.fork("origins");
         }
-        // All are there before the first hears who its neighbours are.
-        for event in [MemberInput::Start, MemberInput::Neighbours] {
+        // Start all nodes before any of them learns its neighbors.
+        for event in [MemberInput::Start, MemberInput::Neighbors] {
             let (mut next, size) = (0, self.members.shared.size);
             while let Some(node) = self.members.handle(next..size, event) {
                 transport.send(&mut self.members, node);
                 next = node.0 + 1;
             }
         }
-        let end = self.until_the_end(transport);
+        let end = self.run_to_end(transport);
         let Members {
             counters, shared, ..
         } = &mut self.members;
@@ -162,43 +163,43 @@ impl Simulation {
     }
 
     fn send(&mut self, transport: &mut impl Transport, node: Peer) {
-        if self.members.asked() {
+        if self.members.has_effects() {
             transport.send(&mut self.members, node);
         }
     }
 
-    /// Lets things happen until nothing does any more, or enough has.
-    fn until_the_end(&mut self, transport: &mut impl Transport) -> End {
+    /// Processes events until the cluster is quiescent or a stop condition is met.
+    fn run_to_end(&mut self, transport: &mut impl Transport) -> EndReason {
         loop {
             let members = &mut self.members;
-            if members.counters.over {
-                return members.counters.why();
+            if members.counters.finished {
+                return members.counters.end_reason();
             }
-            let change = transport.next_change();
+            let fault = transport.next_fault_time();
             let broadcast = self.broadcasts.get(self.next_broadcast);
             let broadcast = broadcast.map_or(Time::MAX, |broadcast| Time::ZERO + broadcast.at);
             let message = transport.next_due();
             let timer = members.timers.next_due().unwrap_or(Time::MAX);
-            let next = change.min(broadcast).min(message).min(timer);
+            let next = fault.min(broadcast).min(message).min(timer);
             if next == Time::MAX {
-                return End::Quiet;
+                return EndReason::Quiescent;
             }
             if next > self.horizon {
-                return End::Horizon;
+                return EndReason::Horizon;
             }
-            let quiet = next.0 - members.counters.news.0 > self.idle;
-            if quiet && self.next_broadcast == self.broadcasts.len() {
-                return End::Quiet;
+            let is_idle = next.0 - members.counters.last_activity.0 > self.idle;
+            if is_idle && self.next_broadcast == self.broadcasts.len() {
+                return EndReason::Quiescent;
             }
             members.shared.now = next;
-            if change == next {
-                transport.change(members);
+            if fault == next {
+                transport.apply_faults(members);
             } else if broadcast == next {
                 self.broadcast(transport);
             } else if message == next {
                 transport.deliver(members);
             } else if let Some((_, timer)) = members.timers.pop(next)
-                && transport.lets_fire(timer)
+                && transport.admit_timer(timer)
             {
                 members.fire(timer);
                 self.send(transport, timer.node);
@@ -212,20 +213,20 @@ impl Simulation {
             Origin::Node(node) => node,
             Origin::Random => loop {
                 let node = Peer(self.origins.random_range(0..members.shared.size));
-                if members.counters.counts(node) {
+                if members.counters.in_audience(node) {
                     break node;
                 }
             },
         };
         self.next_broadcast += 1;
-        let rumor = members.counters.begin(members.shared.now);
-        match transport.accept(origin, rumor) {
-            ClientAccess::Open => {
+        let rumor = members.counters.record_broadcast(members.shared.now);
+        match transport.offer_broadcast(origin, rumor) {
+            Admission::Accepted => {
                 members.broadcast(origin, rumor);
                 self.send(transport, origin);
             }
-            ClientAccess::Waits => {}
-            ClientAccess::Refused => members.counters.refuse(),
+            Admission::Deferred => {}
+            Admission::Rejected => members.counters.record_rejected(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a trial is like, apart from the strategy: the cluster, the network, the news.
+//! The setup of a trial apart from the strategy: cluster, network and broadcasts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,110 +7,116 @@ use swelkie_network::faults::{Action, Fault, Plan, ProcessFault};
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::Peer;
 
-use super::Neighbourhoods;
+use super::Adjacency;
 
-/// What every trial of an experiment's cell has in common.
+/// The setup of a trial apart from the strategy.
 #[derive(Clone, Debug)]
 pub struct Conditions {
-    /// How many nodes the cluster has; at least one.
+    /// The number of nodes. At least 1.
     pub nodes: u32,
-    /// Who is whose neighbour; none: everybody is everybody's.
-    pub neighbours: Option<Arc<Neighbourhoods>>,
-    /// What is broadcast; rumor i is the i-th of these. In the order of `at`.
+    /// The neighbor graph. `None` is the complete graph.
+    pub neighbors: Option<Arc<Adjacency>>,
+    /// The broadcasts, sorted by time. Broadcast `i` starts rumor `i`.
     pub broadcasts: Vec<Broadcast>,
-    /// How long a message takes.
+    /// The message latency.
     pub latency: Latency,
-    /// Whether all nodes begin their rounds together; otherwise each has a phase of its own.
-    pub in_step: bool,
-    /// The probability that a message is lost, each on its own.
+    /// `true` if all nodes start their rounds together. Otherwise each has a random phase.
+    pub synchronized: bool,
+    /// The probability that a message is lost. Losses are independent.
     pub loss: f64,
-    /// Bytes per second at which a node's messages leave, one after the other; none: at once.
+    /// The outgoing bandwidth of each node in bytes per second. `None` is unlimited.
     pub uplink: Option<f64>,
-    /// Bytes that each rumor adds to the messages that carry it.
+    /// The number of bytes that each rumor adds to a message.
     pub payload: u32,
-    /// What goes wrong beside that; time zero is the start of the trial.
+    /// Additional faults. Time zero is the start of the trial.
     pub faults: Option<Arc<Plan>>,
-    /// What is due later does not happen.
+    /// The time limit. Events that are due later do not run.
     pub horizon: Duration,
-    /// More messages sent, or timers fired, are a storm, which ends a trial.
-    pub events: u64,
-    /// So are more messages on their way at once.
-    pub underway: u64,
-    /// Ends a trial as soon as everybody knows every rumor: for strategies that never rest.
-    pub until_everybody: bool,
-    /// Ends it once no message carried a rumor for so long: for strategies that poll for ever.
+    /// The limit on messages sent and on timers fired. Exceeding it is a message storm.
+    pub max_events: u64,
+    /// The limit on messages in flight. Exceeding it is a message storm.
+    pub max_in_flight: u64,
+    /// Ends the trial once all nodes have all rumors. Needed for strategies that never quiesce.
+    pub until_reached_all: bool,
+    /// Ends the trial after this long without rumor traffic. Needed for strategies that poll.
     pub idle: Option<Duration>,
-    /// Also measures what costs more: hops, the sizes of messages as JSON, and the most messages
-    /// that a node receives in any stretch of this length, counted from the start of the trial.
-    pub closely: Option<Duration>,
+    /// The window over which peak load is measured. Windows are aligned to the start of the trial.
+    ///
+    /// Setting this also enables the other expensive measurements: hops and JSON message sizes.
+    pub load_window: Option<Duration>,
 }
 
 impl Conditions {
-    /// One rumor from node 0 at time 0 in a complete cluster without loss or faults.
+    /// Creates a fault-free complete graph in which node 0 broadcasts one rumor at time zero.
     #[must_use]
     pub fn new(nodes: u32, latency: Latency) -> Conditions {
         Conditions {
             nodes,
-            neighbours: None,
+            neighbors: None,
             broadcasts: vec![Broadcast::default()],
             latency,
-            in_step: false,
+            synchronized: false,
             loss: 0.0,
             uplink: None,
             payload: 0,
             faults: None,
             horizon: Duration::from_secs(3600),
-            events: 1_000_000_000,
-            underway: 1_000_000_000,
-            until_everybody: false,
+            max_events: 1_000_000_000,
+            max_in_flight: 1_000_000_000,
+            until_reached_all: false,
             idle: None,
-            closely: None,
+            load_window: None,
         }
     }
 }
 
 impl Conditions {
-    /// Whether the sizes of messages matter: somebody asks for them, or they take time.
-    pub(super) fn sizes(&self) -> bool {
-        let limits = |links: &LinkFault| matches!(links, LinkFault::Bandwidth(_));
+    /// Returns `true` if message sizes are needed, for metrics or for a bandwidth limit.
+    pub(super) fn needs_sizes(&self) -> bool {
+        let is_bandwidth_limit = |fault: &LinkFault| matches!(fault, LinkFault::Bandwidth(_));
         let limited = self.faults.as_ref().is_some_and(|plan| {
-            let begun = plan.schedule.faults.iter().map(|fault| &fault.action);
-            let mut begun = begun.filter_map(|action| match action {
+            let actions = plan.schedule.faults.iter().map(|fault| &fault.action);
+            let mut link_faults = actions.filter_map(|action| match action {
                 Action::Link { fault, .. } => Some(fault),
                 Action::Process { .. } => None,
             });
-            begun.any(limits) || plan.network.standing.iter().any(|one| limits(&one.fault))
+            link_faults.any(is_bandwidth_limit)
+                || plan
+                    .network
+                    .permanent
+                    .iter()
+                    .any(|permanent| is_bandwidth_limit(&permanent.fault))
         });
-        self.closely.is_some() || self.uplink.is_some() || limited
+        self.load_window.is_some() || self.uplink.is_some() || limited
     }
 
-    /// Whether a fault stops its nodes and does not start them again before the horizon: then
-    /// they are not among the "everybody" that is to be reached.
-    pub(super) fn stops_for_good(&self, fault: &Fault) -> bool {
+    /// Returns `true` if `fault` keeps its nodes down or paused past the horizon, which removes
+    /// them from the [audience](crate::Trial::audience).
+    pub(super) fn stops_permanently(&self, fault: &Fault) -> bool {
         let forever = match fault.action {
             Action::Process { fault, forever, .. } if fault != ProcessFault::Restart => forever,
             _ => return false,
         };
-        let ends = fault.lasts.map(|lasts| fault.at + lasts);
-        forever || ends.is_none_or(|end| end > self.horizon)
+        let end_time = fault.duration.map(|duration| fault.at + duration);
+        forever || end_time.is_none_or(|end| end > self.horizon)
     }
 }
 
-/// A client gives a node a rumor.
+/// A client request that starts a rumor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Broadcast {
-    /// When, since the start of the trial.
+    /// The time since the start of the trial.
     pub at: Duration,
-    /// To which node.
+    /// The node that receives the request.
     pub origin: Origin,
 }
 
-/// Where a rumor starts.
+/// The node at which a rumor starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// At this node.
+    /// A fixed node.
     Node(Peer),
-    /// At any node that is among everybody, drawn anew in each trial.
+    /// A node of the audience, chosen at random in each trial.
     Random,
 }
 

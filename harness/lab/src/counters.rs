@@ -1,9 +1,8 @@
-//! Counting while a trial goes on.
+//! Measurements collected during a trial.
 //!
-//! What every message costs is kept small: a message is counted when it is sent, with
-//! all others of its multicast at once; a rumor when somebody learns it, which is rare
-//! among deliveries. Only the load of the nodes is counted at each delivery, by code
-//! that is not there unless it was asked for.
+//! The cost per message is kept low. A multicast is counted once when it is sent, and a rumor only
+//! when a node first learns it, which is rare among deliveries. Only node load is counted on every
+//! delivery, and only if it was requested.
 
 use std::time::Duration;
 
@@ -11,68 +10,70 @@ use swelkie_nodes::strategy::Rumor;
 use swelkie_protocol::{Peer, Seed, Time};
 
 use super::conditions::Conditions;
-use super::trial::{End, Reach, SHARES, Trial, TrialTraffic};
+use super::trial::{COVERAGE_PERCENTS, EndReason, Reach, Trial, TrialTraffic};
 
-/// What happens in a trial, counted.
+/// The running measurements of a trial.
 #[derive(Clone, Debug)]
-pub struct Counters {
+pub(crate) struct Counters {
     pub trial: Trial,
-    /// Set once everybody knows everything, if that ends the trial, or it is a storm.
-    pub over: bool,
-    /// When a rumor was broadcast or carried last.
-    pub news: Time,
-    /// So many messages and timers are not a storm yet.
-    events: u64,
-    /// Nor are so many messages on their way.
-    underway: u64,
-    /// Who is not among everybody any more; empty if all are.
+    /// `true` once the trial must stop: all rumors reached all nodes, or a limit was exceeded.
+    pub finished: bool,
+    /// The last time at which a rumor was broadcast or sent.
+    pub last_activity: Time,
+    /// The limit on messages sent and on timers fired.
+    max_events: u64,
+    /// The limit on messages in flight.
+    max_in_flight: u64,
+    /// For each node, `true` if it has left the audience. Empty if no node has.
     stopped: Vec<bool>,
-    until_everybody: bool,
-    rumors: Vec<Spreading>,
-    /// How many rumors somebody does not know yet, those to come included.
-    missing: u32,
-    /// By rumor, then node; what nobody learned is not reset.
+    until_reached_all: bool,
+    rumors: Vec<RumorProgress>,
+    /// The number of rumors that have not reached all nodes, including future broadcasts.
+    incomplete_rumors: u32,
+    /// Hop counts, indexed by rumor and then node. Unreached entries are stale from earlier trials.
     hops: Vec<u16>,
     load: Vec<Load>,
-    /// Nanoseconds; 0 if neither load nor hops are counted.
-    stretch: u64,
+    /// The load window in nanoseconds, or 0 if neither load nor hops are measured.
+    window_ns: u64,
 }
 
-/// A message to some nodes.
+/// A message with one or more destinations.
 #[derive(Clone, Copy, Debug)]
-pub struct Multicast {
-    /// Its number.
+pub(crate) struct Multicast {
+    /// The handle under which the message is stored.
     pub message: u32,
-    /// How many of the destinations it is for.
+    /// The number of destinations.
     pub count: u32,
-    /// How many rumors it carries.
-    pub carried: u32,
-    /// Its size as JSON; 0 if that is not measured.
+    /// The number of rumors in the message.
+    pub rumors: u32,
+    /// The size as JSON, or 0 if sizes are not measured.
     pub bytes: u32,
 }
 
-/// A rumor on its way.
+/// The progress of a rumor.
 #[derive(Clone, Copy, Debug)]
-struct Spreading {
+struct RumorProgress {
     reached: u32,
-    /// How many have to know it for the next mark to be set.
+    /// The number of nodes at which the next milestone is reached.
     goal: u32,
-    /// Which mark that is.
-    mark: u8,
+    /// The index of the next milestone in [`COVERAGE_PERCENTS`].
+    milestone: u8,
     last_hop: u16,
-    last: Time,
+    last_delivery: Time,
 }
 
-/// What a node received in the stretch it received something in last.
+/// The number of messages that a node received in its most recent window with traffic.
 #[derive(Clone, Copy, Debug, Default)]
 struct Load {
-    stretch: u32,
+    window: u32,
     messages: u32,
 }
 
 impl Counters {
-    pub fn new(conditions: &Conditions) -> Counters {
-        let Conditions { closely, nodes, .. } = conditions;
+    pub(crate) fn new(conditions: &Conditions) -> Counters {
+        let Conditions {
+            load_window, nodes, ..
+        } = conditions;
         let rumors = conditions.broadcasts.len();
         let nodes = *nodes as usize;
         Counters {
@@ -83,25 +84,32 @@ impl Counters {
                 rumors: Vec::with_capacity(rumors),
                 traffic: TrialTraffic::default(),
                 peak_load: 0,
-                end: End::Quiet,
-                ended: Time::ZERO,
+                end_reason: EndReason::Quiescent,
+                end_time: Time::ZERO,
             },
-            over: false,
-            news: Time::ZERO,
-            events: conditions.events,
-            underway: conditions.underway,
+            finished: false,
+            last_activity: Time::ZERO,
+            max_events: conditions.max_events,
+            max_in_flight: conditions.max_in_flight,
             stopped: Vec::new(),
-            until_everybody: conditions.until_everybody,
+            until_reached_all: conditions.until_reached_all,
             rumors: Vec::with_capacity(rumors),
-            missing: 0,
-            hops: vec![0; if closely.is_some() { nodes * rumors } else { 0 }],
-            load: vec![Load::default(); if closely.is_some() { nodes } else { 0 }],
-            stretch: closely.map_or(0, |span| nanos(span).max(1)),
+            incomplete_rumors: 0,
+            hops: vec![
+                0;
+                if load_window.is_some() {
+                    nodes * rumors
+                } else {
+                    0
+                }
+            ],
+            load: vec![Load::default(); if load_window.is_some() { nodes } else { 0 }],
+            window_ns: load_window.map_or(0, |duration| nanos(duration).max(1)),
         }
     }
 
-    /// A new trial of so many rumors begins.
-    pub fn reset(&mut self, seed: Seed, rumors: usize) {
+    /// Prepares for a new trial with `rumors` broadcasts.
+    pub(crate) fn reset(&mut self, seed: Seed, rumors: usize) {
         let trial = &mut self.trial;
         trial.seed = seed;
         trial.audience = trial.nodes;
@@ -110,45 +118,45 @@ impl Counters {
         trial.traffic = TrialTraffic::default();
         trial.peak_load = 0;
         self.stopped.clear();
-        self.over = false;
-        self.news = Time::ZERO;
+        self.finished = false;
+        self.last_activity = Time::ZERO;
         self.rumors.clear();
-        self.missing = rumors as u32;
+        self.incomplete_rumors = rumors as u32;
         self.load.fill(Load::default());
     }
 
-    /// A client broadcasts the next rumor.
-    pub fn begin(&mut self, now: Time) -> Rumor {
-        self.news = now;
+    /// Records the next broadcast and returns its rumor.
+    pub(crate) fn record_broadcast(&mut self, now: Time) -> Rumor {
+        self.last_activity = now;
         let rumor = Rumor(self.rumors.len() as u32);
-        self.rumors.push(Spreading {
+        self.rumors.push(RumorProgress {
             reached: 0,
-            goal: goal(self.trial.audience, 0),
-            mark: 0,
+            goal: nodes_for_milestone(self.trial.audience, 0),
+            milestone: 0,
             last_hop: 0,
-            last: now,
+            last_delivery: now,
         });
-        self.trial.rumors[rumor.index()].began = now;
+        self.trial.rumors[rumor.index()].start = now;
         rumor
     }
 
-    /// The node is down, or killed before it took the rumor from the client: nobody will
-    /// ever hear of it, or need be waited for.
-    pub fn refuse(&mut self) {
+    /// Records that a broadcast was rejected, because its node was down or was killed before
+    /// accepting it. The trial does not wait for that rumor.
+    pub(crate) fn record_rejected(&mut self) {
         self.complete();
     }
 
-    /// A node took a rumor from the client.
-    pub fn accepted(&mut self, now: Time, node: Peer, rumor: Rumor) {
+    /// Records that `node` accepted a rumor from a client.
+    pub(crate) fn record_accepted(&mut self, now: Time, node: Peer, rumor: Rumor) {
         self.trial.rumors[rumor.index()].origin = Some(node);
         self.learn(now, node, rumor, 0);
     }
 
-    /// A node learned a rumor from another one.
-    pub fn delivered(&mut self, now: Time, node: Peer, from: Peer, rumor: Rumor) {
+    /// Records that `node` learned a rumor from the node `from`.
+    pub(crate) fn record_delivered(&mut self, now: Time, node: Peer, from: Peer, rumor: Rumor) {
         self.trial.traffic.learned += 1;
-        let hop = if self.stretch > 0 {
-            self.hops[self.cell(from, rumor)].saturating_add(1)
+        let hop = if self.window_ns > 0 {
+            self.hops[self.hop_index(from, rumor)].saturating_add(1)
         } else {
             0
         };
@@ -156,56 +164,57 @@ impl Counters {
     }
 
     fn learn(&mut self, now: Time, node: Peer, rumor: Rumor, hop: u16) {
-        if self.stretch > 0 {
-            let cell = self.cell(node, rumor);
-            self.hops[cell] = hop;
+        if self.window_ns > 0 {
+            let index = self.hop_index(node, rumor);
+            self.hops[index] = hop;
         }
-        let spreading = &mut self.rumors[rumor.index()];
-        spreading.reached += 1;
-        spreading.last_hop = spreading.last_hop.max(hop);
-        spreading.last = now;
-        if spreading.reached >= spreading.goal {
-            self.mark(now, rumor);
+        let progress = &mut self.rumors[rumor.index()];
+        progress.reached += 1;
+        progress.last_hop = progress.last_hop.max(hop);
+        progress.last_delivery = now;
+        if progress.reached >= progress.goal {
+            self.record_milestones(now, rumor);
         }
     }
 
-    /// A rumor reached another share of everybody, or several.
+    /// Records the time of each milestone that `rumor` has just reached.
     #[cold]
-    fn mark(&mut self, now: Time, rumor: Rumor) {
-        let spreading = &mut self.rumors[rumor.index()];
+    fn record_milestones(&mut self, now: Time, rumor: Rumor) {
+        let progress = &mut self.rumors[rumor.index()];
         let reach = &mut self.trial.rumors[rumor.index()];
-        while spreading.reached >= spreading.goal {
-            reach.times[usize::from(spreading.mark)] = Some(now.since(reach.began));
-            spreading.mark += 1;
-            if usize::from(spreading.mark) == SHARES.len() {
-                spreading.goal = u32::MAX;
+        while progress.reached >= progress.goal {
+            reach.times[usize::from(progress.milestone)] = Some(now.since(reach.start));
+            progress.milestone += 1;
+            if usize::from(progress.milestone) == COVERAGE_PERCENTS.len() {
+                progress.goal = u32::MAX;
                 self.complete();
                 return;
             }
-            spreading.goal = goal(self.trial.audience, usize::from(spreading.mark));
+            progress.goal =
+                nodes_for_milestone(self.trial.audience, usize::from(progress.milestone));
         }
     }
 
     fn complete(&mut self) {
-        self.missing -= 1;
-        self.over |= self.missing == 0 && self.until_everybody;
+        self.incomplete_rumors -= 1;
+        self.finished |= self.incomplete_rumors == 0 && self.until_reached_all;
     }
 
-    /// Whether a node is among everybody; any is if nobody is.
-    pub fn counts(&self, node: Peer) -> bool {
+    /// Returns `true` if `node` is in the audience, or if the audience is empty.
+    pub(crate) fn in_audience(&self, node: Peer) -> bool {
         self.stopped.get(node.index()) != Some(&true) || self.trial.audience == 0
     }
 
-    /// A node forgot a rumor.
-    pub fn forgot(&mut self, node: Peer, rumor: Rumor) {
+    /// Records that `node` lost a rumor when it was killed.
+    pub(crate) fn record_forgotten(&mut self, node: Peer, rumor: Rumor) {
         if self.stopped.get(node.index()) != Some(&true) {
             self.rumors[rumor.index()].reached -= 1;
-            self.mark_again(rumor);
+            self.recompute_milestones(rumor);
         }
     }
 
-    /// A node is stopped for good and not among everybody any more; these are the rumors it knew.
-    pub fn leave(&mut self, node: Peer, known: impl Iterator<Item = Rumor>) {
+    /// Removes a permanently stopped node from the audience. `known` are the rumors it had.
+    pub(crate) fn remove_from_audience(&mut self, node: Peer, known: impl Iterator<Item = Rumor>) {
         self.stopped.resize(self.trial.nodes as usize, false);
         if std::mem::replace(&mut self.stopped[node.index()], true) {
             return;
@@ -213,67 +222,70 @@ impl Counters {
         self.trial.audience -= 1;
         known.for_each(|rumor| self.rumors[rumor.index()].reached -= 1);
         for rumor in 0..self.rumors.len() as u32 {
-            self.mark_again(Rumor(rumor));
+            self.recompute_milestones(Rumor(rumor));
         }
     }
 
-    /// Finds anew which shares of everybody know a rumor. Those that do because somebody left
-    /// who did not have known it since the last of the others learned it.
-    fn mark_again(&mut self, rumor: Rumor) {
+    /// Recomputes the milestones of `rumor` after the audience or the reached count has shrunk.
+    ///
+    /// A milestone that is met only because an unreached node left gets the time of the last
+    /// delivery.
+    fn recompute_milestones(&mut self, rumor: Rumor) {
         let audience = self.trial.audience;
-        let spreading = &mut self.rumors[rumor.index()];
+        let progress = &mut self.rumors[rumor.index()];
         let reach = &mut self.trial.rumors[rumor.index()];
-        let before = usize::from(spreading.mark);
-        let marks = 0..SHARES.len();
-        let now = marks.filter(|&mark| goal(audience, mark) <= spreading.reached);
-        let now = now.count();
-        reach.times[now..].fill(None);
-        reach.times[before.min(now)..now].fill(Some(spreading.last.since(reach.began)));
-        spreading.mark = now as u8;
-        let complete = |marks| marks == SHARES.len();
-        spreading.goal = match complete(now) {
+        let before = usize::from(progress.milestone);
+        let milestones = 0..COVERAGE_PERCENTS.len();
+        let met = milestones
+            .filter(|&milestone| nodes_for_milestone(audience, milestone) <= progress.reached);
+        let after = met.count();
+        reach.times[after..].fill(None);
+        reach.times[before.min(after)..after].fill(Some(progress.last_delivery.since(reach.start)));
+        progress.milestone = after as u8;
+        let complete = |milestones| milestones == COVERAGE_PERCENTS.len();
+        progress.goal = match complete(after) {
             true => u32::MAX,
-            false => goal(audience, now),
+            false => nodes_for_milestone(audience, after),
         };
-        match (complete(before), complete(now)) {
-            (true, false) => self.missing += 1,
+        match (complete(before), complete(after)) {
+            (true, false) => self.incomplete_rumors += 1,
             (false, true) => self.complete(),
             _ => {}
         }
     }
 
-    /// A message is sent.
-    pub fn sent(&mut self, now: Time, multicast: &Multicast) {
-        let (count, carried) = (u64::from(multicast.count), multicast.carried);
+    /// Records that a message was sent.
+    pub(crate) fn record_sent(&mut self, now: Time, multicast: &Multicast) {
+        let (count, rumors) = (u64::from(multicast.count), multicast.rumors);
         let traffic = &mut self.trial.traffic;
         traffic.sent += count;
-        traffic.copies += u64::from(carried) * count;
+        traffic.copies += u64::from(rumors) * count;
         traffic.bytes += u64::from(multicast.bytes) * count;
         let settled = traffic.received + traffic.dropped;
-        self.over |= traffic.sent > self.events;
-        self.over |= traffic.sent.saturating_sub(settled) > self.underway;
-        if carried > 0 {
-            traffic.carrying += count;
-            self.news = now;
+        self.finished |= traffic.sent > self.max_events;
+        self.finished |= traffic.sent.saturating_sub(settled) > self.max_in_flight;
+        if rumors > 0 {
+            traffic.rumor_messages += count;
+            self.last_activity = now;
         }
     }
 
-    /// These nodes receive a message.
-    pub fn received(&mut self, now: Time, nodes: &[Peer]) {
+    /// Records that `nodes` received a message.
+    pub(crate) fn record_received(&mut self, now: Time, nodes: &[Peer]) {
         self.trial.traffic.received += nodes.len() as u64;
-        if self.stretch > 0 {
-            self.load(now, nodes);
+        if self.window_ns > 0 {
+            self.record_load(now, nodes);
         }
     }
 
-    fn load(&mut self, now: Time, nodes: &[Peer]) {
-        let stretch = (now.0 / self.stretch) as u32;
+    fn record_load(&mut self, now: Time, nodes: &[Peer]) {
+        let window = (now.0 / self.window_ns) as u32;
         let peak = &mut self.trial.peak_load;
         for node in nodes {
             let load = &mut self.load[node.index()];
-            if load.stretch != stretch {
+            if load.window != window {
                 *load = Load {
-                    stretch,
+                    window,
                     messages: 0,
                 };
             }
@@ -282,43 +294,43 @@ impl Counters {
         }
     }
 
-    /// A timer fires.
-    pub fn fired(&mut self) {
+    /// Records that a timer fired.
+    pub(crate) fn record_timer(&mut self) {
         self.trial.traffic.timers += 1;
-        self.over |= self.trial.traffic.timers > self.events;
+        self.finished |= self.trial.traffic.timers > self.max_events;
     }
 
-    /// Why the trial is over.
-    pub fn why(&self) -> End {
-        if self.until_everybody && self.missing == 0 {
-            End::Everybody
+    /// Returns the reason why `finished` was set.
+    pub(crate) fn end_reason(&self) -> EndReason {
+        if self.until_reached_all && self.incomplete_rumors == 0 {
+            EndReason::ReachedAll
         } else {
-            End::Storm
+            EndReason::MessageStorm
         }
     }
 
-    /// The trial is over.
-    pub fn finish(&mut self, now: Time, end: End) {
-        self.trial.end = end;
-        self.trial.ended = now;
-        for (reach, spreading) in self.trial.rumors.iter_mut().zip(&self.rumors) {
-            reach.reached = spreading.reached;
-            reach.last = spreading.last.since(reach.began);
-            reach.last_hop = spreading.last_hop;
+    /// Stores the final measurements in `trial`.
+    pub(crate) fn finish(&mut self, now: Time, end: EndReason) {
+        self.trial.end_reason = end;
+        self.trial.end_time = now;
+        for (reach, progress) in self.trial.rumors.iter_mut().zip(&self.rumors) {
+            reach.reached = progress.reached;
+            reach.last_delivery = progress.last_delivery.since(reach.start);
+            reach.last_hop = progress.last_hop;
         }
     }
 
-    fn cell(&self, node: Peer, rumor: Rumor) -> usize {
+    fn hop_index(&self, node: Peer, rumor: Rumor) -> usize {
         rumor.index() * self.trial.nodes as usize + node.index()
     }
 }
 
-/// How many of `nodes` make up share number `mark`; of nobody, more than there are.
-fn goal(nodes: u32, mark: usize) -> u32 {
-    let share = (u64::from(nodes) * u64::from(SHARES[mark])).div_ceil(100);
-    share.max(1) as u32
+/// Returns the number of nodes needed for a milestone. At least 1, even for an empty audience.
+fn nodes_for_milestone(nodes: u32, milestone: usize) -> u32 {
+    let needed = (u64::from(nodes) * u64::from(COVERAGE_PERCENTS[milestone])).div_ceil(100);
+    needed.max(1) as u32
 }
 
-fn nanos(span: Duration) -> u64 {
-    u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)
+fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,53 +1,54 @@
-//! What was measured beside what was expected: estimates, targets, verdicts.
+//! Estimates with confidence intervals, and their comparison with expected values.
 //!
 //! ```
 //! use swelkie_lab::estimate::{Agreement, Estimate, ExpectedValue};
 //! use swelkie_lab::interval::{Confidence, Proportion};
 //!
-//! let everybody = Proportion { successes: 3_652, trials: 100_000 };
-//! let seen = Estimate::share(everybody, Confidence::P999);
-//! assert_eq!(seen.to_string(), "0.0365 [0.0345, 0.0386]");
-//! let printed: ExpectedValue = ".037".parse()?;
-//! let shown = "to ±0.0025".to_owned();
-//! assert_eq!(printed.judge(&seen), Agreement::Agrees(shown));
-//! # Ok::<(), swelkie_lab::estimate::TargetError>(())
+//! let observed = Proportion { successes: 3_652, trials: 100_000 };
+//! let estimate = Estimate::proportion(observed, Confidence::P999);
+//! assert_eq!(estimate.to_string(), "0.0365 [0.0345, 0.0386]");
+//! let expected: ExpectedValue = ".037".parse()?;
+//! assert_eq!(expected.check(&estimate), Agreement::Agrees("to ±0.0025".to_owned()));
+//! # Ok::<(), swelkie_lab::estimate::ParseExpectedValueError>(())
 //! ```
 
 use super::interval::{Confidence, Interval, Moments, Proportion};
 
+mod expected;
 mod number;
-mod target;
 
 #[cfg(test)]
 mod tests;
 
-pub use number::{number, outward};
-pub use target::{Agreement, ExpectedValue, TargetError};
+pub use expected::{Agreement, ExpectedValue, ParseExpectedValueError};
+pub use number::{format_margin, format_significant};
 
-/// A measured value and the interval around it.
+/// A point estimate with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Estimate {
-    /// The best guess; NaN before the first trial.
+    /// The point estimate. NaN if there are no trials.
     pub value: f64,
-    /// What the trials do not rule out.
+    /// The confidence interval.
     pub interval: Interval,
-    /// Trials behind it.
+    /// The number of trials.
     pub trials: u64,
 }
 
 impl Estimate {
-    /// The share of trials in which something happened.
+    /// Estimates a probability, with a Clopper-Pearson interval.
     #[must_use]
-    pub fn share(seen: Proportion, confidence: Confidence) -> Estimate {
+    pub fn proportion(observed: Proportion, confidence: Confidence) -> Estimate {
         Estimate {
-            value: seen.estimate().unwrap_or(f64::NAN),
-            interval: seen.interval(confidence),
-            trials: seen.trials,
+            value: observed.estimate().unwrap_or(f64::NAN),
+            interval: observed.interval(confidence),
+            trials: observed.trials,
         }
     }
 
-    /// A mean, `unit` being what a recorded 1 stands for (1/n for a share of n nodes, 1e-6 for
-    /// milliseconds from nanoseconds).
+    /// Estimates a mean, with a Student's t interval.
+    ///
+    /// The result is multiplied by `unit`. For example, `1e-6` converts recorded nanoseconds to
+    /// milliseconds.
     #[must_use]
     pub fn mean(moments: Moments, unit: f64, confidence: Confidence) -> Estimate {
         let Interval { low, high } = moments.interval(confidence);

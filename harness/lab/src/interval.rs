@@ -1,10 +1,9 @@
-//! Confidence intervals: what a number of trials that was fixed beforehand says, and how sure
-//! it is of it.
+//! Confidence intervals for a number of trials that is fixed in advance.
 //!
-//! Two kinds of figure come out of trials: a share of trials in which something happened
-//! ([`Proportion`], with the exact interval of Clopper and Pearson) and the mean of a number
-//! that every trial yields ([`Moments`], with Student's). Both are sums of whole numbers, so
-//! parts merged in any order give the same bytes.
+//! Trials yield two kinds of metric. A [`Proportion`] is the fraction of trials in which an event
+//! occurred, and has an exact Clopper-Pearson interval. [`Moments`] give the mean of a per-trial
+//! value, with a Student's t interval. Both hold integer sums, so merging partial results in any
+//! order gives identical results.
 
 use std::ops::AddAssign;
 
@@ -15,48 +14,48 @@ use statrs::function::gamma::ln_gamma;
 #[cfg(test)]
 mod tests;
 
-/// The share of intervals that may miss the truth.
+/// A confidence level, stored as α: the probability that an interval misses the true value.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Confidence(pub f64);
 
 impl Confidence {
-    /// 95 %: what tables and charts show.
+    /// 95% confidence, used in tables and charts.
     pub const P95: Confidence = Confidence(0.05);
-    /// 99.9 %: what a claim is judged by.
+    /// 99.9% confidence, used to check expected values.
     pub const P999: Confidence = Confidence(0.001);
 }
 
-/// The values that trials do not rule out, both ends included.
+/// A closed interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Interval {
-    /// The smallest.
+    /// The lower bound.
     pub low: f64,
-    /// The largest.
+    /// The upper bound.
     pub high: f64,
 }
 
 impl Interval {
-    /// Says nothing: what no trials show of a mean.
-    pub const ANYTHING: Interval = Interval {
+    /// The whole real line, which is the interval of a mean with fewer than two trials.
+    pub(crate) const UNBOUNDED: Interval = Interval {
         low: f64::NEG_INFINITY,
         high: f64::INFINITY,
     };
 
-    /// Whether `value` is not ruled out.
+    /// Returns `true` if the interval contains `value`.
     #[must_use]
     pub fn contains(self, value: f64) -> bool {
         self.low <= value && value <= self.high
     }
 
-    /// Half the distance from end to end.
+    /// Returns half the distance between the bounds.
     #[must_use]
-    pub fn half_width(self) -> f64 {
+    pub(crate) fn half_width(self) -> f64 {
         (self.high - self.low) / 2.0
     }
 
-    /// Both ends moved outward by `margin`.
+    /// Returns the interval extended by `margin` on both sides.
     #[must_use]
-    pub fn widened(self, margin: f64) -> Interval {
+    pub(crate) fn widened(self, margin: f64) -> Interval {
         Interval {
             low: self.low - margin,
             high: self.high + margin,
@@ -64,46 +63,39 @@ impl Interval {
     }
 }
 
-/// Successes among trials.
-///
-/// ```
-/// use swelkie_lab::interval::{Confidence, Proportion};
-///
-/// let everybody = Proportion { successes: 1985, trials: 2000 };
-/// let interval = everybody.interval(Confidence::P95);
-/// assert!(interval.low > 0.987 && interval.high < 0.996);
-/// ```
+/// The number of successes in a number of Bernoulli trials.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proportion {
-    /// Trials in which it happened.
+    /// The number of trials in which the event occurred.
     pub successes: u64,
-    /// All trials.
+    /// The total number of trials.
     pub trials: u64,
 }
 
 impl Proportion {
-    /// Counts one trial.
+    /// Records the outcome of one trial.
     pub fn record(&mut self, success: bool) {
         self.trials += 1;
         self.successes += u64::from(success);
     }
 
-    /// The share seen; none before the first trial.
+    /// Returns the observed fraction of successes, or `None` if there are no trials.
     #[must_use]
     pub fn estimate(self) -> Option<f64> {
         (self.trials > 0).then(|| self.successes as f64 / self.trials as f64)
     }
 
-    /// The exact interval: contains the truth with at least this confidence, whatever it is.
+    /// Returns the Clopper-Pearson interval, which has at least the given confidence for any true
+    /// probability.
     ///
     /// C. J. Clopper and E. S. Pearson, "The use of confidence or fiducial limits
     /// illustrated in the case of the binomial", Biometrika 26 (1934), p. 404.
     #[must_use]
-    pub fn interval(self, Confidence(miss): Confidence) -> Interval {
+    pub fn interval(self, Confidence(alpha): Confidence) -> Interval {
         let Proportion { successes, trials } = self;
         Interval {
-            low: lower_limit(successes, trials, miss / 2.0),
-            high: 1.0 - lower_limit(trials - successes, trials, miss / 2.0),
+            low: lower_limit(successes, trials, alpha / 2.0),
+            high: 1.0 - lower_limit(trials - successes, trials, alpha / 2.0),
         }
     }
 }
@@ -115,7 +107,7 @@ impl AddAssign for Proportion {
     }
 }
 
-/// The `p` at which so many successes or more have the probability `tail`.
+/// Returns the `p` for which at least `successes` successes have probability `tail`.
 fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
     if successes == 0 {
         return 0.0;
@@ -133,9 +125,12 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
     low
 }
 
-/// ln of the probability of so many successes or more, for `p` below their share: the
-/// continued fraction of the incomplete beta function (DLMF 8.17.22) by Lentz's method. That
-/// of a library ends after a fixed number of steps, which is too early for many trials.
+/// Returns a function from `p` to the log probability of at least `successes` successes. It is
+/// valid for `p` below `successes / trials`.
+///
+/// Evaluates the continued fraction of the incomplete beta function (DLMF 8.17.22) with Lentz's
+/// method. The library implementation stops after a fixed number of steps, which is too few for
+/// large trial counts.
 fn ln_at_least(successes: u64, trials: u64) -> impl Fn(f64) -> f64 {
     let (a, b) = (successes as f64, (trials - successes) as f64 + 1.0);
     let beta = ln_gamma(a) + ln_gamma(b) - ln_gamma(a + b);
@@ -161,14 +156,14 @@ fn ln_at_least(successes: u64, trials: u64) -> impl Fn(f64) -> f64 {
     }
 }
 
-/// Sums of a whole number and of its square over trials.
+/// The count, sum and sum of squares of an integer sample.
 ///
-/// Everything the lab measures is counted: rounds, messages, nodes reached, bytes,
-/// nanoseconds; a share is recorded in billionths. Sums of whole numbers are exact, so the
-/// order in which trials ended or parts were merged leaves no trace.
+/// The lab records only integers: rounds, messages, nodes, bytes, nanoseconds, and fractions in
+/// billionths. Integer sums are exact, so the result does not depend on the order of trials or
+/// merges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moments {
-    /// Trials counted.
+    /// The number of recorded values.
     pub count: u64,
     #[serde(with = "as_text")]
     sum: i128,
@@ -177,17 +172,18 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// The largest magnitude of a value: 78 hours in nanoseconds. Sums of 2³² of them fit.
-    pub const LARGEST: u64 = 1 << 48;
+    /// The maximum magnitude of a value, about 78 hours in nanoseconds. 2³² such values can be
+    /// summed.
+    pub(crate) const MAX_VALUE: u64 = 1 << 48;
 
-    /// Counts one trial.
+    /// Records the value of one trial.
     ///
     /// # Panics
-    /// If `value` lies beyond [`Moments::LARGEST`].
+    /// Panics if the magnitude of `value` exceeds [`Moments::MAX_VALUE`].
     pub fn record(&mut self, value: i64) {
         let magnitude = value.unsigned_abs();
         assert!(
-            magnitude <= Moments::LARGEST,
+            magnitude <= Moments::MAX_VALUE,
             "{value} is too large to be averaged: use a larger unit"
         );
         self.count += 1;
@@ -195,47 +191,50 @@ impl Moments {
         self.squares += u128::from(magnitude).pow(2);
     }
 
-    /// The mean; NaN before the first trial.
+    /// Returns the mean, or NaN if there are no values.
     #[must_use]
     pub fn mean(self) -> f64 {
         self.sum as f64 / self.count as f64
     }
 
-    /// The unbiased variance; none before the second trial.
+    /// Returns the unbiased sample variance, or `None` if there are fewer than two values.
     #[must_use]
     pub fn variance(self) -> Option<f64> {
         let count = i128::from(self.count);
         if count < 2 {
             return None;
         }
-        // About the whole part of the mean, exactly: what is large there cancels. Sums on the
-        // way may wrap; the result does not.
-        let (whole, rest) = (self.sum.div_euclid(count), self.sum.rem_euclid(count));
+        // Center the squares on the integer part of the mean in exact arithmetic, which avoids
+        // catastrophic cancellation. Intermediate sums may wrap, but the result does not.
+        let (floor_mean, remainder) = (self.sum.div_euclid(count), self.sum.rem_euclid(count));
         let squares = self.squares.cast_signed();
-        let about_whole = squares
-            .wrapping_sub(whole.wrapping_mul(self.sum).wrapping_mul(2))
-            .wrapping_add(whole.wrapping_mul(whole).wrapping_mul(count));
-        let (count, rest) = (self.count as f64, rest as f64);
-        Some((about_whole as f64 - rest * (rest / count)) / (count - 1.0))
+        let centered_squares = squares
+            .wrapping_sub(floor_mean.wrapping_mul(self.sum).wrapping_mul(2))
+            .wrapping_add(floor_mean.wrapping_mul(floor_mean).wrapping_mul(count));
+        let (count, remainder) = (self.count as f64, remainder as f64);
+        Some((centered_squares as f64 - remainder * (remainder / count)) / (count - 1.0))
     }
 
-    /// Student's interval of the mean. It supposes that the mean of so many trials is normally
-    /// distributed: not so where a rare trial is far off all others and has hardly been seen yet.
+    /// Returns the Student's t interval of the mean.
+    ///
+    /// This assumes that the sample mean is normally distributed. The assumption fails if there are
+    /// rare, extreme outliers that the sample barely covers.
     #[must_use]
-    pub fn interval(self, Confidence(miss): Confidence) -> Interval {
+    pub fn interval(self, Confidence(alpha): Confidence) -> Interval {
         let Some(variance) = self.variance() else {
-            return Interval::ANYTHING;
+            return Interval::UNBOUNDED;
         };
-        let (mean, freedom) = (self.mean(), self.count as f64 - 1.0);
-        // For many trials the library's quantile takes long, and is the normal one.
-        let quantile = match StudentsT::new(0.0, 1.0, freedom) {
-            Ok(student) if freedom < 1000.0 => student.inverse_cdf(1.0 - miss / 2.0),
-            _ => Normal::standard().inverse_cdf(1.0 - miss / 2.0),
+        let (mean, degrees_of_freedom) = (self.mean(), self.count as f64 - 1.0);
+        // With many trials, the t quantile is slow to compute and practically equals the normal
+        // one.
+        let quantile = match StudentsT::new(0.0, 1.0, degrees_of_freedom) {
+            Ok(student) if degrees_of_freedom < 1000.0 => student.inverse_cdf(1.0 - alpha / 2.0),
+            _ => Normal::standard().inverse_cdf(1.0 - alpha / 2.0),
         };
-        let half = quantile * (variance.max(0.0) / self.count as f64).sqrt();
+        let half_width = quantile * (variance.max(0.0) / self.count as f64).sqrt();
         Interval {
-            low: mean - half,
-            high: mean + half,
+            low: mean - half_width,
+            high: mean + half_width,
         }
     }
 }
@@ -248,21 +247,21 @@ impl AddAssign for Moments {
     }
 }
 
-/// 128-bit integers as decimal text: JSON readers keep 53 bits of a number.
+/// Serializes 128-bit integers as strings, because many JSON readers keep only 53 bits.
 mod as_text {
     use std::fmt::Display;
     use std::str::FromStr;
 
     use serde::{Deserialize, Deserializer, Serializer, de};
 
-    pub fn serialize<T: Display, S: Serializer>(
+    pub(super) fn serialize<T: Display, S: Serializer>(
         value: &T,
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
         serializer.collect_str(value)
     }
 
-    pub fn deserialize<'de, T: FromStr<Err: Display>, D: Deserializer<'de>>(
+    pub(super) fn deserialize<'de, T: FromStr<Err: Display>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
         String::deserialize(deserializer)?

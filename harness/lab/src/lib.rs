@@ -1,8 +1,10 @@
-//! The laboratory: how a dissemination strategy behaves over thousands of clusters.
+//! Monte Carlo simulation of dissemination strategies.
 //!
-//! The same strategies that run as processes run here typed, without JSON, in virtual
-//! time; one trial is one cluster with a seed of its own, so no result depends on the cores that
-//! play it. The [`experiment`] module reads experiment files, stores results and writes reports.
+//! The lab runs the same strategies as the built-in nodes, but in virtual time and with typed
+//! messages instead of JSON. A *trial* simulates one cluster with its own seed, so results do not
+//! depend on the number of threads. A [*cell*](cell::Cell) is one combination of conditions, which
+//! is run for many trials. The [`experiment`] module reads experiment files, stores results and
+//! writes reports.
 //!
 //! ```
 //! use std::time::Duration;
@@ -11,14 +13,15 @@
 //! use swelkie_network::Latency;
 //! use swelkie_protocol::Seed;
 //!
-//! // Flooding reaches everybody at once if everybody is everybody's neighbour.
+// On a complete graph, flooding reaches every node in one hop.
 //! let conditions = Conditions::new(100, Latency::constant(Duration::from_millis(100)));
-//! let mut cluster = Cluster::new("flood", &conditions).expect("there is such a strategy");
+//! let mut cluster = Cluster::new("flood", &conditions).expect("the strategy exists");
 //! let trial = cluster.run(Seed(7));
-//! assert!(trial.everybody());
+//! assert!(trial.reached_all());
 //! assert_eq!(trial.rumors[0].times[3], Some(Duration::from_millis(100)));
 //! ```
 
+mod adjacency;
 pub mod cell;
 mod cluster;
 mod conditions;
@@ -29,7 +32,6 @@ pub mod interval;
 pub mod measure;
 mod members;
 mod names;
-mod neighbourhoods;
 pub mod result;
 pub mod runner;
 #[cfg(test)]
@@ -40,7 +42,7 @@ mod transport;
 mod trial;
 mod typed;
 
+pub use adjacency::Adjacency;
 pub use cluster::Cluster;
 pub use conditions::{Broadcast, Conditions, Origin};
-pub use neighbourhoods::Neighbourhoods;
-pub use trial::{End, Reach, SHARES, Trial, TrialTraffic};
+pub use trial::{COVERAGE_PERCENTS, EndReason, Reach, Trial, TrialTraffic};

@@ -1,10 +1,9 @@
-//! What is measured of many trials: sums of whole numbers, from which every figure and
-//! its interval follow.
+//! Aggregated measurements of many trials, from which all metrics and intervals are computed.
 //!
-//! Sums are exact, so trials may be added in any order, on any number of threads, and
-//! merged from any number of machines: the same trials give the same bytes.
+//! The aggregates are exact integer sums. Trials can be added in any order and merged across
+//! threads or machines without changing the result.
 
-mod figure;
+mod metric;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,135 +12,138 @@ use serde::{Deserialize, Serialize};
 
 use super::estimate::Estimate;
 use super::interval::{Confidence, Interval, Moments, Proportion};
-use super::{End, SHARES, Trial};
+use super::{COVERAGE_PERCENTS, EndReason, Trial};
 
-pub use figure::{Figure, UnknownFigure};
+pub use metric::{Metric, UnknownMetric};
 
-/// Shares are recorded in billionths.
+/// Fractions are recorded in billionths.
 const BILLION: f64 = 1e9;
 
 /// Ratios, which may be large, are recorded in millionths.
 const MILLION: f64 = 1e6;
 
-/// What is summed up, by its place in [`Measures::sums`].
+/// An index into [`Measurements::sums`].
 #[derive(Clone, Copy)]
 enum Sum {
-    /// The share of broadcasts that no node took.
-    NotTaken,
-    /// The share of everybody reached, per rumor.
+    /// The fraction of broadcasts that no node accepted.
+    Rejected,
+    /// The fraction of the audience reached, averaged over rumors.
     Coverage,
     /// Nanoseconds until the last delivery.
-    Last,
+    LastDelivery,
     Hops,
     Sent,
-    Carrying,
+    RumorMessages,
     Copies,
     Bytes,
     Redundancy,
     Load,
-    /// The first of [`SHARES`]: nanoseconds until so many were reached, of the trials in
-    /// which they were.
+    /// The first of one entry per [`COVERAGE_PERCENTS`]: the nanoseconds until that coverage, in
+    /// the trials that reached it.
     Time,
 }
 
-const SUMS: usize = Sum::Time as usize + SHARES.len();
+const SUMS: usize = Sum::Time as usize + COVERAGE_PERCENTS.len();
 
-/// What was measured. See the module.
+/// The aggregated measurements of a cell. See the [module documentation](self).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Measures {
-    /// Trials by how many percent of everybody knew the rumor that reached fewest at the end.
+pub struct Measurements {
+    /// A histogram of trials by the final coverage, in percent, of their least widespread rumor.
     pub reached: BTreeMap<u8, u64>,
-    /// Trials that ended as a storm.
+    /// The number of trials that ended in a message storm.
     pub storms: u64,
     sums: [Moments; SUMS],
 }
 
-/// What figures are relative to.
+/// The quantities by which metrics are normalized.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Scale {
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u32,
-    /// How many rumors.
+    /// The number of rumors.
     pub rumors: u32,
-    /// Nanoseconds of a round.
+    /// The length of a round in nanoseconds.
     pub round: u64,
 }
 
-impl Measures {
-    /// Adds a trial. Of one that was not measured closely, only what is always counted.
-    pub fn add(&mut self, trial: &Trial, closely: bool) {
-        *self.reached.entry(trial.least_reached()).or_default() += 1;
-        self.storms += u64::from(trial.end == End::Storm);
+impl Measurements {
+    /// Adds a trial. Hops, bytes and load are recorded only if the trial was `detailed`.
+    pub fn add(&mut self, trial: &Trial, detailed: bool) {
+        *self
+            .reached
+            .entry(trial.min_coverage_percent())
+            .or_default() += 1;
+        self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
         let mut record = |sum: Sum, value: i64| self.sums[sum as usize].record(value);
-        record(Sum::NotTaken, billionths(trial.not_taken()));
+        record(Sum::Rejected, billionths(trial.rejected_fraction()));
         record(Sum::Coverage, billionths(trial.coverage()));
-        if let Some(mean) = mean_nanos(trial.taken().map(|rumor| Some(rumor.last))) {
-            record(Sum::Last, mean);
+        if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| Some(rumor.last_delivery))) {
+            record(Sum::LastDelivery, mean);
         }
         let traffic = &trial.traffic;
-        record(Sum::Sent, signed(traffic.sent));
-        record(Sum::Carrying, signed(traffic.carrying));
-        record(Sum::Copies, signed(traffic.copies));
+        record(Sum::Sent, clamp_count(traffic.sent));
+        record(Sum::RumorMessages, clamp_count(traffic.rumor_messages));
+        record(Sum::Copies, clamp_count(traffic.copies));
         if let Some(redundancy) = trial.redundancy() {
-            let most = Moments::LARGEST as f64;
+            let max = Moments::MAX_VALUE as f64;
             record(
                 Sum::Redundancy,
-                (redundancy * MILLION).round().min(most) as i64,
+                (redundancy * MILLION).round().min(max) as i64,
             );
         }
-        if closely {
-            let hops = trial.taken().map(|rumor| rumor.last_hop).max();
+        if detailed {
+            let hops = trial.accepted().map(|rumor| rumor.last_hop).max();
             record(Sum::Hops, i64::from(hops.unwrap_or(0)));
-            record(Sum::Bytes, signed(traffic.bytes));
+            record(Sum::Bytes, clamp_count(traffic.bytes));
             record(Sum::Load, i64::from(trial.peak_load));
         }
-        for at in 0..SHARES.len() {
-            if let Some(mean) = mean_nanos(trial.taken().map(|rumor| rumor.times[at])) {
-                self.sums[Sum::Time as usize + at].record(mean);
+        for index in 0..COVERAGE_PERCENTS.len() {
+            if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| rumor.times[index])) {
+                self.sums[Sum::Time as usize + index].record(mean);
             }
         }
     }
 
-    /// Adds what was measured of other trials of the same cell.
-    pub fn merge(&mut self, other: &Measures) {
+    /// Adds the measurements of other trials of the same cell.
+    pub fn merge(&mut self, other: &Measurements) {
         for (percent, trials) in &other.reached {
             *self.reached.entry(*percent).or_default() += trials;
         }
         self.storms += other.storms;
-        for (own, other) in self.sums.iter_mut().zip(&other.sums) {
-            *own += *other;
+        for (sum, other) in self.sums.iter_mut().zip(&other.sums) {
+            *sum += *other;
         }
     }
 
-    /// Trials in which every rumor reached so many percent of everybody, among all.
+    /// Returns the proportion of trials in which every rumor reached at least `percent` coverage.
     #[must_use]
     pub fn reaching(&self, percent: u32) -> Proportion {
-        let far = self.reached.iter();
-        let far = far.filter(|(reached, _)| u32::from(**reached) >= percent);
+        let matching = self.reached.iter();
+        let matching = matching.filter(|(reached, _)| u32::from(**reached) >= percent);
         Proportion {
-            successes: far.map(|(_, trials)| trials).sum(),
+            successes: matching.map(|(_, trials)| trials).sum(),
             trials: self.reached.values().sum(),
         }
     }
 
-    /// A figure with its interval; none if no trial said anything about it.
+    /// Estimates a metric. Returns `None` if no trial measured it.
     #[must_use]
     pub fn estimate(
         &self,
-        figure: Figure,
+        metric: Metric,
         scale: Scale,
         confidence: Confidence,
     ) -> Option<Estimate> {
         let per_rumor = 1.0 / f64::from(scale.rumors);
         let per_node = per_rumor / f64::from(scale.nodes);
         let per_round = 1.0 / scale.round as f64;
-        let (sum, unit) = match figure {
-            Figure::Reached(share) => {
-                let reaching = self.reaching(SHARES[share]);
-                return Some(Estimate::share(reaching, confidence));
+        let (sum, unit) = match metric {
+            Metric::Reached(index) => {
+                let reaching = self.reaching(COVERAGE_PERCENTS[index]);
+                return Some(Estimate::proportion(reaching, confidence));
             }
-            Figure::Residue => {
-                let coverage = self.estimate(Figure::Coverage, scale, confidence)?;
+            Metric::Residue => {
+                let coverage = self.estimate(Metric::Coverage, scale, confidence)?;
                 let Interval { low, high } = coverage.interval;
                 return Some(Estimate {
                     value: 1.0 - coverage.value,
@@ -152,40 +154,40 @@ impl Measures {
                     trials: coverage.trials,
                 });
             }
-            Figure::NotTaken => (Sum::NotTaken as usize, 1.0 / BILLION),
-            Figure::Coverage => (Sum::Coverage as usize, 1.0 / BILLION),
-            Figure::Time(share) => (Sum::Time as usize + share, 1e-6),
-            Figure::Rounds(share) => (Sum::Time as usize + share, per_round),
-            Figure::LastTime => (Sum::Last as usize, 1e-6),
-            Figure::LastRound => (Sum::Last as usize, per_round),
-            Figure::Hops => (Sum::Hops as usize, 1.0),
-            Figure::MessagesPerNode => (Sum::Sent as usize, per_node),
-            Figure::CarryingPerNode => (Sum::Carrying as usize, per_node),
-            Figure::CopiesPerNode => (Sum::Copies as usize, per_node),
-            Figure::MessagesPerBroadcast => (Sum::Sent as usize, per_rumor),
-            Figure::BytesPerBroadcast => (Sum::Bytes as usize, per_rumor),
-            Figure::Redundancy => (Sum::Redundancy as usize, 1.0 / MILLION),
-            Figure::PeakLoad => (Sum::Load as usize, 1.0),
+            Metric::Rejected => (Sum::Rejected as usize, 1.0 / BILLION),
+            Metric::Coverage => (Sum::Coverage as usize, 1.0 / BILLION),
+            Metric::Time(index) => (Sum::Time as usize + index, 1e-6),
+            Metric::Rounds(index) => (Sum::Time as usize + index, per_round),
+            Metric::LastTime => (Sum::LastDelivery as usize, 1e-6),
+            Metric::LastRound => (Sum::LastDelivery as usize, per_round),
+            Metric::Hops => (Sum::Hops as usize, 1.0),
+            Metric::MessagesPerNode => (Sum::Sent as usize, per_node),
+            Metric::RumorMessagesPerNode => (Sum::RumorMessages as usize, per_node),
+            Metric::CopiesPerNode => (Sum::Copies as usize, per_node),
+            Metric::MessagesPerBroadcast => (Sum::Sent as usize, per_rumor),
+            Metric::BytesPerBroadcast => (Sum::Bytes as usize, per_rumor),
+            Metric::Redundancy => (Sum::Redundancy as usize, 1.0 / MILLION),
+            Metric::PeakLoad => (Sum::Load as usize, 1.0),
         };
         let moments = self.sums[sum];
         (moments.count > 0).then(|| Estimate::mean(moments, unit, confidence))
     }
 }
 
-fn billionths(share: f64) -> i64 {
-    (share * BILLION).round() as i64
+fn billionths(fraction: f64) -> i64 {
+    (fraction * BILLION).round() as i64
 }
 
-fn signed(count: u64) -> i64 {
-    count.min(Moments::LARGEST).cast_signed()
+fn clamp_count(count: u64) -> i64 {
+    count.min(Moments::MAX_VALUE).cast_signed()
 }
 
-/// The mean of the spans that are there, in nanoseconds.
-fn mean_nanos(spans: impl Iterator<Item = Option<Duration>>) -> Option<i64> {
+/// Returns the mean of the durations that are present, in nanoseconds.
+fn mean_nanos(durations: impl Iterator<Item = Option<Duration>>) -> Option<i64> {
     let (mut sum, mut count) = (0u128, 0u128);
-    for span in spans.flatten() {
-        sum += span.as_nanos();
+    for duration in durations.flatten() {
+        sum += duration.as_nanos();
         count += 1;
     }
-    (count > 0).then(|| signed((sum / count) as u64))
+    (count > 0).then(|| clamp_count((sum / count) as u64))
 }

@@ -1,47 +1,47 @@
-//! The nodes of a cluster and all they share, without the transport between them.
+//! The nodes of a cluster and their shared state, without the transport.
 //!
-//! No strategy is known here, nor anywhere else but in [`typed`](super::typed): nodes act
-//! behind [`Nodes`], and a message is the number under which they keep it.
+//! Only [`typed`](super::typed) is generic over the strategy. All other code reaches the nodes
+//! through [`Nodes`], and refers to a message by an integer handle.
 //!
 //! ```text
 //!   transport ── message 7 to n3, n5 ──► Members ──► Nodes ──► handlers
 //!      ▲                                                        │
-//!      └──────────── Requests: message 8 to n1, n2, n9 ◄────────┘
+//!      └───────────── effects: message 8 to n1, n2, n9 ◄────────┘
 //! ```
 
 use std::ops::Range;
 
 use swelkie_network::Queue;
 use swelkie_nodes::Clocks;
-use swelkie_nodes::strategy::{Effects, Known, Rumor, Scratch, Tag};
+use swelkie_nodes::strategy::{Effects, KnownRumors, Rumor, Scratch, Tag};
 use swelkie_protocol::{Peer, Rng, Seed, Time};
 
 use super::conditions::Conditions;
 use super::counters::{Counters, Multicast};
-use super::names::Numbered;
+use super::names::NumberedNames;
 
-/// What a node is told, apart from messages.
+/// An input to a node, other than a message.
 #[derive(Clone, Copy, Debug)]
-pub enum MemberInput {
-    /// The cluster is there.
+pub(crate) enum MemberInput {
+    /// The node starts.
     Start,
-    /// Its neighbours are known.
-    Neighbours,
-    /// A client gives it a rumor that it did not know.
+    /// The node's neighbors are available.
+    Neighbors,
+    /// A client broadcasts a rumor that is new to the node.
     Broadcast(Rumor),
     /// A timer is due.
     Timer(Tag),
 }
 
-/// Nodes that all run one strategy, and the messages between them.
+/// The type-erased nodes of one strategy, and the storage for their messages.
 ///
-/// Contract: what handlers ask for lies in [`Shared::effects`] after the call, and is taken
-/// from there before the next one.
-pub trait Nodes {
-    /// Makes new nodes that know nothing; nothing is on its way.
+/// After each call, the effects of the handlers are in [`Shared::effects`]. The caller must consume
+/// them before the next call.
+pub(crate) trait Nodes {
+    /// Creates `count` fresh nodes and discards all messages.
     fn reset(&mut self, count: u32);
 
-    /// Lets these nodes act, up to the first that asks for something: that one.
+    /// Passes `event` to `nodes` in order. Stops at the first node with effects and returns it.
     fn handle(
         &mut self,
         shared: &mut Shared,
@@ -49,52 +49,52 @@ pub trait Nodes {
         event: MemberInput,
     ) -> Option<Peer>;
 
-    /// Another incarnation of a node starts, with what the one before stored.
+    /// Starts a new incarnation of `node` with the records that earlier incarnations stored.
     fn restart(&mut self, shared: &mut Shared, node: Peer, records: &[String]);
 
-    /// Delivers a message to these nodes, up to the first that asks for something.
+    /// Delivers a message to `dests` in order, stopping after the first node with effects.
     fn receive(&mut self, shared: &mut Shared, dests: &[Peer], message: u32) -> Received;
 
-    /// So many more copies of a message are on their way, or fewer. The last one takes it along.
-    fn copies(&mut self, message: u32, change: i32);
+    /// Changes the number of copies of a message in flight. The message is freed at zero.
+    fn adjust_copies(&mut self, message: u32, change: i32);
 
-    /// How many messages have a copy on its way.
+    /// Returns the number of messages that have a copy in flight.
     #[cfg(test)]
-    fn underway(&self) -> usize;
+    fn in_flight(&self) -> usize;
 
-    /// Whether what a node delivers survives its kill.
-    fn stores(&self) -> bool;
+    /// Returns `true` if the strategy persists delivered rumors across restarts.
+    fn is_durable(&self) -> bool;
 }
 
-/// What came of a delivery.
+/// The result of [`Nodes::receive`].
 #[derive(Clone, Copy, Debug)]
-pub struct Received {
-    /// How many of the nodes heard the message.
+pub(crate) struct Received {
+    /// The number of destinations that received the message.
     pub count: usize,
-    /// Whether the last of them asked for something.
-    pub acts: bool,
-    /// Who sent it.
+    /// `true` if the last of those destinations produced effects.
+    pub has_effects: bool,
+    /// The sender of the message.
     pub from: Peer,
 }
 
-/// What handlers see and change beside their own node.
-pub struct Shared {
+/// The state that the handlers of all nodes share.
+pub(crate) struct Shared {
     pub now: Time,
     pub size: u32,
-    pub known: Known,
-    pub names: Numbered,
+    pub known: KnownRumors,
+    pub names: NumberedNames,
     pub clocks: Clocks,
     pub rng: Rng,
     pub scratch: Scratch,
-    /// What a handler asked for.
+    /// The effects of the last handler.
     pub effects: Effects,
-    /// The messages that it sent.
+    /// The messages that the last handler sent.
     pub messages: Vec<Multicast>,
-    /// What it stored.
+    /// The records that the last handler stored, as JSON.
     pub records: Vec<String>,
-    /// Whether the sizes of messages are measured.
-    pub sizes: bool,
-    /// Bytes that each rumor adds to a message.
+    /// `true` if message sizes are measured.
+    pub measure_sizes: bool,
+    /// The number of bytes that each rumor adds to a message.
     pub payload: u32,
 }
 
@@ -106,107 +106,115 @@ impl Shared {
     }
 }
 
-/// A timer that was set.
+/// A pending timer.
 #[derive(Clone, Copy, Debug)]
-pub struct MemberTimer {
+pub(crate) struct MemberTimer {
     pub node: Peer,
     pub tag: Tag,
-    /// Which incarnation of the node set it.
+    /// The incarnation of the node that set the timer.
     pub incarnation: u32,
 }
 
 /// All nodes of a cluster.
-pub struct Members {
+pub(crate) struct Members {
     pub nodes: Box<dyn Nodes>,
     pub shared: Shared,
     pub counters: Counters,
     pub timers: Queue<MemberTimer>,
-    in_step: bool,
+    synchronized: bool,
 }
 
 impl Members {
-    pub fn new(nodes: Box<dyn Nodes>, conditions: &Conditions) -> Members {
+    pub(crate) fn new(nodes: Box<dyn Nodes>, conditions: &Conditions) -> Members {
         let (size, rumors) = (conditions.nodes, conditions.broadcasts.len() as u32);
         Members {
             nodes,
             shared: Shared {
                 now: Time::ZERO,
                 size,
-                known: Known::new(size, rumors),
-                names: Numbered::new(size, rumors),
-                clocks: Clocks::InStep,
+                known: KnownRumors::new(size, rumors),
+                names: NumberedNames::new(size, rumors),
+                clocks: Clocks::Synchronized,
                 rng: Seed(0).rng(),
                 scratch: Scratch::default(),
                 effects: Effects::default(),
                 messages: Vec::new(),
                 records: Vec::new(),
-                sizes: conditions.sizes(),
+                measure_sizes: conditions.needs_sizes(),
                 payload: conditions.payload,
             },
             counters: Counters::new(conditions),
             timers: Queue::default(),
-            in_step: conditions.in_step,
+            synchronized: conditions.synchronized,
         }
     }
 
-    /// New nodes that know nothing, at time 0.
-    pub fn reset(&mut self, seed: Seed, rumors: usize) {
+    /// Creates fresh nodes and resets the time to zero.
+    pub(crate) fn reset(&mut self, seed: Seed, rumors: usize) {
         let Members { shared, nodes, .. } = self;
         shared.now = Time::ZERO;
         shared.known.clear();
         shared.clear_effects();
         shared.rng = seed.fork("nodes");
-        if !self.in_step {
-            shared.clocks = Clocks::Apart(seed);
+        if !self.synchronized {
+            shared.clocks = Clocks::Skewed(seed);
         }
         nodes.reset(shared.size);
         self.counters.reset(seed, rumors);
         self.timers.clear();
     }
 
-    /// Whether a handler asked for something that nobody carried out yet.
-    pub fn asked(&self) -> bool {
+    /// Returns `true` if a handler produced effects that have not been applied yet.
+    pub(crate) fn has_effects(&self) -> bool {
         !(self.shared.effects.is_empty() && self.shared.records.is_empty())
     }
 
-    /// Lets these nodes act, up to the first that asks for something: that one. What it
-    /// delivers without being told just then it learned from itself.
-    pub fn handle(&mut self, nodes: Range<u32>, event: MemberInput) -> Option<Peer> {
-        let acts = self.nodes.handle(&mut self.shared, nodes, event)?;
-        self.count_delivered(acts, acts);
-        Some(acts)
+    /// Passes `event` to `nodes` in order. Stops at the first node with effects and returns it.
+    ///
+    /// A rumor that the node delivers here has no sender, so it is attributed to the node itself.
+    pub(crate) fn handle(&mut self, nodes: Range<u32>, event: MemberInput) -> Option<Peer> {
+        let active_node = self.nodes.handle(&mut self.shared, nodes, event)?;
+        self.count_delivered(active_node, active_node);
+        Some(active_node)
     }
 
-    /// Another incarnation of a node starts, with what the one before stored.
-    pub fn restart(&mut self, node: Peer, records: &[String]) {
+    /// Starts a new incarnation of `node` with the records that earlier incarnations stored.
+    pub(crate) fn restart(&mut self, node: Peer, records: &[String]) {
         self.nodes.restart(&mut self.shared, node, records);
         self.count_delivered(node, node);
     }
 
-    /// These nodes receive a message, one after the other up to the first that asks for
-    /// something: that one, and who is left.
-    pub fn receive<'d>(&mut self, dests: &'d [Peer], message: u32) -> (Option<Peer>, &'d [Peer]) {
+    /// Delivers a message to `dests` in order, stopping after the first node with effects. Returns
+    /// that node and the remaining destinations.
+    pub(crate) fn receive<'d>(
+        &mut self,
+        dests: &'d [Peer],
+        message: u32,
+    ) -> (Option<Peer>, &'d [Peer]) {
         let received = self.nodes.receive(&mut self.shared, dests, message);
-        let (heard, left) = dests.split_at(received.count);
-        self.counters.received(self.shared.now, heard);
-        let acts = heard.last().copied().filter(|_| received.acts);
-        if let Some(node) = acts {
+        let (delivered_to, remaining) = dests.split_at(received.count);
+        self.counters.record_received(self.shared.now, delivered_to);
+        let active_node = delivered_to
+            .last()
+            .copied()
+            .filter(|_| received.has_effects);
+        if let Some(node) = active_node {
             self.count_delivered(node, received.from);
         }
-        (acts, left)
+        (active_node, remaining)
     }
 
-    /// A client gives a node a rumor.
-    pub fn broadcast(&mut self, node: Peer, rumor: Rumor) {
+    /// Passes a client's broadcast to `node`.
+    pub(crate) fn broadcast(&mut self, node: Peer, rumor: Rumor) {
         if self.shared.known.insert(node, rumor) {
-            self.counters.accepted(self.shared.now, node, rumor);
+            self.counters.record_accepted(self.shared.now, node, rumor);
             self.handle(node.0..node.0 + 1, MemberInput::Broadcast(rumor));
         }
     }
 
-    /// A timer fires.
-    pub fn fire(&mut self, timer: MemberTimer) {
-        self.counters.fired();
+    /// Runs the handler of a timer.
+    pub(crate) fn fire(&mut self, timer: MemberTimer) {
+        self.counters.record_timer();
         self.handle(
             timer.node.0..timer.node.0 + 1,
             MemberInput::Timer(timer.tag),
@@ -215,16 +223,17 @@ impl Members {
 
     fn count_delivered(&mut self, node: Peer, from: Peer) {
         for &rumor in &self.shared.effects.delivered {
-            self.counters.delivered(self.shared.now, node, from, rumor);
+            self.counters
+                .record_delivered(self.shared.now, node, from, rumor);
         }
     }
 
-    /// The messages are on their way: sets the timers that the node asked for and forgets
-    /// the rest.
-    pub fn finish(&mut self, node: Peer, incarnation: u32) {
+    /// Sets the timers that `node` requested and clears its effects. Call after sending its
+    /// messages.
+    pub(crate) fn finish_effects(&mut self, node: Peer, incarnation: u32) {
         let Members { shared, timers, .. } = self;
-        for &(after, tag) in &shared.effects.timers {
-            let due = Time(shared.now.0.saturating_add(after));
+        for &(delay, tag) in &shared.effects.timers {
+            let due = Time(shared.now.0.saturating_add(delay));
             let timer = MemberTimer {
                 node,
                 tag,

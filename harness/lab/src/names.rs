@@ -1,29 +1,29 @@
-//! What rumors and peers are called in the lab.
+//! The JSON names of rumors and peers in the lab.
 
 use std::borrow::Cow;
 
 use swelkie_nodes::strategy::{Attributes, Names, Rumor};
 use swelkie_protocol::{NodeId, Peer, Seed};
 
-/// Rumor 7 is the value `7`, peer 7 is `n7`, as in a run of the broadcast workload: so
-/// messages have the sizes and rumors the keys that they have there.
+/// Names rumor 7 `7` and peer 7 `n7`, as the broadcast workload does. Message sizes and rumor keys
+/// therefore match those of a real run.
 #[derive(Clone, Debug)]
-pub struct Numbered {
+pub(crate) struct NumberedNames {
     peers: u32,
     keys: Vec<u64>,
-    /// Sorted.
+    /// The rumors, sorted by key.
     by_key: Vec<(u64, Rumor)>,
 }
 
-impl Numbered {
-    /// Names of so many peers and rumors.
+impl NumberedNames {
+    /// Creates names for the given numbers of peers and rumors.
     #[must_use]
-    pub fn new(peers: u32, rumors: u32) -> Numbered {
+    pub(crate) fn new(peers: u32, rumors: u32) -> NumberedNames {
         let key = |rumor: u32| Seed(0).child(&rumor.to_string()).0;
         let keys: Vec<u64> = (0..rumors).map(key).collect();
         let mut by_key: Vec<(u64, Rumor)> = keys.iter().copied().zip((0..).map(Rumor)).collect();
         by_key.sort_unstable();
-        Numbered {
+        NumberedNames {
             peers,
             keys,
             by_key,
@@ -31,7 +31,7 @@ impl Numbered {
     }
 }
 
-impl Names for Numbered {
+impl Names for NumberedNames {
     fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str> {
         rumor.0.to_string().into()
     }
@@ -40,13 +40,13 @@ impl Names for Numbered {
         format!("n{}", peer.0).into()
     }
 
-    fn read_rumor(&mut self, json: &str) -> Rumor {
-        let rumor = json.parse().expect("what the lab wrote is a number");
-        assert!((rumor as usize) < self.keys.len(), "no rumor {rumor}");
+    fn intern_rumor(&mut self, json: &str) -> Rumor {
+        let rumor = json.parse().expect("the lab encodes rumors as integers");
+        assert!((rumor as usize) < self.keys.len(), "unknown rumor {rumor}");
         Rumor(rumor)
     }
 
-    fn read_peer(&self, name: &str) -> Option<Peer> {
+    fn find_peer(&self, name: &str) -> Option<Peer> {
         let peer = name.strip_prefix('n')?.parse().ok()?;
         (peer < self.peers).then_some(Peer(peer))
     }
@@ -56,11 +56,11 @@ impl Names for Numbered {
     }
 
     fn find(&self, key: u64) -> Option<Rumor> {
-        let at = self
+        let index = self
             .by_key
             .binary_search_by_key(&key, |entry| entry.0)
             .ok()?;
-        Some(self.by_key[at].1)
+        Some(self.by_key[index].1)
     }
 
     fn attributes(&self, _rumor: Rumor) -> Attributes {

@@ -1,7 +1,7 @@
-//! What came of a cell, as it is kept on disk: one line of JSON each in `cells.jsonl`.
+//! The stored result of a cell: one line of JSON in `cells.jsonl`.
 //!
-//! A line holds sums, not figures: figures, intervals and pages are worked out from it
-//! whenever they are wanted, and lines of other machines can be put beside it.
+//! A result holds sums rather than metrics. Metrics, intervals and reports are computed on demand,
+//! so results from several machines can be combined.
 
 use std::collections::BTreeMap;
 
@@ -11,92 +11,90 @@ use swelkie_protocol::Seed;
 use super::cell::Cell;
 use super::estimate::{Agreement, Estimate, ExpectedValue};
 use super::interval::Confidence;
-use super::measure::{Figure, Measures, Scale};
+use super::measure::{Measurements, Metric, Scale};
 
-/// The version of results, and of the rules by which trials are played: what was played by
-/// others is not used again.
-pub const VERSION: u32 = 6;
+/// The version of the result format and of the simulation. Older results are not reused.
+pub const VERSION: u32 = 7;
 
-/// What came of a cell.
+/// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CellResult {
     /// The version of the format.
     pub version: u32,
-    /// What determined its trials: the cell's key, the experiment's seed, how many trials.
+    /// The inputs of the result. See [`key`].
     pub key: String,
-    /// What tells it from other cells.
+    /// The `(name, value)` pairs that distinguish the cell from the others in its experiment.
     pub labels: Vec<(String, String)>,
     /// The strategy and its parameters.
     pub strategy: String,
-    /// Every condition by name, those that do not vary included.
+    /// All conditions as `(name, value)` pairs, including those that do not vary.
     pub conditions: Vec<(String, String)>,
-    /// What its figures are relative to.
+    /// The quantities by which metrics are normalized.
     pub scale: Scale,
-    /// What it was compared with.
-    pub expect: BTreeMap<Figure, String>,
-    /// What was measured.
-    pub measures: Measures,
+    /// The expected values, as written in the experiment.
+    pub expect: BTreeMap<Metric, String>,
+    /// The aggregated measurements.
+    pub measurements: Measurements,
 }
 
-/// A figure, what it should be, and whether it is.
+/// The comparison of a metric with its expected value.
 #[derive(Clone, Debug)]
 pub struct Comparison {
-    /// Which.
-    pub figure: Figure,
-    /// What was measured, with the interval that claims are judged by; none if no trial
-    /// said anything.
+    /// The metric.
+    pub metric: Metric,
+    /// The estimate with its 99.9% interval, or `None` if no trial measured the metric.
     pub estimate: Option<Estimate>,
-    /// What it should be, as printed.
-    pub target: String,
-    /// Whether it is.
+    /// The expected value, as written in the experiment.
+    pub expected: String,
+    /// The result of the comparison.
     pub agreement: Agreement,
 }
 
 impl CellResult {
-    /// Puts together what came of a cell.
+    /// Creates the result of `cell` from the measurements of its trials.
     #[must_use]
-    pub fn new(cell: &Cell, seed: Seed, measures: Measures) -> CellResult {
+    pub fn new(cell: &Cell, seed: Seed, measurements: Measurements) -> CellResult {
         let expect = cell.expect.iter();
         CellResult {
             version: VERSION,
-            key: key(cell, seed, measures.reaching(0).trials),
+            key: key(cell, seed, measurements.reaching(0).trials),
             labels: cell.labels.clone(),
             strategy: cell.strategy.clone(),
-            conditions: cell.by_name(),
+            conditions: cell.named_conditions(),
             scale: cell.scale(),
             expect: expect
-                .map(|expectation| (expectation.figure, expectation.target.to_string()))
+                .map(|expectation| (expectation.metric, expectation.expected.to_string()))
                 .collect(),
-            measures,
+            measurements,
         }
     }
 
-    /// How many trials.
+    /// Returns the number of trials.
     #[must_use]
     pub fn trials(&self) -> u64 {
-        self.measures.reaching(0).trials
+        self.measurements.reaching(0).trials
     }
 
-    /// A figure with its interval; none if no trial said anything about it.
+    /// Estimates a metric. Returns `None` if no trial measured it.
     #[must_use]
-    pub fn estimate(&self, figure: Figure, confidence: Confidence) -> Option<Estimate> {
-        self.measures.estimate(figure, self.scale, confidence)
+    pub fn estimate(&self, metric: Metric, confidence: Confidence) -> Option<Estimate> {
+        self.measurements.estimate(metric, self.scale, confidence)
     }
 
-    /// How it compares with what was expected, by the 99.9 % interval.
+    /// Compares each expected value with the 99.9% interval of its metric.
     #[must_use]
     pub fn comparisons(&self) -> Vec<Comparison> {
-        let compare = |(figure, target): (&Figure, &String)| {
-            let estimate = self.estimate(*figure, Confidence::P999);
-            let agreement = match (target.parse::<ExpectedValue>(), &estimate) {
-                (Ok(target), Some(estimate)) => target.judge(estimate),
-                (Err(error), _) => Agreement::Undecided(error.to_string()),
-                (_, None) => Agreement::Undecided("no trial said anything about it".to_owned()),
+        let compare = |(metric, expected): (&Metric, &String)| {
+            let estimate = self.estimate(*metric, Confidence::P999);
+            let agreement = match (expected.parse::<ExpectedValue>(), &estimate) {
+                (Ok(expected), Some(estimate)) => expected.check(estimate),
+                (Err(error), _) => Agreement::Inconclusive(error.to_string()),
+                (_, None) => Agreement::Inconclusive("no trial measured this metric".to_owned()),
             };
             Comparison {
-                figure: *figure,
+                metric: *metric,
                 estimate,
-                target: target.clone(),
+                expected: expected.clone(),
                 agreement,
             }
         };
@@ -104,7 +102,7 @@ impl CellResult {
     }
 }
 
-/// What determines a cell's results.
+/// Returns the key that identifies a result: the cell, the experiment's seed and the trial count.
 #[must_use]
 pub fn key(cell: &Cell, seed: Seed, trials: u64) -> String {
     format!("{} seed={} trials={trials}", cell.key(), seed.0)

@@ -1,7 +1,7 @@
-//! Plays trials on all cores.
+//! Runs trials in parallel.
 //!
-//! Every trial has a seed of its own, from the cell's conditions and the trial's number, and
-//! sums are exact: how many cores there are, and how fast, changes no result.
+//! Each trial's seed is derived from the cell's key and the trial number, and sums are exact.
+//! Results therefore do not depend on the number or speed of threads.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -11,95 +11,98 @@ use swelkie_protocol::Seed;
 
 use super::Cluster;
 use super::cell::{Cell, CellError};
-use super::measure::Measures;
+use super::measure::Measurements;
 use super::result::CellResult;
 
-/// So many trials of a cell are measured closely: hops, bytes, load.
-const CLOSELY: u64 = 256;
+/// The number of trials per cell that also measure hops, bytes and load.
+const DETAILED_TRIALS: u64 = 256;
 
-/// A cell is not played if the first so many trials are storms.
-const STORMS: u64 = 3;
+/// A cell is abandoned if this many initial trials all end in a message storm.
+const STORM_PROBE_TRIALS: u64 = 3;
 
-/// How playing is shared out, watched and ended.
+/// The parallelism, cancellation flag and progress callback of a run.
 #[derive(Clone, Copy)]
 pub struct Control<'a> {
-    /// So many threads play, one at least.
+    /// The number of threads. At least 1.
     pub jobs: usize,
-    /// Ends it once it is set.
+    /// Cancels the run when set.
     pub stop: &'a AtomicBool,
-    /// Hears of so many more trials.
+    /// Called with the number of trials in each batch, when the batch starts.
     pub progress: &'a (dyn Fn(u64) + Sync),
 }
 
-/// Plays so many trials of one cell; none if it was stopped before it was done.
+/// Runs `trial_count` trials of a cell. Returns `None` if the run was canceled.
 ///
 /// # Errors
-/// If a trial's topology or faults do not fit the cluster, or the strategy does not come to rest.
-pub fn play(
+/// Returns an error if a trial's topology or faults do not fit the cluster, or if the first trials
+/// all end in a message storm.
+pub fn run_cell(
     cell: &Cell,
     seed: Seed,
-    all: u64,
+    trial_count: u64,
     control: Control,
 ) -> Result<Option<CellResult>, CellError> {
-    let first = STORMS.min(all);
-    let play = |range| trials(cell, seed, range, CLOSELY, control);
-    let Some(mut measures) = play(0..first)? else {
+    let probe_count = STORM_PROBE_TRIALS.min(trial_count);
+    let run_range = |range| run_trials(cell, seed, range, DETAILED_TRIALS, control);
+    let Some(mut measurements) = run_range(0..probe_count)? else {
         return Ok(None);
     };
-    if measures.storms == first {
-        return Err(CellError::Storm {
+    if measurements.storms == probe_count {
+        return Err(CellError::MessageStorm {
             strategy: cell.strategy.clone(),
             nodes: cell.nodes,
         });
     }
-    let Some(rest) = play(first..all)? else {
+    let Some(rest) = run_range(probe_count..trial_count)? else {
         return Ok(None);
     };
-    measures.merge(&rest);
-    Ok(Some(CellResult::new(cell, seed, measures)))
+    measurements.merge(&rest);
+    Ok(Some(CellResult::new(cell, seed, measurements)))
 }
 
-/// Plays these trials of a cell, the first ones `closely` measured; none if that was stopped.
+/// Runs a range of trials of a cell. Returns `None` if the run was canceled.
+///
+/// Trials numbered below `detailed` also measure hops, bytes and load.
 ///
 /// # Errors
-/// If a trial's topology or faults do not fit the cluster.
-pub fn trials(
+/// Returns an error if a trial's topology or faults do not fit the cluster.
+pub fn run_trials(
     cell: &Cell,
     seed: Seed,
     trials: Range<u64>,
-    closely: u64,
+    detailed: u64,
     control: Control,
-) -> Result<Option<Measures>, CellError> {
+) -> Result<Option<Measurements>, CellError> {
     let seed = seed.child(&cell.key());
     let count = trials.end - trials.start;
-    let size = (count / 8 / control.jobs as u64).clamp(1, 8192);
+    let batch_size = (count / 8 / control.jobs as u64).clamp(1, 8192);
     let next = AtomicU64::new(trials.start);
-    let work = || -> Result<Option<Measures>, CellError> {
-        let mut sum = Measures::default();
+    let work = || -> Result<Option<Measurements>, CellError> {
+        let mut sum = Measurements::default();
         while !control.stop.load(Ordering::Relaxed) {
-            let first = next.fetch_add(size, Ordering::Relaxed);
+            let first = next.fetch_add(batch_size, Ordering::Relaxed);
             if first >= trials.end {
                 return Ok(Some(sum));
             }
-            let chunk = first..trials.end.min(first + size);
+            let chunk = first..trials.end.min(first + batch_size);
             (control.progress)(chunk.end - chunk.start);
-            sum.merge(&one_after_the_other(cell, seed, chunk, closely)?);
+            sum.merge(&run_sequentially(cell, seed, chunk, detailed)?);
         }
         Ok(None)
     };
     thread::scope(|scope| {
-        // What a thread that cannot be started would have played, the others do.
-        let start = |_| thread::Builder::new().spawn_scoped(scope, work).ok();
-        let others: Vec<_> = (1..count.min(control.jobs as u64))
-            .map_while(start)
+        // If a thread cannot be spawned, the remaining threads do its work.
+        let spawn = |_| thread::Builder::new().spawn_scoped(scope, work).ok();
+        let workers: Vec<_> = (1..count.min(control.jobs as u64))
+            .map_while(spawn)
             .collect();
         let mut sum = work()?;
-        for other in others {
-            let more = other
+        for worker in workers {
+            let partial = worker
                 .join()
-                .unwrap_or_else(|bug| panic::resume_unwind(bug))?;
-            match (&mut sum, more) {
-                (Some(sum), Some(more)) => sum.merge(&more),
+                .unwrap_or_else(|payload| panic::resume_unwind(payload))?;
+            match (&mut sum, partial) {
+                (Some(sum), Some(partial)) => sum.merge(&partial),
                 _ => return Ok(None),
             }
         }
@@ -107,24 +110,25 @@ pub fn trials(
     })
 }
 
-fn one_after_the_other(
+fn run_sequentially(
     cell: &Cell,
     seed: Seed,
     trials: Range<u64>,
-    closely: u64,
-) -> Result<Measures, CellError> {
-    let mut measures = Measures::default();
-    // The last cluster, which can be used again if the next trial is under the same conditions.
+    detailed: u64,
+) -> Result<Measurements, CellError> {
+    let mut measurements = Measurements::default();
+    // The previous cluster, which is reused if the next trial has the same conditions.
     let mut last: Option<(bool, Cluster)> = None;
     for trial in trials {
-        let (seed, closely) = (seed.child(&trial.to_string()), trial < closely);
-        let same = last.take_if(|(before, _)| *before == closely && !cell.is_random());
-        let mut cluster = match same {
+        let (seed, detailed) = (seed.child(&trial.to_string()), trial < detailed);
+        let reusable =
+            last.take_if(|(was_detailed, _)| *was_detailed == detailed && !cell.is_random());
+        let mut cluster = match reusable {
             Some((_, cluster)) => cluster,
-            None => Cluster::new(&cell.strategy, &cell.conditions(seed, closely)?)?,
+            None => Cluster::new(&cell.strategy, &cell.conditions(seed, detailed)?)?,
         };
-        measures.add(cluster.run(seed), closely);
-        last = Some((closely, cluster));
+        measurements.add(cluster.run(seed), detailed);
+        last = Some((detailed, cluster));
     }
-    Ok(measures)
+    Ok(measurements)
 }

@@ -1,4 +1,4 @@
-//! What a trial says about what happened.
+//! Tests of the measurements of a single trial.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,23 +10,23 @@ use super::*;
 
 const MS: Duration = Duration::from_millis(1);
 
-/// A line of nodes, 10 ms apart.
+/// Returns the conditions of a line topology with 10 ms latency.
 fn line(nodes: u32) -> Conditions {
-    let beside = |node: u32| {
+    let neighbors = |node: u32| {
         let right = Some(node + 1).filter(|&next| next < nodes);
         let both = node.checked_sub(1).into_iter().chain(right);
         both.map(Peer)
     };
-    let lists = Neighbourhoods::new((0..nodes).map(beside));
+    let lists = Adjacency::new((0..nodes).map(neighbors));
     Conditions {
-        neighbours: Some(Arc::new(lists)),
-        closely: Some(10 * MS),
+        neighbors: Some(Arc::new(lists)),
+        load_window: Some(10 * MS),
         ..Conditions::new(nodes, Latency::constant(10 * MS))
     }
 }
 
 fn cluster(strategy: &str, conditions: &Conditions) -> Cluster {
-    Cluster::new(strategy, conditions).expect("there is such a strategy")
+    Cluster::new(strategy, conditions).expect("the strategy exists")
 }
 
 fn flood(conditions: &Conditions) -> Trial {
@@ -34,19 +34,25 @@ fn flood(conditions: &Conditions) -> Trial {
 }
 
 #[test]
-fn a_rumor_that_runs_down_a_line_is_measured_to_the_node() {
+fn flood_on_line_has_exact_measurements() {
     let trial = flood(&line(10));
-    assert!(trial.everybody());
+    assert!(trial.reached_all());
     let reach = trial.rumors[0];
     assert_eq!((reach.origin, reach.reached), (Some(Peer(0)), 10));
-    // 5, 9, 10 and 10 of 10.
-    assert_eq!(reach.times, [40, 80, 90, 90].map(|at| Some(at * MS)));
-    assert_eq!((reach.last, reach.last_hop), (90 * MS, 9));
-    assert_eq!((trial.end, trial.ended), (End::Quiet, Time::ZERO + 90 * MS));
+    // 50%, 90%, 99% and 100% of 10 nodes round up to 5, 9, 10 and 10.
+    assert_eq!(
+        reach.times,
+        [40, 80, 90, 90].map(|millis| Some(millis * MS))
+    );
+    assert_eq!((reach.last_delivery, reach.last_hop), (90 * MS, 9));
+    assert_eq!(
+        (trial.end_reason, trial.end_time),
+        (EndReason::Quiescent, Time::ZERO + 90 * MS)
+    );
     assert_eq!(trial.peak_load, 1);
     let TrialTraffic {
         sent,
-        carrying,
+        rumor_messages: carrying,
         copies,
         received,
         learned,
@@ -62,98 +68,110 @@ fn a_rumor_that_runs_down_a_line_is_measured_to_the_node() {
 }
 
 #[test]
-fn a_horizon_ends_a_trial_and_what_comes_later_does_not_happen() {
+fn horizon_ends_trial() {
     let mut conditions = line(10);
     conditions.horizon = 45 * MS;
     let trial = flood(&conditions);
-    assert_eq!((trial.end, trial.rumors[0].reached), (End::Horizon, 5));
+    assert_eq!(
+        (trial.end_reason, trial.rumors[0].reached),
+        (EndReason::Horizon, 5)
+    );
     assert_eq!(trial.rumors[0].times[1], None);
-    assert!(!trial.everybody());
+    assert!(!trial.reached_all());
     assert!((trial.coverage() - 0.5).abs() < 1e-12);
     conditions.horizon = 40 * MS;
     assert_eq!(
         flood(&conditions).rumors[0].reached,
         5,
-        "what is due then happens"
+        "events due exactly at the horizon must run"
     );
 }
 
 #[test]
-fn a_trial_can_end_as_soon_as_everybody_knows_every_rumor() {
+fn until_reached_all_ends_trial_early() {
     let mut conditions = Conditions::new(50, Latency::constant(10 * MS));
-    conditions.until_everybody = true;
+    conditions.until_reached_all = true;
     let at = 25 * MS;
     let origin = Origin::default();
     conditions.broadcasts.push(Broadcast { at, origin });
     let trial = flood(&conditions);
     assert_eq!(
-        (trial.end, trial.ended),
-        (End::Everybody, Time::ZERO + 35 * MS)
+        (trial.end_reason, trial.end_time),
+        (EndReason::ReachedAll, Time::ZERO + 35 * MS)
     );
     assert!(trial.traffic.received < trial.traffic.sent);
 }
 
 #[test]
-fn too_many_messages_are_a_storm() {
+fn exceeding_event_limit_is_message_storm() {
     let mut conditions = Conditions::new(100, Latency::ZERO);
-    conditions.events = 1000;
+    conditions.max_events = 1000;
     let trial = flood(&conditions);
-    assert_eq!(trial.end, End::Storm);
+    assert_eq!(trial.end_reason, EndReason::MessageStorm);
     assert!((1000..1200).contains(&trial.traffic.sent));
 }
 
 #[test]
-fn loads_are_counted_by_node_and_stretch() {
+fn peak_load_is_per_node_and_window() {
     let mut conditions = Conditions::new(20, Latency::constant(10 * MS));
-    conditions.closely = Some(15 * MS);
-    // n1 … n19 hear n0 at 10 ms, and each of them 18 others at 20 ms.
+    conditions.load_window = Some(15 * MS);
+    // n1 to n19 each receive one message from n0 at 10 ms, and 18 from the others at 20 ms.
     assert_eq!(flood(&conditions).peak_load, 18);
-    conditions.closely = Some(100 * MS);
+    conditions.load_window = Some(100 * MS);
     assert_eq!(flood(&conditions).peak_load, 19);
 }
 
-/// Of five nodes with fan-out 3, all are reached with probability 63/64: each of the
-/// four others is missed by those that the origin told with probability 1/4 each.
+/// The origin sends to three of the four other nodes. Each of those misses the fourth with
+/// probability 1/4, so all nodes are reached with probability 1 − (1/4)³ = 63/64.
 #[test]
-fn five_nodes_with_fan_out_three_are_all_reached_63_times_of_64() {
+fn small_cluster_matches_exact_probability() {
     const TRIALS: u64 = 20_000;
     for latency in ["10ms", "10ms exponential"] {
         let latency = Latency::parse(latency, None).unwrap();
         let conditions = Conditions::new(5, latency);
         let mut cluster = cluster("sample:fanout=3", &conditions);
-        let all = (0..TRIALS).filter(|&seed| cluster.run(Seed(seed)).everybody());
-        let share = all.count() as f64 / TRIALS as f64;
+        let successes = (0..TRIALS).filter(|&seed| cluster.run(Seed(seed)).reached_all());
+        let fraction = successes.count() as f64 / TRIALS as f64;
         let expected = 63.0 / 64.0;
         let sigma = (expected * (1.0 - expected) / TRIALS as f64).sqrt();
-        assert!((share - expected).abs() < 4.0 * sigma, "{latency}: {share}");
+        assert!(
+            (fraction - expected).abs() < 4.0 * sigma,
+            "{latency}: {fraction}"
+        );
     }
 }
 
 #[test]
-fn names_in_the_lab_are_those_of_the_broadcast_workload() {
+fn names_match_broadcast_workload() {
     use swelkie_nodes::strategy::{Names, Rumor};
-    let mut names = names::Numbered::new(12, 3);
+    let mut names = names::NumberedNames::new(12, 3);
     assert_eq!(names.rumor_json(Rumor(2)), "2");
     assert_eq!(names.peer_id(Peer(11)).as_str(), "n11");
-    assert_eq!(names.read_rumor("2"), Rumor(2));
-    assert_eq!(names.read_peer("n11"), Some(Peer(11)));
-    assert_eq!(names.read_peer("n12"), None);
+    assert_eq!(names.intern_rumor("2"), Rumor(2));
+    assert_eq!(names.find_peer("n11"), Some(Peer(11)));
+    assert_eq!(names.find_peer("n12"), None);
     let keys: Vec<u64> = (0..3).map(|rumor| names.key(Rumor(rumor))).collect();
     assert!((0..3).all(|rumor| names.find(keys[rumor as usize]) == Some(Rumor(rumor))));
     assert_eq!(names.find(keys[0] ^ 1), None);
 }
 
 #[test]
-fn rounds_have_phases_of_their_own_unless_they_are_to_begin_together() {
-    let mean = |in_step, latency| {
+fn round_phases_are_random_unless_synchronized() {
+    let mean = |synchronized, latency| {
         let mut conditions = Conditions::new(25, Latency::constant(latency * MS));
-        conditions.in_step = in_step;
+        conditions.synchronized = synchronized;
         let mut cluster = cluster("shared-with", &conditions);
-        let last = |seed| cluster.run(Seed(seed)).rumors[0].last.as_secs_f64();
+        let last = |seed| {
+            cluster.run(Seed(seed)).rumors[0]
+                .last_delivery
+                .as_secs_f64()
+        };
         (0..300).map(last).sum::<f64>()
     };
-    // In step, what takes 99 ms is there just before the next round, and after 100 ms it has begun.
-    let [apart, together] = [false, true].map(|in_step| mean(in_step, 100) / mean(in_step, 99));
-    assert!((apart - 1.0).abs() < 0.05, "{apart}");
-    assert!(together > 1.25, "{together}");
+    // With synchronized rounds, a 99 ms message arrives just before the next round. At 100 ms it is
+    // late.
+    let [unsynchronized, synchronized_ratio] =
+        [false, true].map(|synchronized| mean(synchronized, 100) / mean(synchronized, 99));
+    assert!((unsynchronized - 1.0).abs() < 0.05, "{unsynchronized}");
+    assert!(synchronized_ratio > 1.25, "{synchronized_ratio}");
 }

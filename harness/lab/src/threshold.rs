@@ -1,20 +1,21 @@
-//! Thresholds: the smallest parameter at which everybody is reached.
+//! Searches for the smallest parameter value that reaches all nodes with a target probability.
 //!
-//! Candidates stand on a ladder along which the probability does not fall. Each is tried 1,000
-//! times and, as long as its exact interval contains the target, four times as often, up to
-//! `trials`. So it falls short, reaches the target, or is too near to it to tell:
+//! The probability is assumed to be monotonic in the parameter. Each candidate starts with 1,000
+//! trials. While its confidence interval contains the target, the number of trials is quadrupled,
+//! up to [`Search::trials`]. A candidate ends up below the target, above it, or too close to
+//! decide:
 //!
 //! ```text
 //!   P   1 ┤                    ·  ·  ·  ·
-//!  target ┼ ─ ─ ─ ─ ─ ─ ─ ┼ ─ ┼ ─ ─ ─ ─ ─      the answer is a range: from the first that does
-//!         │           ·                        not fall short to the first that reaches it
+//!  target ┼ ─ ─ ─ ─ ─ ─ ─ ┼ ─ ┼ ─ ─ ─ ─ ─      the result is a range: from the first candidate
+//!         │           ·                        not below the target to the first one above it
 //!       0 ┤ ·  ·  ·
 //! ```
 //!
-//! A search looks at some tens of intervals, and hardly ever at `LOOKS`. Each of them may miss
-//! the truth so seldom that so many hold together with 99.9 % confidence (Bonferroni).
+//! A search examines a few dozen intervals and almost never more than 200. With a Bonferroni
+//! correction for 200 intervals, they hold simultaneously with 99.9% confidence.
 
-mod ladder;
+mod candidates;
 mod result;
 
 use std::collections::BTreeMap;
@@ -28,82 +29,82 @@ use super::interval::{Confidence, Interval, Proportion};
 use super::runner::{self, Control};
 use super::theory;
 
-pub use ladder::{Ladder, LadderError};
+pub use candidates::{Candidates, CandidatesError};
 pub use result::Threshold;
 
-/// One threshold to be found.
+/// A search for one threshold.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// The conditions; the strategy has `{seek}` in it.
+    /// The conditions. The strategy contains a placeholder for the parameter, such as `{fanout}`.
     pub cell: Cell,
-    /// The parameter whose smallest sufficient value is sought.
-    pub seek: String,
-    /// Its candidates.
-    pub ladder: Ladder,
-    /// The P(everybody) to reach.
+    /// The name of the parameter to minimize.
+    pub parameter: String,
+    /// The candidate values of the parameter.
+    pub candidates: Candidates,
+    /// The required probability of reaching all nodes.
     pub target: f64,
-    /// Trials of each candidate at most.
+    /// The maximum number of trials per candidate.
     pub trials: u64,
-    /// What to compare the answer with.
+    /// The expected threshold.
     pub expect: Option<ExpectedValue>,
 }
 
-/// So many intervals hold together.
-const LOOKS: f64 = 200.0;
-/// How sure each of them is.
-const EACH: Confidence = Confidence(0.001 / LOOKS);
+/// The number of intervals assumed by the Bonferroni correction.
+const MAX_INTERVALS: f64 = 200.0;
+/// The confidence level of each individual interval.
+const INTERVAL_CONFIDENCE: Confidence = Confidence(0.001 / MAX_INTERVALS);
 
-/// The first look at a candidate.
-const FIRST: u64 = 1000;
+/// The number of trials before a candidate's interval is first examined.
+const INITIAL_TRIALS: u64 = 1000;
 
-/// A candidate is tried so often if nobody says how often: about ten seconds of one core, or
-/// what suffices for small clusters.
+/// Returns the default limit on trials per candidate: about ten seconds on one core, at most
+/// 100,000 trials, but always at least twice [`min_trials`].
 #[must_use]
-pub fn usual_trials(nodes: u32, target: f64) -> u64 {
+pub(crate) fn default_trials(nodes: u32, target: f64) -> u64 {
     let nodes = f64::from(nodes);
     let trials = 1e9 / (nodes * (nodes.ln() + 7.0));
-    (trials.min(100_000.0) as u64).max(2 * least_trials(target))
+    (trials.min(100_000.0) as u64).max(2 * min_trials(target))
 }
 
-/// So many successes in a row show that a target is reached.
+/// Returns the number of consecutive successes needed to establish a probability of `target`.
 #[must_use]
-pub fn least_trials(target: f64) -> u64 {
-    ((EACH.0 / 2.0).ln() / target.ln()).ceil() as u64
+pub(crate) fn min_trials(target: f64) -> u64 {
+    ((INTERVAL_CONFIDENCE.0 / 2.0).ln() / target.ln()).ceil() as u64
 }
 
-/// Why a search ended early: what is wrong, or nothing if it was stopped.
-type Ended = Option<CellError>;
+/// The reason why a search ended early: an error, or `None` if it was canceled.
+type Aborted = Option<CellError>;
 
 impl Search {
-    /// The cell of a candidate.
+    /// Returns the cell for the candidate with the given index.
     #[must_use]
-    pub fn at(&self, candidate: usize) -> Cell {
-        let hole = format!("{{{}}}", self.seek);
-        let value = self.ladder.text(candidate);
+    pub(crate) fn candidate_cell(&self, candidate: usize) -> Cell {
+        let placeholder = format!("{{{}}}", self.parameter);
+        let value = self.candidates.format(candidate);
         Cell {
-            strategy: self.cell.strategy.replace(&hole, &value),
+            strategy: self.cell.strategy.replace(&placeholder, &value),
             ..self.cell.clone()
         }
     }
 
-    /// What determines the answer.
+    /// Returns a string that identifies the inputs of the search.
     #[must_use]
     pub fn key(&self, seed: Seed) -> String {
         format!(
-            "{} seek={} ladder={} target={} trials={} seed={}",
+            "{} parameter={} candidates={} target={} trials={} seed={}",
             self.cell.key(),
-            self.seek,
-            self.ladder,
+            self.parameter,
+            self.candidates,
             self.target,
             self.trials,
             seed.0
         )
     }
 
-    /// Finds the threshold; none if that was stopped.
+    /// Runs the search. Returns `None` if it was canceled.
     ///
     /// # Errors
-    /// If a trial's topology or faults do not fit the cluster.
+    /// Returns an error if a trial's topology or faults do not fit the cluster.
     pub fn run(&self, seed: Seed, control: Control) -> Result<Option<Threshold>, CellError> {
         match self.find(seed, control) {
             Ok(threshold) => Ok(Some(threshold)),
@@ -112,54 +113,59 @@ impl Search {
         }
     }
 
-    fn find(&self, seed: Seed, control: Control) -> Result<Threshold, Ended> {
-        let mut tried: BTreeMap<usize, Proportion> = BTreeMap::new();
-        // Tries a candidate until its interval lies on one side of the target, or often enough.
+    fn find(&self, seed: Seed, control: Control) -> Result<Threshold, Aborted> {
+        let mut results: BTreeMap<usize, Proportion> = BTreeMap::new();
+        // Runs a candidate until its interval excludes the target or the trial limit is reached.
         let mut interval = |candidate: usize| loop {
-            let seen = tried.entry(candidate).or_default();
-            let interval = seen.interval(EACH);
-            if seen.trials > 0 && (!interval.contains(self.target) || seen.trials >= self.trials) {
-                return Ok::<Interval, Ended>(interval);
+            let observed = results.entry(candidate).or_default();
+            let interval = observed.interval(INTERVAL_CONFIDENCE);
+            if observed.trials > 0
+                && (!interval.contains(self.target) || observed.trials >= self.trials)
+            {
+                return Ok::<Interval, Aborted>(interval);
             }
-            let until = (4 * seen.trials).max(FIRST).min(self.trials);
-            let trials = seen.trials..until;
-            let more = runner::trials(&self.at(candidate), seed, trials, 0, control);
-            *seen += more.map_err(Some)?.ok_or(None)?.reaching(100);
+            let until = (4 * observed.trials).max(INITIAL_TRIALS).min(self.trials);
+            let trials = observed.trials..until;
+            let batch =
+                runner::run_trials(&self.candidate_cell(candidate), seed, trials, 0, control);
+            *observed += batch.map_err(Some)?.ok_or(None)?.reaching(100);
         };
-        let all = self.ladder.len();
-        let low = first(0, all, |at| Ok(interval(at)?.high >= self.target))?;
-        let high = first(low, all, |at| Ok(interval(at)?.low > self.target))?;
-        Ok(Threshold::new(self, seed, [low, high], &tried))
+        let count = self.candidates.len();
+        let low = exponential_search(0, count, |index| Ok(interval(index)?.high >= self.target))?;
+        let high = exponential_search(low, count, |index| Ok(interval(index)?.low > self.target))?;
+        Ok(Threshold::new(self, seed, [low, high], &results))
     }
 
-    /// What theory says of one broadcast by `sample` among all others, without faults: the
-    /// smallest parameter that reaches the target.
+    /// Returns the theoretical threshold, if there is one. Theory covers a single broadcast with
+    /// the `sample` strategy among all nodes, without a fault schedule.
     #[must_use]
     pub fn theory(&self) -> Option<f64> {
-        let (name, settings) = registry::settings(&self.at(0).strategy).ok()?;
+        let (name, settings) = registry::settings(&self.candidate_cell(0).strategy).ok()?;
         let (cell, target) = (&self.cell, self.target);
-        let plain = name == "sample"
+        let is_plain_sampling = name == "sample"
             && settings.choice("among") == "others"
             && settings.choice("back") == "yes"
             && cell.faults.is_none()
+            && cell.immune == 0.0
+            && cell.immune_hubs == 0.0
             && cell.broadcasts == 1;
-        match self.seek.as_str() {
-            "fanout" if plain && settings.share("share") == 0.0 => {
-                theory::fanout_for(cell.nodes, target, cell.loss).map(f64::from)
+        match self.parameter.as_str() {
+            "fanout" if is_plain_sampling && settings.fraction("share") == 0.0 => {
+                theory::min_fanout(cell.nodes, target, cell.loss).map(f64::from)
             }
-            "share" if plain => theory::share_for(cell.nodes, target, cell.loss),
+            "share" if is_plain_sampling => theory::min_share(cell.nodes, target, cell.loss),
             _ => None,
         }
     }
 }
 
-/// The first of `from..to` for which something holds, which then holds for all after it; `to` if
-/// for none. Small candidates cost least: doubles the distance until it holds, then halves.
-fn first(
+/// Returns the first index in `from..to` that satisfies the monotonic `predicate`, or `to` if none
+/// does. Uses exponential search, because small candidates are the cheapest to run.
+fn exponential_search(
     from: usize,
     to: usize,
-    mut holds: impl FnMut(usize) -> Result<bool, Ended>,
-) -> Result<usize, Ended> {
+    mut predicate: impl FnMut(usize) -> Result<bool, Aborted>,
+) -> Result<usize, Aborted> {
     let (mut low, mut high) = (from, to);
     while low < high {
         let middle = if high == to {
@@ -167,7 +173,7 @@ fn first(
         } else {
             usize::midpoint(low, high)
         };
-        if holds(middle)? {
+        if predicate(middle)? {
             high = middle;
         } else {
             low = middle + 1;
@@ -177,12 +183,12 @@ fn first(
 }
 
 #[test]
-fn the_first_that_holds_is_found_wherever_it_is() {
+fn exponential_search_finds_first_match() {
     for from in 0..4 {
         for to in from..40 {
-            for is in from..=to {
-                let found = first(from, to, |at| Ok(at >= is));
-                assert_eq!(found.ok(), Some(is), "{from}..{to}");
+            for expected in from..=to {
+                let found = exponential_search(from, to, |index| Ok(index >= expected));
+                assert_eq!(found.ok(), Some(expected), "{from}..{to}");
             }
         }
     }

@@ -1,123 +1,121 @@
-//! What came of one trial.
-//!
-//! **Everybody** means the same for every figure: all nodes but those that a fault has stopped
-//! and nothing starts again before the trial's horizon. A node that is cut off, or down for a
-//! while, is to learn every rumor like all others; one that forgot a rumor when it was killed
-//! does not know it. A broadcast that no node took, because the one it was given to was down, reached nobody.
+//! The result of one trial.
 
 use std::time::Duration;
 
 use swelkie_protocol::{Peer, Seed, Time};
 
-/// The shares of the cluster whose times [`Reach::times`] holds, in percent.
-pub const SHARES: [u32; 4] = [50, 90, 99, 100];
+/// The coverage levels, in percent of the audience, for which [`Reach::times`] has entries.
+pub const COVERAGE_PERCENTS: [u32; 4] = [50, 90, 99, 100];
 
-/// One trial: one cluster, one seed.
+/// The measurements of one simulated cluster with one seed.
 #[derive(Clone, Debug)]
 pub struct Trial {
-    /// The seed that repeats it.
+    /// The seed that reproduces the trial.
     pub seed: Seed,
-    /// How many nodes the cluster had.
+    /// The number of nodes.
     pub nodes: u32,
-    /// How many of them are everybody at the end: see the module.
+    /// The number of nodes that rumors must reach, at the end of the trial.
+    ///
+    /// All metrics are relative to this audience. It excludes only the nodes that a fault stops
+    /// until after the horizon. Nodes that are partitioned or temporarily down must still receive
+    /// every rumor. A node that lost a rumor when it was killed does not count as reached.
     pub audience: u32,
-    /// What became of each of the conditions' broadcasts, in their order.
+    /// The result of each broadcast, in order.
     pub rumors: Vec<Reach>,
-    /// What was said.
+    /// The message counts.
     pub traffic: TrialTraffic,
-    /// The most messages that any one node received in a stretch of
-    /// [`Conditions::closely`](super::Conditions::closely).
+    /// The maximum number of messages that one node received in a
+    /// [`load_window`](super::Conditions::load_window).
     pub peak_load: u32,
-    /// Why it ended.
-    pub end: End,
-    /// When it ended: the time of the last event.
-    pub ended: Time,
+    /// The reason why the trial ended.
+    pub end_reason: EndReason,
+    /// The time of the last event.
+    pub end_time: Time,
 }
 
-/// Why a trial ended.
+/// The reason why a trial ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
-    /// Nothing was on its way and no timer was set.
-    Quiet,
-    /// Everybody knew everything that was taken, and that was asked for.
-    Everybody,
-    /// Something was due after the horizon.
+pub enum EndReason {
+    /// No messages or timers were pending, or the idle timeout expired.
+    Quiescent,
+    /// All accepted rumors reached all nodes, and the trial was configured to end at that point.
+    ReachedAll,
+    /// The next event was after the horizon.
     Horizon,
-    /// Too many messages and timers: a storm.
-    Storm,
+    /// The trial exceeded its limit on messages or timers.
+    MessageStorm,
 }
 
-/// How far a rumor came.
+/// The spread of one rumor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reach {
-    /// When it was broadcast.
-    pub began: Time,
-    /// The node that took it; none if none did.
+    /// The time of the broadcast.
+    pub start: Time,
+    /// The node that accepted the rumor. `None` if the node was down, so that no node was reached.
     pub origin: Option<Peer>,
-    /// How many of everybody know it at the end, its origin included.
+    /// The number of audience nodes that have the rumor at the end, including the origin.
     pub reached: u32,
-    /// How long it took until this share of everybody (see [`SHARES`]), rounded up to a
-    /// whole node, knew it and went on knowing it; none if they do not at the end.
-    pub times: [Option<Duration>; SHARES.len()],
-    /// How long it took until the last of everybody that learned it did.
-    pub last: Duration,
-    /// The largest number of hops at which a node first learned it: the origin has 0, a
-    /// node one more than the one that told it. 0 if that was not measured.
+    /// The time from the broadcast until each of [`COVERAGE_PERCENTS`], rounded up to a whole node,
+    /// was reached and then maintained. `None` if the final coverage is lower.
+    pub times: [Option<Duration>; COVERAGE_PERCENTS.len()],
+    /// The time from the broadcast until the last node learned the rumor.
+    pub last_delivery: Duration,
+    /// The maximum number of hops over which a node first received the rumor. The origin is at hop
+    /// 0. Zero if hops were not measured.
     pub last_hop: u16,
 }
 
-/// What was said between nodes. All but `bytes` is always counted.
+/// The message counts of a trial. All but `bytes` are always measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TrialTraffic {
-    /// Messages sent, lost ones included; one for each destination.
+    /// Messages sent, including lost ones. A multicast counts once per destination.
     pub sent: u64,
-    /// Those of them that carried a rumor at least.
-    pub carrying: u64,
-    /// Rumors that messages carried, one for each message and rumor.
+    /// Messages sent that contained at least one rumor.
+    pub rumor_messages: u64,
+    /// Copies of rumors sent. Each rumor in each message counts once.
     pub copies: u64,
-    /// Messages that nobody received: lost, cut off, or their destination was down.
-    /// What is still on its way at the end is not among them.
+    /// Messages dropped by loss, by a partition, or because the destination was down. Excludes
+    /// messages still in flight at the end.
     pub dropped: u64,
     /// Messages received.
     pub received: u64,
-    /// Deliveries of a rumor to a node that did not know it; broadcasts do not count.
+    /// First deliveries of a rumor to a node. Excludes the origin's.
     pub learned: u64,
-    /// The sizes of the messages sent, as JSON without their envelope and with what rumors add to
-    /// it; 0 if that was not measured.
+    /// The total size of the messages sent: their JSON bodies plus the rumors' payloads. Zero if
+    /// sizes were not measured.
     pub bytes: u64,
     /// Timers that fired.
     pub timers: u64,
 }
 
 impl Trial {
-    /// Whether everybody knows every rumor.
+    /// Returns `true` if every rumor reached the whole audience.
     #[must_use]
-    pub fn everybody(&self) -> bool {
-        let knows = |rumor: &Reach| rumor.times[SHARES.len() - 1].is_some();
-        self.rumors.iter().all(knows)
+    pub fn reached_all(&self) -> bool {
+        let is_complete = |rumor: &Reach| rumor.times[COVERAGE_PERCENTS.len() - 1].is_some();
+        self.rumors.iter().all(is_complete)
     }
 
-    /// How many percent of everybody know the rumor that reached fewest: 100 if everybody knows
-    /// every rumor.
+    /// Returns the lowest coverage of any rumor, in percent, rounded down.
     #[must_use]
-    pub fn least_reached(&self) -> u8 {
-        let everybody = u64::from(self.audience.max(1));
-        let percent = |rumor: &Reach| (100 * u64::from(rumor.reached) / everybody) as u8;
+    pub(crate) fn min_coverage_percent(&self) -> u8 {
+        let audience = u64::from(self.audience.max(1));
+        let percent = |rumor: &Reach| (100 * u64::from(rumor.reached) / audience) as u8;
         self.rumors.iter().map(percent).min().unwrap_or(0)
     }
 
-    /// The rumors that a node took.
-    pub fn taken(&self) -> impl Iterator<Item = &Reach> {
+    /// Iterates over the rumors that a node accepted.
+    pub fn accepted(&self) -> impl Iterator<Item = &Reach> {
         self.rumors.iter().filter(|rumor| rumor.origin.is_some())
     }
 
-    /// The share of broadcasts that no node took.
+    /// Returns the fraction of broadcasts that no node accepted.
     #[must_use]
-    pub fn not_taken(&self) -> f64 {
-        1.0 - self.taken().count() as f64 / self.rumors.len().max(1) as f64
+    pub(crate) fn rejected_fraction(&self) -> f64 {
+        1.0 - self.accepted().count() as f64 / self.rumors.len().max(1) as f64
     }
 
-    /// The share of everybody that knows a rumor, on average.
+    /// Returns the fraction of the audience that has a rumor, averaged over rumors.
     #[must_use]
     pub fn coverage(&self) -> f64 {
         let reached = self.rumors.iter().map(|rumor| u64::from(rumor.reached));
@@ -125,11 +123,13 @@ impl Trial {
         reached.sum::<u64>() as f64 / expected.max(1) as f64
     }
 
-    /// Relative message redundancy: rumors carried per node that learned one, less one; 0
-    /// is a perfect tree (Leitão, Pereira, Rodrigues, "Epidemic Broadcast Trees", SRDS
-    /// 2007: m/(n − 1) − 1, n being the nodes reached). None if nobody learned anything.
+    /// Returns the relative message redundancy, or `None` if no rumor was delivered.
+    ///
+    /// This is the number of copies sent per first delivery, minus 1, so a spanning tree has 0. See
+    /// Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees", SRDS 2007: m/(n − 1) − 1, where n
+    /// is the number of nodes reached.
     #[must_use]
-    pub fn redundancy(&self) -> Option<f64> {
+    pub(crate) fn redundancy(&self) -> Option<f64> {
         let TrialTraffic {
             copies, learned, ..
         } = self.traffic;

@@ -1,62 +1,65 @@
-//! The one part of the laboratory that is compiled for each strategy: it calls handlers and
-//! keeps their messages.
+//! The only part of the lab that is generic over the strategy. It calls handlers and stores their
+//! messages.
 //!
-//! There are dozens of strategies, so whatever need not know their types is elsewhere.
+//! This code is compiled once for each of dozens of strategies, so it should stay small.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use swelkie_nodes::registry::{self, SpecError, Visitor};
 use swelkie_nodes::strategy::{
-    Context, Neighbours, Payloads, SharedContext, Strategy, Surroundings, Wire, wire,
+    Context, ContextParts, Neighbors, Payloads, SharedContext, Strategy, Wire, wire,
 };
 use swelkie_protocol::Peer;
 
-use super::Neighbourhoods;
+use super::Adjacency;
 use super::conditions::Conditions;
 use super::counters::Multicast;
 use super::members::{MemberInput, Nodes, Received, Shared};
 
-/// The nodes of a strategy, `sample:fanout=7`, under these conditions.
+/// Creates the nodes for `strategy`, such as `sample:fanout=7`.
 ///
 /// # Errors
-/// If there is no such strategy.
-pub fn nodes(strategy: &str, conditions: &Conditions) -> Result<Box<dyn Nodes>, SpecError> {
-    struct Make<'a>(&'a Conditions);
-    impl Visitor for Make<'_> {
+/// Returns an error if the strategy is unknown or has invalid parameters.
+pub(crate) fn create_nodes(
+    strategy: &str,
+    conditions: &Conditions,
+) -> Result<Box<dyn Nodes>, SpecError> {
+    struct Factory<'a>(&'a Conditions);
+    impl Visitor for Factory<'_> {
         type Output = Box<dyn Nodes>;
         fn visit<S: Strategy + 'static>(self, config: S::Config) -> Box<dyn Nodes> {
-            Box::new(Typed::<S>::new(config, self.0))
+            Box::new(TypedNodes::<S>::new(config, self.0))
         }
     }
-    registry::visit(strategy, Make(conditions))
+    registry::visit(strategy, Factory(conditions))
 }
 
-/// Nodes of the strategy `S`.
-pub struct Typed<S: Strategy> {
+/// The nodes and messages of strategy `S`.
+pub(crate) struct TypedNodes<S: Strategy> {
     config: S::Config,
-    neighbours: Option<Arc<Neighbourhoods>>,
+    neighbors: Option<Arc<Adjacency>>,
     nodes: Vec<S>,
     payloads: Payloads<S>,
     messages: Vec<SharedMessage<S::Message>>,
-    /// Numbers of messages that have arrived everywhere, to be used again.
+    /// Indices in `messages` that have no copies in flight and can be reused.
     free: Vec<u32>,
 }
 
-/// A message, once however many it is for.
+/// A message, stored once for all of its destinations.
 struct SharedMessage<M> {
     message: M,
     from: Peer,
-    /// How many copies are on their way.
+    /// The number of copies in flight.
     copies: u32,
 }
 
-impl<S: Strategy> Typed<S> {
-    /// Nodes of this strategy, none of which is there yet.
-    pub fn new(config: S::Config, conditions: &Conditions) -> Typed<S> {
-        Typed {
+impl<S: Strategy> TypedNodes<S> {
+    /// Creates an empty set of nodes. [`Nodes::reset`] populates it.
+    pub(crate) fn new(config: S::Config, conditions: &Conditions) -> TypedNodes<S> {
+        TypedNodes {
             config,
-            neighbours: conditions.neighbours.clone(),
+            neighbors: conditions.neighbors.clone(),
             nodes: Vec::with_capacity(conditions.nodes as usize),
             payloads: Payloads::default(),
             messages: Vec::new(),
@@ -70,45 +73,51 @@ impl<S: Strategy> Typed<S> {
         node: Peer,
         handler: impl FnOnce(&mut S, &mut Context<S>),
     ) {
-        let at = neighbours(self.neighbours.as_deref(), node, shared.size);
-        let at = surroundings(shared, &self.config, &mut self.payloads, node, at);
-        handler(&mut self.nodes[node.index()], &mut Context::new(at));
+        let node_neighbors = neighbors(self.neighbors.as_deref(), node, shared.size);
+        let parts = context_parts(
+            shared,
+            &self.config,
+            &mut self.payloads,
+            node,
+            node_neighbors,
+        );
+        handler(&mut self.nodes[node.index()], &mut Context::new(parts));
     }
 
-    /// Hands over what `from` asked for; its messages stay here under their numbers.
-    fn hand_over(&mut self, shared: &mut Shared, from: Peer) {
+    /// Stores the messages that `from` sent, and moves their handles and its records to `shared`.
+    fn publish_effects(&mut self, shared: &mut Shared, from: Peer) {
         let payloads = &mut self.payloads;
-        // There is mostly one, for which `drain` costs more than all the rest.
+        // There is usually one multicast, for which `drain` would cost more than everything else.
         payloads.multicasts.reverse();
         while let Some(multicast) = payloads.multicasts.pop() {
             let (message, copies) = (multicast.message, multicast.count);
-            let carried = message.carried() as u32;
+            let rumor_count = message.rumor_count() as u32;
             let mut bytes = 0;
-            if shared.sizes {
+            if shared.measure_sizes {
                 let text = wire::encode(&message, &shared.names);
-                let payload = carried.saturating_mul(shared.payload);
+                let payload = rumor_count.saturating_mul(shared.payload);
                 bytes = payload.saturating_add(text.len() as u32);
             }
-            let underway = SharedMessage {
+            let stored = SharedMessage {
                 message,
                 from,
                 copies,
             };
-            // 2³² messages would not fit into memory.
-            let number = match self.free.pop() {
-                Some(number) => {
-                    self.messages[number as usize] = underway;
-                    number
+            // The cast cannot overflow, because 2³² messages would not fit in memory.
+            let handle = match self.free.pop() {
+                Some(handle) => {
+                    self.messages[handle as usize] = stored;
+                    handle
                 }
                 None => {
-                    self.messages.push(underway);
+                    self.messages.push(stored);
                     self.messages.len() as u32 - 1
                 }
             };
             shared.messages.push(Multicast {
-                message: number,
+                message: handle,
                 count: copies,
-                carried,
+                rumors: rumor_count,
                 bytes,
             });
         }
@@ -119,7 +128,7 @@ impl<S: Strategy> Typed<S> {
     }
 }
 
-impl<S: Strategy> Nodes for Typed<S> {
+impl<S: Strategy> Nodes for TypedNodes<S> {
     fn reset(&mut self, count: u32) {
         self.messages.clear();
         self.free.clear();
@@ -134,21 +143,27 @@ impl<S: Strategy> Nodes for Typed<S> {
         nodes: Range<u32>,
         event: MemberInput,
     ) -> Option<Peer> {
-        let (size, neighbourhoods) = (shared.size, self.neighbours.as_deref());
-        let nobody = Neighbours::Listed(&[]);
-        let at = surroundings(shared, &self.config, &mut self.payloads, Peer(0), nobody);
-        let mut context = SharedContext::new(at);
+        let (size, adjacency) = (shared.size, self.neighbors.as_deref());
+        let no_neighbors = Neighbors::Listed(&[]);
+        let parts = context_parts(
+            shared,
+            &self.config,
+            &mut self.payloads,
+            Peer(0),
+            no_neighbors,
+        );
+        let mut context = SharedContext::new(parts);
         for node in nodes.map(Peer) {
-            let cx = context.of(node, neighbours(neighbourhoods, node, size));
+            let cx = context.for_node(node, neighbors(adjacency, node, size));
             let strategy = &mut self.nodes[node.index()];
             match event {
                 MemberInput::Start => strategy.start(cx),
-                MemberInput::Neighbours => strategy.on_neighbours(cx),
+                MemberInput::Neighbors => strategy.on_neighbors(cx),
                 MemberInput::Broadcast(rumor) => strategy.on_broadcast(rumor, cx),
                 MemberInput::Timer(tag) => strategy.on_timer(tag, cx),
             }
-            if context.asked() {
-                self.hand_over(shared, node);
+            if context.has_effects() {
+                self.publish_effects(shared, node);
                 return Some(node);
             }
         }
@@ -160,43 +175,47 @@ impl<S: Strategy> Nodes for Typed<S> {
         for record in records {
             let mut names = shared.names.clone();
             let record = wire::decode(record, &mut names);
-            let record = record.expect("a strategy reads the records that it writes");
+            let record = record.expect("a strategy can decode its own records");
             self.call(shared, node, |strategy, cx| strategy.on_record(record, cx));
         }
         self.call(shared, node, |strategy, cx| {
             strategy.start(cx);
-            strategy.on_neighbours(cx);
+            strategy.on_neighbors(cx);
         });
-        self.hand_over(shared, node);
+        self.publish_effects(shared, node);
     }
 
     fn receive(&mut self, shared: &mut Shared, dests: &[Peer], message: u32) -> Received {
-        let underway = &mut self.messages[message as usize];
-        let (from, mut count, mut acts) = (underway.from, 0, false);
-        let (size, neighbourhoods) = (shared.size, self.neighbours.as_deref());
-        let nobody = Neighbours::Listed(&[]);
-        let at = surroundings(shared, &self.config, &mut self.payloads, from, nobody);
-        let mut context = SharedContext::new(at);
+        let stored = &mut self.messages[message as usize];
+        let (from, mut count, mut has_effects) = (stored.from, 0, false);
+        let (size, adjacency) = (shared.size, self.neighbors.as_deref());
+        let no_neighbors = Neighbors::Listed(&[]);
+        let parts = context_parts(shared, &self.config, &mut self.payloads, from, no_neighbors);
+        let mut context = SharedContext::new(parts);
         for &node in dests {
-            let cx = context.of(node, neighbours(neighbourhoods, node, size));
-            self.nodes[node.index()].on_receive(from, &underway.message, cx);
+            let cx = context.for_node(node, neighbors(adjacency, node, size));
+            self.nodes[node.index()].on_receive(from, &stored.message, cx);
             count += 1;
-            if context.asked() {
-                acts = true;
+            if context.has_effects() {
+                has_effects = true;
                 break;
             }
         }
-        underway.copies -= count as u32;
-        if underway.copies == 0 {
+        stored.copies -= count as u32;
+        if stored.copies == 0 {
             self.free.push(message);
         }
-        if acts {
-            self.hand_over(shared, dests[count - 1]);
+        if has_effects {
+            self.publish_effects(shared, dests[count - 1]);
         }
-        Received { count, acts, from }
+        Received {
+            count,
+            has_effects,
+            from,
+        }
     }
 
-    fn copies(&mut self, message: u32, change: i32) {
+    fn adjust_copies(&mut self, message: u32, change: i32) {
         let copies = &mut self.messages[message as usize].copies;
         *copies = copies.saturating_add_signed(change);
         if *copies == 0 {
@@ -205,36 +224,36 @@ impl<S: Strategy> Nodes for Typed<S> {
     }
 
     #[cfg(test)]
-    fn underway(&self) -> usize {
+    fn in_flight(&self) -> usize {
         self.messages.len() - self.free.len()
     }
 
-    fn stores(&self) -> bool {
-        S::STORES
+    fn is_durable(&self) -> bool {
+        S::DURABLE
     }
 }
 
-fn neighbours(all: Option<&Neighbourhoods>, node: Peer, size: u32) -> Neighbours<'_> {
-    match all {
-        None => Neighbours::Others { but: node, size },
-        Some(all) => Neighbours::Listed(all.of(node)),
+fn neighbors(adjacency: Option<&Adjacency>, node: Peer, size: u32) -> Neighbors<'_> {
+    match adjacency {
+        None => Neighbors::Others { except: node, size },
+        Some(adjacency) => Neighbors::Listed(adjacency.neighbors(node)),
     }
 }
 
-fn surroundings<'a, S: Strategy>(
+fn context_parts<'a, S: Strategy>(
     shared: &'a mut Shared,
     config: &'a S::Config,
     payloads: &'a mut Payloads<S>,
     node: Peer,
-    neighbours: Neighbours<'a>,
-) -> Surroundings<'a, S> {
-    Surroundings {
+    neighbors: Neighbors<'a>,
+) -> ContextParts<'a, S> {
+    ContextParts {
         config,
         id: node,
         size: shared.size,
         now: shared.now,
         clocks: shared.clocks,
-        neighbours,
+        neighbors,
         rng: &mut shared.rng,
         known: &mut shared.known,
         row: node,

@@ -1,4 +1,4 @@
-//! A trial takes the memory that trials before it left, and no other.
+//! Checks that trials reuse the memory of earlier trials and do not allocate.
 #![allow(missing_docs)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -9,49 +9,49 @@ use swelkie_lab::{Cluster, Conditions};
 use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 
-/// Counts how often memory is asked for.
-struct Counting;
+/// An allocator that counts allocations.
+struct CountingAllocator;
 
 thread_local! {
-    // What other threads ask for, those of the test runner, is not the cluster's.
+    // Thread-local, so that the test runner's allocations are not counted.
     static ASKED: Cell<u64> = const { Cell::new(0) };
 }
 
-// SAFETY: all is left to the system's allocator.
-unsafe impl GlobalAlloc for Counting {
+// SAFETY: every call is forwarded to the system allocator.
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ASKED.set(ASKED.get() + 1);
-        // SAFETY: as the caller promises.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::alloc`.
         unsafe { System.alloc(layout) }
     }
 
-    unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
-        // SAFETY: as the caller promises.
-        unsafe { System.dealloc(memory, layout) }
+    unsafe fn dealloc(&self, ptr: *mut u8, layout: Layout) {
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::dealloc`.
+        unsafe { System.dealloc(ptr, layout) }
     }
 }
 
 #[global_allocator]
-static COUNTING: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 #[test]
-fn trials_allocate_nothing_once_the_cluster_has_its_memory() {
+fn warm_trials_do_not_allocate() {
     let mean = Duration::from_millis(100);
     for latency in [Latency::constant(mean), Latency::exponential(mean)] {
         let mut conditions = Conditions::new(25, latency);
         for loss in [0.0, 0.1] {
             conditions.loss = loss;
             let cluster = Cluster::new("sample:fanout=7", &conditions);
-            let mut cluster = cluster.expect("there is such a strategy");
-            let mut play = || {
+            let mut cluster = cluster.expect("the strategy exists");
+            let mut run_trials = || {
                 let reached = |seed| cluster.run(Seed(seed)).rumors[0].reached;
                 assert!((0..100).map(reached).sum::<u32>() > 2000);
             };
-            play();
+            run_trials();
             let before = ASKED.get();
-            play();
-            let asked = ASKED.get() - before;
-            assert_eq!(asked, 0, "{latency}, loss {loss}");
+            run_trials();
+            let allocations = ASKED.get() - before;
+            assert_eq!(allocations, 0, "{latency}, loss {loss}");
         }
     }
 }

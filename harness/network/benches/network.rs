@@ -1,4 +1,4 @@
-//! The cost of one message in the virtual network.
+//! The cost of one message in the simulated network.
 //!
 //!     cargo bench -p swelkie-network --bench network
 //!
@@ -22,7 +22,7 @@ const LAYOUT: Layout = Layout {
 };
 const MEAN: Duration = Duration::from_millis(100);
 
-/// As large as a payload of the engine: three words of body, some headers.
+/// A payload of the same size as the engine's: a three-word body and some headers.
 #[derive(Clone, Copy)]
 struct Payload([u64; 4]);
 
@@ -53,7 +53,7 @@ fn measure(bencher: Bencher, in_flight: u64, mut network: Network<Payload>) {
         };
         network.send(now, packet);
         while let Some(arrival) = network.poll(now) {
-            let (Arrival::Delivered { packet, .. } | Arrival::Cut { packet, .. }) = arrival;
+            let (Arrival::Delivered { packet, .. } | Arrival::Dropped { packet, .. }) = arrival;
             black_box(packet.payload.0);
         }
         network.next_deadline()
@@ -66,16 +66,16 @@ fn measure(bencher: Bencher, in_flight: u64, mut network: Network<Payload>) {
 }
 
 fn partition() -> Links {
-    let mut one = EndpointSet::empty(LAYOUT);
+    let mut isolated = EndpointSet::empty(LAYOUT);
     let mut others = EndpointSet::empty(LAYOUT);
-    one.insert(Endpoint(0));
+    isolated.insert(Endpoint(0));
     (1..NODES).for_each(|node| others.insert(Endpoint(node)));
-    Links::Both(one, others)
+    Links::Both(isolated, others)
 }
 
-fn with(fault: LinkFault, links: Links) -> Network<Payload> {
+fn network_with_fault(fault: LinkFault, links: Links) -> Network<Payload> {
     let mut network = network(Latency::exponential(MEAN));
-    network.begin(Time::ZERO, FaultId(0), links, fault);
+    network.start_fault(Time::ZERO, FaultId(0), links, fault);
     network
 }
 
@@ -95,11 +95,19 @@ fn exponential(bencher: Bencher, in_flight: u64) {
 
 #[divan::bench(args = IN_FLIGHT, sample_size = 50_000)]
 fn exponential_with_partition(bencher: Bencher, in_flight: u64) {
-    measure(bencher, in_flight, with(LinkFault::Cut, partition()));
+    measure(
+        bencher,
+        in_flight,
+        network_with_fault(LinkFault::Partition, partition()),
+    );
 }
 
 #[divan::bench(args = IN_FLIGHT, sample_size = 50_000)]
 fn exponential_with_loss(bencher: Bencher, in_flight: u64) {
     let all = Links::Both(EndpointSet::nodes(LAYOUT), EndpointSet::nodes(LAYOUT));
-    measure(bencher, in_flight, with(LinkFault::Loss(0.1), all));
+    measure(
+        bencher,
+        in_flight,
+        network_with_fault(LinkFault::Loss(0.1), all),
+    );
 }

@@ -1,7 +1,7 @@
-//! How long a message takes.
+//! Latency distributions.
 //!
-//! A [`Latency`] is what people write (`100ms exponential`); a [`Sampler`] is the
-//! same with its parameters worked out, so that a draw costs a few nanoseconds.
+//! A [`Latency`] is the user-facing form, such as `100ms exponential`. A [`Sampler`] precomputes
+//! the distribution's parameters, so that drawing a sample takes a few nanoseconds.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -21,9 +21,9 @@ use swelkie_protocol::units::{
 /// A latency distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Latency {
-    /// The mean. If it is zero every message takes no time, whatever the shape.
+    /// The mean. If it is zero, the latency is always zero, regardless of the shape.
     pub mean: Duration,
-    /// The shape around the mean.
+    /// The shape of the distribution.
     pub shape: LatencyShape,
 }
 
@@ -32,30 +32,30 @@ pub struct Latency {
 pub enum LatencyShape {
     /// Always the mean.
     Constant,
-    /// Uniform on 0…2·mean.
+    /// Uniform on `[0, 2 · mean]`.
     Uniform,
     /// Exponential.
     Exponential,
-    /// Normal with this standard deviation, clipped at 0 (which lifts the mean if
-    /// the deviation is large against it).
+    /// Normal, clamped at zero. Clamping raises the mean if the standard deviation is large
+    /// relative to the mean.
     Normal {
         /// Standard deviation.
         sd: Duration,
     },
-    /// Lognormal with this standard deviation (of the latency, not of its logarithm).
+    /// Lognormal.
     LogNormal {
-        /// Standard deviation.
+        /// Standard deviation of the latency itself, not of its logarithm.
         sd: Duration,
     },
-    /// Pareto with this tail index (> 1), scaled to the mean.
+    /// Pareto, scaled to have the given mean.
     Pareto {
-        /// Tail index.
+        /// Tail index. Must be greater than 1.
         alpha: f64,
     },
 }
 
 impl LatencyShape {
-    /// The names, in the order in which they are documented.
+    /// The names of all shapes, in documentation order.
     pub const NAMES: [&'static str; 6] = [
         "constant",
         "uniform",
@@ -65,10 +65,10 @@ impl LatencyShape {
         "pareto",
     ];
 
-    /// Tail index of a Pareto distribution that names none.
-    pub const DEFAULT_ALPHA: f64 = 3.0;
+    /// The default tail index of a Pareto distribution.
+    pub(crate) const DEFAULT_ALPHA: f64 = 3.0;
 
-    /// The distribution's name.
+    /// Returns the name of the distribution.
     #[must_use]
     pub fn name(self) -> &'static str {
         let index = match self {
@@ -82,15 +82,18 @@ impl LatencyShape {
         Self::NAMES[index]
     }
 
-    /// Reads a shape: a name, then `sd=25ms` (normal, lognormal; default a quarter
-    /// of the mean) or `alpha=3` (pareto) where wanted. A bare `sd` is in units of `bare`.
+    /// Parses a distribution name followed by optional parameters.
+    ///
+    /// `normal` and `lognormal` accept a standard deviation such as `sd=25ms`, which defaults to a
+    /// quarter of `mean`. `pareto` accepts a tail index such as `alpha=3`. An `sd` without a unit
+    /// is in `default_unit`.
     ///
     /// # Errors
-    /// If the name is unknown or a parameter is none of the shape or out of range.
+    /// Returns an error if the name is unknown, or if a parameter is unknown or out of range.
     pub fn parse(
         text: &str,
         mean: Duration,
-        bare: Option<Unit>,
+        default_unit: Option<Unit>,
     ) -> Result<LatencyShape, UnitError> {
         let mut words = text.split_whitespace();
         let name = words.next().unwrap_or_default();
@@ -105,33 +108,39 @@ impl LatencyShape {
             "pareto" => LatencyShape::Pareto { alpha },
             _ => return Err(unknown_shape(name)),
         };
-        for word in words {
-            shape.set(word, bare)?;
+        for parameter in words {
+            shape.set_parameter(parameter, default_unit)?;
         }
         Ok(shape)
     }
 
-    /// Takes one `key=value`.
-    fn set(&mut self, word: &str, bare: Option<Unit>) -> Result<(), UnitError> {
-        let (key, value) = word.split_once('=').unwrap_or((word, ""));
+    /// Applies one `key=value` parameter.
+    fn set_parameter(
+        &mut self,
+        parameter: &str,
+        default_unit: Option<Unit>,
+    ) -> Result<(), UnitError> {
+        let (key, value) = parameter.split_once('=').unwrap_or((parameter, ""));
         match (key, &mut *self) {
             ("sd", LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd }) => {
-                *sd = parse_duration(value, bare)?;
+                *sd = parse_duration(value, default_unit)?;
             }
             ("alpha", LatencyShape::Pareto { alpha }) => {
                 *alpha = parse_alpha(value)?;
             }
             _ => {
-                let problem = format!("{word:?} is not a parameter of {}", self.name());
-                return Err(UnitError::new(problem, self.parameters(), None));
+                let problem = format!("{parameter:?} is not a parameter of {}", self.name());
+                return Err(UnitError::new(problem, self.expected_parameters(), None));
             }
         }
         Ok(())
     }
 
-    fn parameters(self) -> &'static str {
+    fn expected_parameters(self) -> &'static str {
         match self {
-            LatencyShape::Constant | LatencyShape::Uniform | LatencyShape::Exponential => "none",
+            LatencyShape::Constant | LatencyShape::Uniform | LatencyShape::Exponential => {
+                "no parameters"
+            }
             LatencyShape::Normal { .. } | LatencyShape::LogNormal { .. } => {
                 r#"the standard deviation, such as "sd=25ms""#
             }
@@ -144,7 +153,7 @@ fn unknown_shape(name: &str) -> UnitError {
     let suggestion = closest(name, LatencyShape::NAMES).map(|known| format!("{known:?}"));
     let expected = "constant, uniform, exponential, normal, lognormal or pareto";
     UnitError::new(
-        format!("{name:?} is not a distribution"),
+        format!("unknown distribution {name:?}"),
         expected,
         suggestion,
     )
@@ -152,51 +161,53 @@ fn unknown_shape(name: &str) -> UnitError {
 
 fn parse_alpha(text: &str) -> Result<f64, UnitError> {
     let alpha = text.parse().ok().filter(|alpha: &f64| alpha.is_finite());
-    let expected = "a tail index above 1, such as \"alpha=3\" (at 1 and below there is no mean)";
+    let expected = "a tail index above 1, such as \"alpha=3\" (otherwise the mean is infinite)";
     alpha
         .filter(|&alpha| alpha > 1.0)
-        .ok_or_else(|| UnitError::new(format!("alpha is {text:?}"), expected, None))
+        .ok_or_else(|| UnitError::new(format!("invalid alpha {text:?}"), expected, None))
 }
 
 impl Latency {
     /// No latency.
     pub const ZERO: Latency = Latency::constant(Duration::ZERO);
 
-    /// Always the same.
+    /// Creates a constant latency.
     #[must_use]
     pub const fn constant(mean: Duration) -> Latency {
         let shape = LatencyShape::Constant;
         Latency { mean, shape }
     }
 
-    /// Exponential with this mean.
+    /// Creates an exponentially distributed latency with the given mean.
     #[must_use]
     pub const fn exponential(mean: Duration) -> Latency {
         let shape = LatencyShape::Exponential;
         Latency { mean, shape }
     }
 
-    /// Reads a latency: the mean, then the shape unless it is constant: `100ms`,
-    /// `1.5s exponential`, `100ms normal sd=10ms`, `50ms pareto alpha=2.5`. Bare
-    /// numbers are in units of `bare`. What `Display` writes is read back exactly.
+    /// Parses a mean followed by an optional shape, such as `100ms`, `1.5s exponential`,
+    /// `100ms normal sd=10ms` or `50ms pareto alpha=2.5`.
+    ///
+    /// The default shape is constant. Numbers without a unit are in `default_unit`. The output of
+    /// `Display` round-trips exactly.
     ///
     /// # Errors
-    /// If the mean, the distribution's name or a parameter is wrong.
-    pub fn parse(text: &str, bare: Option<Unit>) -> Result<Latency, UnitError> {
+    /// Returns an error if the mean, the distribution name or a parameter is invalid.
+    pub fn parse(text: &str, default_unit: Option<Unit>) -> Result<Latency, UnitError> {
         let text = text.trim();
         let (mean, shape) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        let mean = parse_duration(mean, bare)?;
+        let mean = parse_duration(mean, default_unit)?;
         let shape = match shape.trim() {
             "" => LatencyShape::Constant,
-            shape => LatencyShape::parse(shape, mean, bare)?,
+            shape => LatencyShape::parse(shape, mean, default_unit)?,
         };
         Ok(Latency { mean, shape })
     }
 
-    /// The distribution, ready to be drawn from.
+    /// Returns a sampler for this distribution.
     ///
     /// # Panics
-    /// If a Pareto tail index is not above 1 (the parsers refuse it).
+    /// Panics if a Pareto tail index is not greater than 1. The parsers reject such values.
     #[must_use]
     pub fn sampler(&self) -> Sampler {
         let mean = self.mean.as_nanos() as f64;
@@ -208,30 +219,32 @@ impl Latency {
             LatencyShape::Constant => constant,
             LatencyShape::Uniform => {
                 let high = u64::try_from(2 * self.mean.as_nanos()).unwrap_or(u64::MAX);
-                Sampler::Uniform(Uniform::new_inclusive(0, high).expect("0 is not above high"))
+                Sampler::Uniform(Uniform::new_inclusive(0, high).expect("the range is not empty"))
             }
             LatencyShape::Exponential => {
-                Sampler::Exponential(Exp::new(1.0 / mean).expect("mean > 0"))
+                Sampler::Exponential(Exp::new(1.0 / mean).expect("the mean is positive"))
             }
             LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } if sd.is_zero() => {
                 constant
             }
             LatencyShape::Normal { sd } => {
                 let sd = sd.as_nanos() as f64;
-                Sampler::Normal(Normal::new(mean, sd).expect("finite"))
+                Sampler::Normal(Normal::new(mean, sd).expect("the parameters are finite"))
             }
             LatencyShape::LogNormal { sd } => {
                 // sd² = (e^σ² − 1)·mean² and mean = e^(μ + σ²/2).
                 let ratio = sd.as_nanos() as f64 / mean;
                 let variance = (ratio * ratio).ln_1p();
                 let mu = mean.ln() - variance / 2.0;
-                Sampler::LogNormal(LogNormal::new(mu, variance.sqrt()).expect("finite"))
+                Sampler::LogNormal(
+                    LogNormal::new(mu, variance.sqrt()).expect("the parameters are finite"),
+                )
             }
             LatencyShape::Pareto { alpha } => {
-                assert!(alpha > 1.0, "a Pareto latency has alpha > 1, not {alpha}");
+                assert!(alpha > 1.0, "Pareto alpha must be above 1, found {alpha}");
                 // mean = scale·α/(α − 1).
                 let scale = mean * (alpha - 1.0) / alpha;
-                Sampler::Pareto(Pareto::new(scale, alpha).expect("scale > 0"))
+                Sampler::Pareto(Pareto::new(scale, alpha).expect("the scale is positive"))
             }
         }
     }
@@ -268,7 +281,7 @@ impl JsonSchema for Latency {
 }
 
 impl fmt::Display for Latency {
-    /// `100ms`, `100ms exponential`, `100ms normal sd=25ms`, `100ms pareto alpha=3`.
+    /// Formats the latency in the syntax of [`Latency::parse`], such as `100ms normal sd=25ms`.
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&exact_duration(self.mean))?;
         match self.shape {
@@ -284,26 +297,25 @@ impl fmt::Display for Latency {
     }
 }
 
-/// A [`Latency`] with its parameters worked out; see [`Latency::sampler`].
+/// A [`Latency`] with precomputed parameters, in nanoseconds. Created by [`Latency::sampler`].
 #[derive(Clone, Copy, Debug)]
 pub enum Sampler {
-    /// Always this many nanoseconds; draws nothing from the stream.
+    /// A fixed number of nanoseconds. Consumes no randomness.
     Constant(u64),
-    /// Integers from 0 to twice the mean.
+    /// Uniform over the integers from 0 to twice the mean.
     Uniform(Uniform<u64>),
-    /// By rate.
+    /// Exponential, parameterized by its rate.
     Exponential(Exp<f64>),
-    /// Clipped at 0 when drawn.
+    /// Normal. Negative samples are clamped to 0.
     Normal(Normal<f64>),
-    /// By mean and deviation of the logarithm.
+    /// Lognormal, parameterized by the mean and standard deviation of the logarithm.
     LogNormal(LogNormal<f64>),
-    /// By scale and tail index.
+    /// Pareto, parameterized by its scale and tail index.
     Pareto(Pareto<f64>),
 }
 
 impl Sampler {
-    /// Draws a latency in nanoseconds. Fractions of one are cut off, what does not
-    /// fit is `u64::MAX`.
+    /// Draws a latency in nanoseconds, rounded down and saturating at `u64::MAX`.
     pub fn sample(&self, rng: &mut Rng) -> u64 {
         // Casting saturates: a negative normal draw becomes 0.
         match self {
@@ -324,7 +336,7 @@ mod tests {
 
     const DRAWS: usize = 400_000;
 
-    /// Draws in milliseconds, ascending.
+    /// Returns sorted samples of the latency `text`, in milliseconds.
     fn draws(text: &str) -> Vec<f64> {
         let sampler = Latency::parse(text, None).unwrap().sampler();
         let mut rng = Seed(7).fork(text);
@@ -342,7 +354,7 @@ mod tests {
         (mean, variance.sqrt())
     }
 
-    /// Every decile must be passed by as many draws as theory says, within 5 sigma.
+    /// Asserts that the fraction of samples below each theoretical decile is within 5 sigma.
     fn assert_deciles(text: &str, quantile: impl Fn(f64) -> f64) {
         let draws = draws(text);
         for tenth in 1..10 {
@@ -356,18 +368,21 @@ mod tests {
         }
     }
 
-    /// Mean within 5 sigma, sd within `tolerance` of theory.
+    /// Asserts that the mean is within 5 sigma, and the standard deviation within `tolerance`.
     fn assert_moments(text: &str, mean: f64, sd: f64, tolerance: f64) {
-        let (m, s) = mean_and_sd(&draws(text));
+        let (sample_mean, sample_sd) = mean_and_sd(&draws(text));
         let sigma = sd / (DRAWS as f64).sqrt();
         assert!(
-            (m - mean).abs() < 5.0 * sigma + 1e-6,
-            "{text}: mean {m}, not {mean}"
+            (sample_mean - mean).abs() < 5.0 * sigma + 1e-6,
+            "{text}: mean is {sample_mean}, expected {mean}"
         );
-        assert!((s / sd - 1.0).abs() < tolerance, "{text}: sd {s}, not {sd}");
+        assert!(
+            (sample_sd / sd - 1.0).abs() < tolerance,
+            "{text}: sd is {sample_sd}, expected {sd}"
+        );
     }
 
-    /// Quantiles of the standard normal at 0.1 … 0.9.
+    /// Returns the quantile of the standard normal distribution for `p` in 0.1, 0.2, …, 0.9.
     fn normal_quantile(p: f64) -> f64 {
         let upper = [0.0, 0.253_347, 0.524_401, 0.841_621, 1.281_552];
         let tenth = (p * 10.0).round() as i32 - 5;
@@ -375,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn every_distribution_has_the_quantiles_of_theory() {
+    fn quantiles_match_theory() {
         assert_deciles("100ms uniform", |p| 200.0 * p);
         assert_deciles("100ms exponential", |p| -100.0 * (1.0 - p).ln());
         assert_deciles("100ms normal sd=20ms", |p| {
@@ -391,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn every_distribution_has_the_mean_and_deviation_of_theory() {
+    fn moments_match_theory() {
         assert_moments("100ms uniform", 100.0, 200.0 / 12f64.sqrt(), 0.01);
         assert_moments("100ms exponential", 100.0, 100.0, 0.01);
         assert_moments("100ms normal", 100.0, 25.0, 0.01);
@@ -404,12 +419,12 @@ mod tests {
             20.0 * (5f64 / 3.0).sqrt(),
             0.05,
         );
-        // The default, alpha 3: the variance is there, but its estimate is not stable.
+        // With the default alpha of 3, the variance is finite but its estimate is unstable.
         assert_moments("100ms pareto", 100.0, 200.0 / 3.0 / 2.0 * 3f64.sqrt(), 0.3);
     }
 
     #[test]
-    fn a_constant_latency_is_constant_and_draws_nothing() {
+    fn constant_latency_consumes_no_randomness() {
         let sampler = Latency::constant(Duration::from_nanos(1_234_567)).sampler();
         let mut rng = Seed(1).rng();
         let before = rng.clone();
@@ -418,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn a_zero_mean_is_no_latency_for_every_shape() {
+    fn zero_mean_always_samples_zero() {
         let mut rng = Seed(1).rng();
         for name in LatencyShape::NAMES {
             let sampler = Latency::parse(&format!("0s {name}"), None)
@@ -431,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn a_normal_latency_is_clipped_at_zero() {
+    fn normal_latency_is_clamped_at_zero() {
         let draws = draws("1ms normal sd=1ms");
         let zeros = draws.partition_point(|&x| x == 0.0) as f64 / DRAWS as f64;
         assert!(
@@ -441,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn latencies_are_written_as_they_are_read() {
+    fn parse_and_display_round_trip() {
         for text in [
             "0s",
             "100ms",
@@ -469,26 +484,26 @@ mod tests {
     }
 
     #[test]
-    fn wrong_latencies_are_explained() {
+    fn invalid_latencies_are_rejected() {
         for (text, message) in [
             (
                 "100ms exponentail",
-                "\"exponentail\" is not a distribution; expected constant, uniform, exponential, \
+                "unknown distribution \"exponentail\"; expected constant, uniform, exponential, \
                  normal, lognormal or pareto; did you mean \"exponential\"?",
             ),
             (
                 "100ms zipf",
-                "\"zipf\" is not a distribution; expected constant, uniform, exponential, normal, \
+                "unknown distribution \"zipf\"; expected constant, uniform, exponential, normal, \
                  lognormal or pareto",
             ),
             (
                 "100ms uniform sd=1ms",
-                "\"sd=1ms\" is not a parameter of uniform; expected none",
+                "\"sd=1ms\" is not a parameter of uniform; expected no parameters",
             ),
             (
                 "100ms pareto alpha=1",
-                "alpha is \"1\"; expected a tail index above 1, such as \"alpha=3\" (at 1 and \
-                 below there is no mean)",
+                "invalid alpha \"1\"; expected a tail index above 1, such as \"alpha=3\" \
+                 (otherwise the mean is infinite)",
             ),
         ] {
             let error = Latency::parse(text, None).unwrap_err();

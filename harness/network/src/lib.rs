@@ -1,37 +1,61 @@
-//! The virtual network: latency, loss, duplication, reordering, bandwidth, cuts, holds.
+//! A simulated network with latency, loss, duplication, reordering, bandwidth limits, partitions
+//! and holds. The [`faults`] module parses and resolves fault schedules.
 //!
-//! Pure and generic in its payload: time is an argument, randomness comes from
-//! one forked stream, and the network never looks into a payload.
+//! [`Network`] performs no I/O and is deterministic. The caller passes in the time, all randomness
+//! derives from one seed, and the payload is opaque.
 //!
-//! Contract: [`Network::send`] at the time a message is written; [`Network::poll`]
-//! until it returns none, at [`Network::next_deadline`] at the latest. Arrivals come
-//! in the order of (due time, sequence): jitter reorders, ties never depend on luck.
-//! What is due before a fault begins or ends must have been polled by then. What is
-//! due at that very moment comes before or after as the caller chooses; the engine
-//! changes faults first.
+//! # Example
+//! ```
+//! use std::time::Duration;
+//! use swelkie_network::{Arrival, Endpoint, Latency, Layout, Network, NetworkSettings, Packet};
+//! use swelkie_protocol::{Seed, Time};
+//!
+//! let settings = NetworkSettings {
+//!     layout: Layout { nodes: 2, services: 0 },
+//!     latency: Latency::constant(Duration::from_millis(10)),
+//!     client_latency: Latency::ZERO,
+//! };
+//! let mut network = Network::new(settings, Seed(7));
+//! let packet = Packet { id: 1, src: Endpoint(0), dest: Endpoint(1), size: 5, payload: "hello" };
+//! network.send(Time::ZERO, packet.clone());
+//!
+//! let due = network.next_deadline().unwrap();
+//! assert_eq!(due, Time(10_000_000));
+//! assert_eq!(network.poll(due), Some(Arrival::Delivered { packet, due }));
+//! ```
+//!
+//! # Contract
+//! Call [`Network::send`] at the time a message is written. Call [`Network::poll`] until it returns
+//! `None`, no later than [`Network::next_deadline`]. Messages arrive ordered by due time, and ties
+//! arrive in the order they were sent. Variable latency can therefore reorder messages.
+//!
+//! Before starting or ending a fault, poll all messages that were due earlier. Messages due at
+//! exactly that time may be polled before or after the change. The engine changes faults first.
 //!
 //! ```text
 //!   send(t0) ─ loss? ─ duplicate? ─ bandwidth FIFO ─ latency + extra delays ─► due
 //!                                                                             │
-//!        end(hold) at t1: due := max(t1, due) ◄── held? ◄──────────── poll ◄──┘
-//!                                          │        └── no ─► cut? ─ no ─► delivered
-//!                                          └─► poll                └─ yes ─► dropped
+//!      hold ends at t1: due := max(t1, due) ◄── held? ◄──────────── poll ◄────┘
+//!                                        │        └── no ─► partitioned? ─ no ─► delivered
+//!                                        └─► poll                └─ yes ─► dropped
 //! ```
 //!
-//! Loss is drawn when a message is sent; a cut or a hold is tested when it would be
-//! delivered. What is both held and cut is held, and meets the cut if that is still
-//! there when the last hold that covers it ends. Released messages keep their order
-//! and come before others that are due at that moment.
+//! # Faults
+//! Loss is decided when a message is sent. Partitions and holds are applied when it is due. A
+//! message on a link that is both held and partitioned is held, and is dropped only if the
+//! partition is still active when the last hold on that link ends. Released messages keep their
+//! order and arrive before other messages that are due at the same time.
 //!
-//! Links with a client at either end have a latency of their own. Faults compose,
-//! each end undoes only itself, and each has its own random stream: adding one shifts
-//! neither the latencies nor the draws of the others.
+//! Links to and from clients have a separate latency. Faults compose: ending one fault leaves the
+//! others active. Each fault has its own random stream, so adding a fault changes neither the base
+//! latencies nor the random decisions of other faults.
 //!
-//! Where time matters: a message costs one entry of a queue and no
-//! allocation; while no fault is going on, faults cost two tests for emptiness.
+//! # Performance
+//! A message costs one queue entry and no allocation. While no fault is active, fault handling
+//! costs two emptiness checks.
 
+mod delivery;
 pub mod faults;
-mod gates;
 mod latency;
 mod links;
 mod queue;
@@ -45,14 +69,14 @@ use compact_str::format_compact;
 use rand::distr::Bernoulli;
 use swelkie_protocol::{Rng, Seed, Time};
 
-use gates::{Gates, Passage, Passing};
-use sending::{Route, SendEffect, SendFaults, Sending};
+use delivery::{Delivery, DeliveryFaults, Header};
+use sending::{Outgoing, Route, SendEffect, SendFaults};
 
 pub use latency::{Latency, LatencyShape, Sampler};
 pub use links::{Endpoint, EndpointSet, Layout, Links, Role, node_names};
 pub use queue::Queue;
 
-/// Names one fault of a run, so that its end undoes only itself.
+/// Identifies a fault within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FaultId(pub u32);
 
@@ -64,81 +88,82 @@ impl FaultId {
     }
 }
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Packet<P> {
-    /// The message's number, unique in the run; a duplicate keeps it.
+    /// The message id, unique within the run. A duplicate has the same id as the original.
     pub id: u64,
-    /// Who sent it.
+    /// The sender.
     pub src: Endpoint,
-    /// Whom it is for.
+    /// The recipient.
     pub dest: Endpoint,
-    /// Its size in bytes, for the bandwidth.
+    /// The size in bytes, used for bandwidth limits.
     pub size: u32,
-    /// What it carries.
+    /// The content, which the network never inspects.
     pub payload: P,
 }
 
-/// What happened to a message when it was sent.
+/// The result of [`Network::send`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sent {
-    /// It is on its way.
+pub enum SendOutcome {
+    /// The message is in flight.
     Queued,
-    /// It is on its way, twice.
+    /// The message and a duplicate, made by the given fault, are in flight.
     Duplicated(FaultId),
-    /// It was lost.
+    /// The given fault dropped the message.
     Lost(FaultId),
 }
 
-/// A message reaches the end of its way.
+/// A message that has left the network, returned by [`Network::poll`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Arrival<P> {
-    /// It is delivered.
+    /// The message reached its recipient.
     Delivered {
         /// The message.
         packet: Packet<P>,
-        /// When it should have been: how late the harness is shows against this.
+        /// The scheduled delivery time. Any difference from the poll time is harness lag.
         due: Time,
     },
-    /// A cut drops it.
-    Cut {
+    /// A partition dropped the message.
+    Dropped {
         /// The message.
         packet: Packet<P>,
-        /// The cut.
+        /// The partition.
         fault: FaultId,
     },
 }
 
-/// What a fault does to the links it acts on.
+/// The effect of a fault on the links that it covers.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LinkFault {
-    /// Drops what would be delivered.
-    Cut,
-    /// Queues what would be delivered; the end of the fault releases it in order.
+    /// Drops messages when they are due.
+    Partition,
+    /// Buffers messages when they are due, and releases them in order when the fault ends.
     Hold,
     /// Drops each message with this probability.
     Loss(f64),
-    /// Delivers each message twice with this probability; the copy draws its own latency.
+    /// Delivers each message twice with this probability. The duplicate's latency is independent.
     Duplicate(f64),
-    /// Delays each message further with this probability.
+    /// Delays some messages, so that later messages overtake them.
     Reorder {
-        /// How likely.
+        /// The probability that a message is delayed.
         probability: f64,
-        /// By how much.
+        /// The additional delay.
         delay: Latency,
     },
-    /// Delays every message further.
+    /// Adds a delay to every message.
     Delay(Latency),
-    /// Replaces the link's latency; of several, the one that began last counts.
+    /// Replaces the link's latency. If several such faults overlap, the most recent one applies.
     Latency(Latency),
-    /// Bytes per second; messages queue up behind each other. Of several, the least counts.
+    /// Limits each link to this many bytes per second, queueing messages in FIFO order. If several
+    /// such faults overlap, the lowest limit applies.
     Bandwidth(f64),
 }
 
-/// The network as it is before any fault.
+/// The configuration of a fault-free [`Network`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct NetworkSettings {
-    /// Who is what.
+    /// The number of nodes and services.
     pub layout: Layout,
     /// Latency of links without a client at either end.
     pub latency: Latency,
@@ -146,37 +171,37 @@ pub struct NetworkSettings {
     pub client_latency: Latency,
 }
 
-/// What is on its way: sent, and neither delivered nor dropped.
+/// Totals over the messages that have been sent but not yet delivered or dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct InFlightTotals {
-    /// How many messages; a duplicate counts as one more.
+    /// The number of messages. A duplicate counts as a separate message.
     pub messages: u64,
-    /// The sum of their sizes.
+    /// The total size in bytes.
     pub bytes: u64,
 }
 
-/// The network. See the module's contract.
+/// A simulated network with payloads of type `P`. See the [crate documentation](crate).
 #[derive(Clone, Debug)]
 pub struct Network<P> {
-    /// Endpoints from here on are clients.
-    clients_from: u32,
+    /// The lowest endpoint index that belongs to a client.
+    first_client: u32,
     link: LatencySource,
     client_link: LatencySource,
     in_flight: InFlightTotals,
-    queue: Queue<Underway<P>>,
-    /// What holds keep, with its due time, in the order in which it was due.
-    held: Vec<(Time, Underway<P>)>,
+    queue: Queue<InFlight<P>>,
+    /// Held messages with their original due times, ordered by due time.
+    held: Vec<(Time, InFlight<P>)>,
     send_faults: SendFaults,
-    gates: Gates,
-    /// What faults that ended had touched.
-    touched: BTreeMap<FaultId, u64>,
+    delivery_faults: DeliveryFaults,
+    /// The number of messages affected by each fault that has ended.
+    affected_by_ended: BTreeMap<FaultId, u64>,
     seed: Seed,
 }
 
 const LATENCY_STREAM: &str = "latency";
 const CLIENT_LATENCY_STREAM: &str = "client-latency";
 
-/// A kind of link: its latency and the stream that it is drawn from.
+/// The latency distribution and random stream of a class of links.
 #[derive(Clone, Debug)]
 struct LatencySource {
     latency: Sampler,
@@ -184,41 +209,41 @@ struct LatencySource {
 }
 
 #[derive(Clone, Debug)]
-struct Underway<P> {
+struct InFlight<P> {
     packet: Packet<P>,
-    /// Whether a copy of it was made.
-    copied: bool,
+    /// `true` if this message has a duplicate, or is one.
+    duplicated: bool,
 }
 
-impl<P> Underway<P> {
-    fn passing(&self) -> Passing {
-        Passing {
+impl<P> InFlight<P> {
+    fn header(&self) -> Header {
+        Header {
             id: self.packet.id,
             src: self.packet.src,
             dest: self.packet.dest,
-            copied: self.copied,
+            duplicated: self.duplicated,
         }
     }
 }
 
 impl<P: Clone> Network<P> {
-    /// An empty network without a fault. All it draws comes from `seed`.
+    /// Creates an empty, fault-free network. All of its randomness derives from `seed`.
     #[must_use]
     pub fn new(settings: NetworkSettings, seed: Seed) -> Network<P> {
-        let line = |latency: Latency, name| LatencySource {
+        let source = |latency: Latency, name| LatencySource {
             latency: latency.sampler(),
             rng: seed.fork(name),
         };
         Network {
-            clients_from: settings.layout.nodes + settings.layout.services,
-            link: line(settings.latency, LATENCY_STREAM),
-            client_link: line(settings.client_latency, CLIENT_LATENCY_STREAM),
+            first_client: settings.layout.nodes + settings.layout.services,
+            link: source(settings.latency, LATENCY_STREAM),
+            client_link: source(settings.client_latency, CLIENT_LATENCY_STREAM),
             in_flight: InFlightTotals::default(),
             queue: Queue::default(),
             held: Vec::new(),
             send_faults: SendFaults::default(),
-            gates: Gates::default(),
-            touched: BTreeMap::new(),
+            delivery_faults: DeliveryFaults::default(),
+            affected_by_ended: BTreeMap::new(),
             seed,
         }
     }
@@ -233,158 +258,170 @@ impl<P: Clone> Network<P> {
         self.queue.clear();
         self.held.clear();
         self.send_faults.reset(seed);
-        self.gates.reset();
-        self.touched.clear();
+        self.delivery_faults.reset();
+        self.affected_by_ended.clear();
         self.seed = seed;
     }
 
     /// Sends a message at time `now`.
-    pub fn send(&mut self, now: Time, packet: Packet<P>) -> Sent {
-        let with_client = packet.src.0.max(packet.dest.0) >= self.clients_from;
-        let line = if with_client {
+    pub fn send(&mut self, now: Time, packet: Packet<P>) -> SendOutcome {
+        let with_client = packet.src.0.max(packet.dest.0) >= self.first_client;
+        let source = if with_client {
             &mut self.client_link
         } else {
             &mut self.link
         };
-        let latency = line.latency.sample(&mut line.rng);
-        if self.send_faults.are_none() {
+        let latency = source.latency.sample(&mut source.rng);
+        if self.send_faults.is_empty() {
             self.enqueue(Time(now.0.saturating_add(latency)), packet, false);
-            return Sent::Queued;
+            return SendOutcome::Queued;
         }
-        let way = self.send_faults.way(Sending {
+        let route = self.send_faults.route(Outgoing {
             now,
             src: packet.src,
             dest: packet.dest,
             size: packet.size,
-            sampler: &line.latency,
+            sampler: &source.latency,
             latency,
         });
-        match way {
-            Route::Lost(fault) => Sent::Lost(fault),
+        match route {
+            Route::Lost(fault) => SendOutcome::Lost(fault),
             Route::Once(due) => {
                 self.enqueue(due, packet, false);
-                Sent::Queued
+                SendOutcome::Queued
             }
             Route::Twice(fault, due, copy_due) => {
                 self.enqueue(due, packet.clone(), true);
                 self.enqueue(copy_due, packet, true);
-                Sent::Duplicated(fault)
+                SendOutcome::Duplicated(fault)
             }
         }
     }
 
-    /// The next message that is due at `now` or earlier, delivered or cut off.
+    /// Returns the next message that is delivered or dropped at or before `now`.
     pub fn poll(&mut self, now: Time) -> Option<Arrival<P>> {
         loop {
             let (due, message) = self.queue.pop(now)?;
-            let passage = if self.gates.are_none() {
-                Passage::Open
+            let decision = if self.delivery_faults.is_empty() {
+                Delivery::Deliver
             } else {
-                self.gates.pass(message.passing())
+                self.delivery_faults.apply(message.header())
             };
-            match passage {
-                Passage::Open => {
+            match decision {
+                Delivery::Deliver => {
                     let packet = self.take(message);
                     return Some(Arrival::Delivered { packet, due });
                 }
-                Passage::Cut(fault) => {
+                Delivery::Drop(fault) => {
                     let packet = self.take(message);
-                    return Some(Arrival::Cut { packet, fault });
+                    return Some(Arrival::Dropped { packet, fault });
                 }
-                Passage::Held => self.held.push((due, message)),
+                Delivery::Hold => self.held.push((due, message)),
             }
         }
     }
 
-    /// When the next message is due; it may turn out to be held then.
+    /// Returns the time at which the next message is due. That message may then be held.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {
         self.queue.next_due()
     }
 
-    /// When the last message that is on its way is due.
+    /// Returns the time at which the last queued message is due.
     #[must_use]
     pub fn last_deadline(&self) -> Option<Time> {
         self.queue.last_due()
     }
 
-    /// Begins a fault on `links`. A cut or a hold also meets what is on its way; the
-    /// others act on what is sent from now on. Poll until none at `now` first.
+    /// Starts a fault on `links`.
+    ///
+    /// Partitions and holds also apply to messages already in flight. Other faults apply only to
+    /// messages sent from now on. Call [`poll`](Self::poll) until it returns `None` first.
     ///
     /// # Panics
-    /// If the fault `id` is going on already, a probability is not in 0…1, or a
-    /// bandwidth is not above 0.
-    pub fn begin(&mut self, now: Time, id: FaultId, links: Links, fault: LinkFault) {
-        let going_on = self.send_faults.touched(id).or(self.gates.touched(id));
+    /// Panics if fault `id` is already active, if a probability is outside `0.0..=1.0`, or if a
+    /// bandwidth is not positive.
+    pub fn start_fault(&mut self, now: Time, id: FaultId, links: Links, fault: LinkFault) {
+        let active = self
+            .send_faults
+            .affected(id)
+            .or(self.delivery_faults.affected(id));
         assert!(
-            going_on.is_none(),
-            "fault {} began twice, again at {now}",
+            active.is_none(),
+            "cannot start fault {} at {now}: it is already active",
             id.0
         );
-        let chance = |probability| {
+        let bernoulli = |probability| {
             Bernoulli::new(probability)
-                .unwrap_or_else(|_| panic!("fault {} has the probability {probability}", id.0))
+                .unwrap_or_else(|_| panic!("fault {} has invalid probability {probability}", id.0))
         };
         let effect = match fault {
-            LinkFault::Cut => return self.gates.begin_cut(id, links),
+            LinkFault::Partition => return self.delivery_faults.start_partition(id, links),
             LinkFault::Hold => {
-                let waiting = self.held.iter().map(|(_, message)| message.passing());
-                return self.gates.begin_hold(id, links, waiting);
+                let held_headers = self.held.iter().map(|(_, message)| message.header());
+                return self.delivery_faults.start_hold(id, links, held_headers);
             }
-            LinkFault::Loss(probability) => SendEffect::Loss(chance(probability)),
-            LinkFault::Duplicate(probability) => SendEffect::Duplicate(chance(probability)),
+            LinkFault::Loss(probability) => SendEffect::Loss(bernoulli(probability)),
+            LinkFault::Duplicate(probability) => SendEffect::Duplicate(bernoulli(probability)),
             LinkFault::Reorder { probability, delay } => {
-                SendEffect::Reorder(chance(probability), delay.sampler())
+                SendEffect::Reorder(bernoulli(probability), delay.sampler())
             }
             LinkFault::Delay(latency) => SendEffect::Delay(latency.sampler()),
             LinkFault::Latency(latency) => SendEffect::Latency(latency.sampler()),
             LinkFault::Bandwidth(rate) => {
-                assert!(rate > 0.0, "fault {} has the bandwidth {rate}", id.0);
+                assert!(rate > 0.0, "fault {} has invalid bandwidth {rate}", id.0);
                 SendEffect::Bandwidth(rate)
             }
         };
-        self.send_faults.begin(id, links, effect, id.rng(self.seed));
+        self.send_faults.start(id, links, effect, id.rng(self.seed));
     }
 
-    /// Ends a fault; false if it is not going on. The end of a hold releases what no
-    /// other hold covers: due now, in the order in which it was due. Poll until none
-    /// at `now` first, and again afterwards.
-    pub fn end(&mut self, now: Time, id: FaultId) -> bool {
-        let sending = self.send_faults.end(now, id);
-        let Some(touched) = sending.or_else(|| self.gates.end(id)) else {
+    /// Ends a fault. Returns `false` if the fault is not active.
+    ///
+    /// Ending a hold releases the messages that no other hold covers. They become due at `now` and
+    /// keep their order. Call [`poll`](Self::poll) until it returns `None` both before and after.
+    pub fn end_fault(&mut self, now: Time, id: FaultId) -> bool {
+        let send_fault_count = self.send_faults.end(now, id);
+        let Some(affected) = send_fault_count.or_else(|| self.delivery_faults.end(id)) else {
             return false;
         };
-        *self.touched.entry(id).or_default() += touched;
-        let is_released =
-            |(_, message): &mut (Time, Underway<P>)| !self.gates.hold(message.passing());
+        *self.affected_by_ended.entry(id).or_default() += affected;
+        let is_released = |(_, message): &mut (Time, InFlight<P>)| {
+            !self.delivery_faults.is_held(message.header())
+        };
         for (due, message) in self.held.extract_if(.., is_released) {
             self.queue.push_first(due.max(now), message);
         }
         true
     }
 
-    /// How many messages the fault really touched so far: lost, cut off, held,
-    /// duplicated or delayed. A message counts once per fault, with its copy; it counts
-    /// for every fault that acted on it, if two cuts cover a link for both of them.
+    /// Returns the number of messages that the fault has dropped, held, duplicated or delayed.
+    ///
+    /// A message and its duplicate count once per fault. A message counts toward every fault that
+    /// affected it: if two partitions cover a link, both count the messages dropped on it.
     #[must_use]
-    pub fn touched(&self, id: FaultId) -> u64 {
-        let now = self.send_faults.touched(id).or(self.gates.touched(id));
-        now.unwrap_or(0) + self.touched.get(&id).copied().unwrap_or(0)
+    pub fn affected(&self, id: FaultId) -> u64 {
+        let active_count = self
+            .send_faults
+            .affected(id)
+            .or(self.delivery_faults.affected(id));
+        active_count.unwrap_or(0) + self.affected_by_ended.get(&id).copied().unwrap_or(0)
     }
 
-    /// What is on its way, held messages included.
+    /// Returns the totals of the messages in flight, including held messages.
     #[must_use]
     pub fn in_flight(&self) -> InFlightTotals {
         self.in_flight
     }
 
-    /// What is on its way and not held, in no particular order.
-    pub fn underway(&self) -> impl Iterator<Item = &Packet<P>> {
+    /// Iterates over the messages in flight that are not held, in unspecified order.
+    pub fn queued(&self) -> impl Iterator<Item = &Packet<P>> {
         self.queue.iter().map(|message| &message.packet)
     }
 
-    /// Takes out all that is on its way at the end of a run, with its due time: what is
-    /// held, in no particular order, then the rest as it would arrive.
+    /// Removes all messages in flight and returns them with their due times, at the end of a run.
+    ///
+    /// Held messages come first, in unspecified order, followed by the others in arrival order.
     pub fn drain(&mut self) -> Vec<(Time, Packet<P>)> {
         self.in_flight = InFlightTotals::default();
         let queued = std::iter::from_fn(|| self.queue.pop(Time::MAX));
@@ -394,14 +431,14 @@ impl<P: Clone> Network<P> {
             .collect()
     }
 
-    fn enqueue(&mut self, due: Time, packet: Packet<P>, copied: bool) {
+    fn enqueue(&mut self, due: Time, packet: Packet<P>, duplicated: bool) {
         self.in_flight.messages += 1;
         self.in_flight.bytes += u64::from(packet.size);
-        self.queue.push(due, Underway { packet, copied });
+        self.queue.push(due, InFlight { packet, duplicated });
     }
 
     /// Removes a message that has left the queue from the in-flight totals.
-    fn take(&mut self, message: Underway<P>) -> Packet<P> {
+    fn take(&mut self, message: InFlight<P>) -> Packet<P> {
         self.in_flight.messages -= 1;
         self.in_flight.bytes -= u64::from(message.packet.size);
         message.packet

@@ -1,40 +1,40 @@
-//! Which links a fault acts on.
+//! Endpoints, and the sets of links that faults apply to.
 
-/// One end of a link: a node, a service or a client, by number. Nodes come first,
-/// then services, then clients; see [`Layout`].
+/// The index of a node, service or client. Nodes come first, then services, then clients. See
+/// [`Layout`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint(pub u32);
 
 impl Endpoint {
-    /// As an index.
+    /// Returns the index as a `usize`.
     #[must_use]
     pub fn index(self) -> usize {
         self.0 as usize
     }
 }
 
-/// What kind of thing an endpoint is.
+/// The kind of an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// A node under test.
     Node,
-    /// A service of the harness.
+    /// A service provided by the harness, such as `lin-kv`.
     Service,
-    /// A client of the workload.
+    /// A workload client.
     Client,
 }
 
-/// How many endpoints there are of each kind; clients come and go without bound.
+/// The assignment of endpoint indices to roles. All indices after the services are clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Layout {
-    /// Endpoints `0..nodes`.
+    /// The number of nodes. They are the endpoints `0..nodes`.
     pub nodes: u32,
-    /// Endpoints `nodes..nodes + services`.
+    /// The number of services. They are the endpoints `nodes..nodes + services`.
     pub services: u32,
 }
 
 impl Layout {
-    /// What kind of thing an endpoint is.
+    /// Returns the role of `endpoint`.
     #[must_use]
     pub fn role(self, endpoint: Endpoint) -> Role {
         if endpoint.0 < self.nodes {
@@ -47,18 +47,18 @@ impl Layout {
     }
 }
 
-/// A set of endpoints. Clients are in it all together or not at all.
+/// A set of endpoints. It contains either all clients or none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointSet {
     /// One bit per node and service.
     words: Vec<u64>,
-    /// Bound of the bits: endpoints at or above it are clients.
+    /// The number of bits in use. Endpoints at or above this index are clients.
     bound: u32,
     clients: bool,
 }
 
 impl EndpointSet {
-    /// The empty set.
+    /// Creates an empty set.
     #[must_use]
     pub fn empty(layout: Layout) -> EndpointSet {
         let bound = layout.nodes + layout.services;
@@ -69,7 +69,7 @@ impl EndpointSet {
         }
     }
 
-    /// All nodes, no service, no client.
+    /// Creates the set of all nodes, without services or clients.
     #[must_use]
     pub fn nodes(layout: Layout) -> EndpointSet {
         let mut set = EndpointSet::empty(layout);
@@ -77,7 +77,7 @@ impl EndpointSet {
         set
     }
 
-    /// Adds a node or a service; any client adds all clients.
+    /// Adds an endpoint. Adding any client adds all clients.
     pub fn insert(&mut self, endpoint: Endpoint) {
         if endpoint.0 >= self.bound {
             self.clients = true;
@@ -87,17 +87,17 @@ impl EndpointSet {
     }
 
     /// Adds all clients.
-    pub fn insert_clients(&mut self) {
+    pub(crate) fn insert_clients(&mut self) {
         self.clients = true;
     }
 
-    /// Whether nobody is in the set.
+    /// Returns `true` if the set contains no endpoints.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         !self.clients && self.words.iter().all(|&word| word == 0)
     }
 
-    /// Whether the endpoint is in the set.
+    /// Returns `true` if the set contains `endpoint`.
     #[must_use]
     pub fn contains(&self, endpoint: Endpoint) -> bool {
         if endpoint.0 >= self.bound {
@@ -108,65 +108,65 @@ impl EndpointSet {
     }
 }
 
-/// A set of directed links. A link from an endpoint to itself is in none of them.
+/// A set of directed links. It never contains a link from an endpoint to itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Links {
-    /// From any of these to any of those.
+    /// The links from any endpoint in `from` to any endpoint in `to`.
     Between {
-        /// Sources.
+        /// The senders.
         from: EndpointSet,
-        /// Destinations.
+        /// The recipients.
         to: EndpointSet,
     },
-    /// Both ways between endpoints of the first set and endpoints of the second.
+    /// The links between the two sets, in both directions.
     Both(EndpointSet, EndpointSet),
-    /// From and to any of `these`, the other end being in `others`.
-    Touching {
-        /// The ends that matter.
-        these: EndpointSet,
-        /// Where the other end must be.
-        others: EndpointSet,
+    /// The links between `targets` and `peers`, in both directions.
+    Incident {
+        /// The endpoints that the fault is aimed at.
+        targets: EndpointSet,
+        /// The endpoints at the other end of the links.
+        peers: EndpointSet,
     },
-    /// Both ways between endpoints of different sides; by endpoint number, those
-    /// beyond the list and those on side [`Links::NO_SIDE`] are not concerned.
+    /// The links between endpoints on different sides, in both directions.
+    ///
+    /// Holds the side of each endpoint, by index. Endpoints past the end of the vector and those on
+    /// side [`Links::NO_SIDE`] are unaffected.
     Sides(Vec<u16>),
-    /// By destination: the sources it does not hear. The majorities ring is one.
-    Deaf(Vec<EndpointSet>),
+    /// For each recipient, by index, the links from a set of senders. Jepsen calls this a grudge.
+    /// It can express asymmetric partitions such as the majorities ring.
+    Grudge(Vec<EndpointSet>),
 }
 
 impl Links {
-    /// The side of an endpoint that a split does not concern.
-    pub const NO_SIDE: u16 = u16::MAX;
+    /// The side of an endpoint that is not part of a [`Links::Sides`] partition.
+    pub(crate) const NO_SIDE: u16 = u16::MAX;
 
-    /// Whether a link from or to this end is in the set.
+    /// Returns `true` if the set includes links from or to `endpoint`.
     #[must_use]
-    pub fn touch(&self, end: Endpoint) -> bool {
+    pub fn involves(&self, endpoint: Endpoint) -> bool {
         match self {
-            Links::Between {
-                from: one,
-                to: other,
-            }
-            | Links::Both(one, other)
-            | Links::Touching {
-                these: one,
-                others: other,
-            } => one.contains(end) || other.contains(end),
+            Links::Between { from: a, to: b }
+            | Links::Both(a, b)
+            | Links::Incident {
+                targets: a,
+                peers: b,
+            } => a.contains(endpoint) || b.contains(endpoint),
             Links::Sides(sides) => {
-                let side = sides.get(end.index()).copied();
+                let side = sides.get(endpoint.index()).copied();
                 side.is_some_and(|side| side != Self::NO_SIDE)
             }
-            Links::Deaf(sources) => {
-                let deaf = sources
-                    .get(end.index())
-                    .is_some_and(|deaf| !deaf.is_empty());
-                deaf || sources.iter().any(|deaf| deaf.contains(end))
+            Links::Grudge(grudge) => {
+                let is_recipient = grudge
+                    .get(endpoint.index())
+                    .is_some_and(|senders| !senders.is_empty());
+                is_recipient || grudge.iter().any(|senders| senders.contains(endpoint))
             }
         }
     }
 
-    /// Whether the link from `src` to `dest` is in the set.
+    /// Returns `true` if the set contains the link from `src` to `dest`.
     #[must_use]
-    pub fn contain(&self, src: Endpoint, dest: Endpoint) -> bool {
+    pub fn contains(&self, src: Endpoint, dest: Endpoint) -> bool {
         if src == dest {
             return false;
         }
@@ -175,23 +175,28 @@ impl Links {
             Links::Both(a, b) => {
                 (a.contains(src) && b.contains(dest)) || (b.contains(src) && a.contains(dest))
             }
-            Links::Touching { these, others } => {
-                (these.contains(src) && others.contains(dest))
-                    || (these.contains(dest) && others.contains(src))
+            Links::Incident { targets, peers } => {
+                (targets.contains(src) && peers.contains(dest))
+                    || (targets.contains(dest) && peers.contains(src))
             }
             Links::Sides(sides) => {
-                let side = |end: Endpoint| sides.get(end.index()).copied().unwrap_or(Self::NO_SIDE);
+                let side = |endpoint: Endpoint| {
+                    sides
+                        .get(endpoint.index())
+                        .copied()
+                        .unwrap_or(Self::NO_SIDE)
+                };
                 let (a, b) = (side(src), side(dest));
                 a != b && a != Self::NO_SIDE && b != Self::NO_SIDE
             }
-            Links::Deaf(sources) => sources
+            Links::Grudge(grudge) => grudge
                 .get(dest.index())
-                .is_some_and(|deaf| deaf.contains(src)),
+                .is_some_and(|senders| senders.contains(src)),
         }
     }
 }
 
-/// `n0`, `n1`, …
+/// Returns the default node names: `n0`, `n1` and so on.
 #[must_use]
 pub fn node_names(count: usize) -> Vec<String> {
     (0..count).map(|index| format!("n{index}")).collect()

@@ -1,16 +1,15 @@
-//! What is on its way, by due time.
+//! A stable priority queue ordered by due time.
 //!
-//! Contract: items leave in the order of (due time, order of entry). Those entered
-//! by [`Queue::push_first`] leave before all others with the same due time, in the
-//! order of their own entry. Time does not go back: an item that should have left
-//! before the last one that did is due with that one.
+//! Items are popped in order of due time, and ties in insertion order. Items inserted with
+//! [`Queue::push_first`] precede all other items with the same due time. Time is monotonic: an
+//! item that is due before the most recently popped item is treated as due at the same time.
 //!
-//! An item that is due no earlier than the end of the `fifo` joins it; under a
-//! constant latency that is every item. Any other goes to the `wheel`, a radix heap:
-//! slots of 1, 64, 64² … nanoseconds, the fine ones near to the last due time, the
-//! coarse ones far away. Time reaches a coarse slot only once the finer ones are
-//! empty; then its items move to those. So an item is copied a few times, from one
-//! list to the end of another, however many there are.
+//! An item that is due no earlier than the tail of `fifo` is appended to it. With a constant
+//! latency, this is true of every item. Other items go to `wheel`, a radix heap with slots of 1,
+//! 64, 64², … nanoseconds. Fine slots are near the last due time and coarse slots are far from it.
+//! Time reaches a coarse slot only when the finer ones are empty, and its items are then
+//! redistributed to finer slots, or sorted if they are few. An item is therefore moved only a few
+//! times, regardless of the length of the queue.
 //!
 //! ```text
 //!                      last                                          due ──►
@@ -18,16 +17,16 @@
 //!                      └ 1 ns ─┘└─ 64 ns ─┘└────── 4,096 ns ─────┘
 //! ```
 //!
-//! No sequence number is needed. In the wheel ties are always in the same slot, in
-//! the order of entry. If the fifo and the wheel both have an item due at t, the one
-//! of the fifo is the older: the other went to the wheel because the end of the fifo
-//! was due after t, and what joins the fifo later is due after that.
+//! No sequence numbers are needed. In the wheel, ties always share a slot and stay in insertion
+//! order. If both the FIFO and the wheel have an item due at `t`, the FIFO's item is older: the
+//! other item went to the wheel because the tail of the FIFO was due after `t`, and anything
+//! appended to the FIFO since is due later still.
 
 use std::collections::VecDeque;
 
 use swelkie_protocol::Time;
 
-/// A queue by due time, stable for equal due times.
+/// A priority queue ordered by due time. Items with equal due times keep their insertion order.
 #[derive(Clone, Debug)]
 pub struct Queue<T> {
     first: VecDeque<QueueEntry<T>>,
@@ -52,7 +51,7 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Enters an item behind all that are due at the same time or earlier.
+    /// Inserts an item after all items that are due at the same time or earlier.
     pub fn push(&mut self, due: Time, item: T) {
         let entry = QueueEntry { due: due.0, item };
         if self.fifo.back().is_none_or(|last| last.due <= entry.due) {
@@ -62,32 +61,35 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Enters an item before all ordinary ones that are due at the same time, behind
-    /// those that were pushed first before it, which must not be due later.
-    pub fn push_first(&mut self, due: Time, item: T) {
+    /// Inserts an item ahead of all items added by [`push`](Self::push) with the same due time.
+    ///
+    /// Items added by this method keep their order, and their due times must not decrease.
+    pub(crate) fn push_first(&mut self, due: Time, item: T) {
         let last = self.first.back().map_or(0, |last| last.due);
         let due = due.0.max(last);
         self.first.push_back(QueueEntry { due, item });
     }
 
-    /// When the next item is due.
+    /// Returns the due time of the next item.
     #[must_use]
     pub fn next_due(&self) -> Option<Time> {
-        let next = due(&self.first).min(due(&self.fifo)).min(self.wheel.next);
-        // An item may be due at the maximum: never, to all intents.
+        let next = head_due(&self.first)
+            .min(head_due(&self.fifo))
+            .min(self.wheel.next);
+        // `u64::MAX` marks an empty lane, but is also a valid due time.
         (next < u64::MAX || !self.is_empty()).then_some(Time(next))
     }
 
-    /// When the last item is due: no item of the wheel is due after the end of the fifo.
+    /// Returns the due time of the last item. No item in the wheel is due after the FIFO's tail.
     #[must_use]
-    pub fn last_due(&self) -> Option<Time> {
+    pub(crate) fn last_due(&self) -> Option<Time> {
         let last = self.fifo.back().or(self.first.back());
         last.map(|entry| Time(entry.due))
     }
 
-    /// Takes the next item if it is due at `now` or earlier, with its due time.
+    /// Removes the next item and returns it with its due time, if it is due at or before `now`.
     pub fn pop(&mut self, now: Time) -> Option<(Time, T)> {
-        let (first, fifo, wheel) = (due(&self.first), due(&self.fifo), self.wheel.next);
+        let (first, fifo, wheel) = (head_due(&self.first), head_due(&self.fifo), self.wheel.next);
         if first.min(fifo).min(wheel) > now.0 {
             return None;
         }
@@ -105,10 +107,10 @@ impl<T> Queue<T> {
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         let slots = self.wheel.slots.iter().flat_map(|slot| &slot.entries);
         let entries = self.first.iter().chain(&self.fifo).chain(slots);
-        entries.map(|entry| &entry.item).chain(&self.wheel.current)
+        entries.chain(&self.wheel.current).map(|entry| &entry.item)
     }
 
-    /// Forgets everything; time starts again at 0.
+    /// Removes all items and resets the time to zero.
     pub fn clear(&mut self) {
         self.first.clear();
         self.fifo.clear();
@@ -121,37 +123,42 @@ impl<T> Queue<T> {
     }
 }
 
-/// When the head of a lane is due, the maximum if there is none.
-fn due<T>(lane: &VecDeque<QueueEntry<T>>) -> u64 {
+/// Returns the due time of the first item in `lane`, or `u64::MAX` if the lane is empty.
+fn head_due<T>(lane: &VecDeque<QueueEntry<T>>) -> u64 {
     lane.front().map_or(u64::MAX, |entry| entry.due)
 }
 
-/// Each level of the wheel has 2^BITS slots, each as long as a whole level below.
+/// Each level of the wheel has `2^BITS` slots. One slot spans the entire level below it.
 const BITS: u32 = 6;
 const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = u64::BITS.div_ceil(BITS) as usize;
 
-/// A radix heap: a priority queue for due times that never go back.
+/// The largest number of items that are sorted instead of being redistributed to finer slots.
+const SORT_LIMIT: usize = 64;
+
+/// A radix heap: a priority queue whose minimum key never decreases.
 #[derive(Clone, Debug)]
 struct Wheel<T> {
-    /// The due time that the slots are relative to: that of what left last.
+    /// The due time of the most recently popped item. Slots are relative to this time.
     last: u64,
-    /// The next due time, the maximum if nothing is here.
+    /// The earliest due time, or `u64::MAX` if the wheel is empty.
     next: u64,
-    /// Items due at `last`.
-    current: VecDeque<T>,
-    /// Where an item belongs is told by the highest digit, in base 2^BITS, in which its
-    /// due time differs from `last`: the level is its position, the slot its value.
+    /// The items that are due by `current_until`, sorted.
+    current: VecDeque<QueueEntry<T>>,
+    /// The end of the slot that was sorted into `current`, or `last` if none was.
+    current_until: u64,
+    /// An item's slot is determined by the most significant base-`2^BITS` digit in which its due
+    /// time differs from `last`. The digit's position is the level, and its value is the slot.
     slots: Vec<Slot<T>>,
-    /// By level, which slots have items.
+    /// For each level, a bitmask of the non-empty slots.
     occupied: [u64; LEVELS],
-    /// Which levels have items.
+    /// A bitmask of the non-empty levels.
     levels: u64,
 }
 
 #[derive(Clone, Debug)]
 struct Slot<T> {
-    /// The earliest due time in it.
+    /// The earliest due time in this slot.
     next: u64,
     entries: Vec<QueueEntry<T>>,
 }
@@ -166,6 +173,7 @@ impl<T> Default for Wheel<T> {
             last: 0,
             next: u64::MAX,
             current: VecDeque::new(),
+            current_until: 0,
             slots: (0..LEVELS * SLOTS).map(|_| slot()).collect(),
             occupied: [0; LEVELS],
             levels: 0,
@@ -177,16 +185,23 @@ impl<T> Wheel<T> {
     fn push(&mut self, mut entry: QueueEntry<T>) {
         entry.due = entry.due.max(self.last);
         self.next = self.next.min(entry.due);
-        self.place(entry);
+        self.insert(entry);
+        // Insertion into a sorted list takes linear time, so go back to slots if it grows.
+        if self.current.len() > SORT_LIMIT && self.current_until > self.last {
+            self.current_until = self.last;
+            for entry in std::mem::take(&mut self.current) {
+                self.insert(entry);
+            }
+        }
     }
 
-    fn place(&mut self, entry: QueueEntry<T>) {
-        let differs = entry.due ^ self.last;
-        if differs == 0 {
-            self.current.push_back(entry.item);
+    fn insert(&mut self, entry: QueueEntry<T>) {
+        if entry.due <= self.current_until {
+            let index = self.current.partition_point(|other| other.due <= entry.due);
+            self.current.insert(index, entry);
             return;
         }
-        let level = (differs.ilog2() / BITS) as usize;
+        let level = ((entry.due ^ self.last).ilog2() / BITS) as usize;
         let digit = (entry.due >> (level as u32 * BITS)) as usize % SLOTS;
         let slot = &mut self.slots[level * SLOTS + digit];
         slot.next = slot.next.min(entry.due);
@@ -195,19 +210,18 @@ impl<T> Wheel<T> {
         self.levels |= 1 << level;
     }
 
-    /// Takes the next item.
     fn pop(&mut self) -> Option<QueueEntry<T>> {
-        let due = self.next;
-        let item = match self.current.pop_front() {
-            Some(item) => item,
-            None => self.advance()?,
-        };
         if self.current.is_empty() {
-            self.next = self
-                .next_slot()
-                .map_or(u64::MAX, |slot| self.slots[slot].next);
+            self.advance();
         }
-        Some(QueueEntry { due, item })
+        let entry = self.current.pop_front()?;
+        self.last = entry.due;
+        self.next = match (self.current.front(), self.next_slot()) {
+            (Some(next), _) => next.due,
+            (None, Some(slot)) => self.slots[slot].next,
+            (None, None) => u64::MAX,
+        };
+        Some(entry)
     }
 
     fn clear(&mut self) {
@@ -221,11 +235,12 @@ impl<T> Wheel<T> {
             self.slots[index].entries.clear();
         }
         self.current.clear();
+        self.current_until = 0;
         self.last = 0;
         self.next = u64::MAX;
     }
 
-    /// The slot that time reaches next: the lowest of the lowest level.
+    /// Returns the index of the earliest non-empty slot: the lowest slot of the lowest level.
     fn next_slot(&self) -> Option<usize> {
         if self.levels == 0 {
             return None;
@@ -234,10 +249,11 @@ impl<T> Wheel<T> {
         Some(level * SLOTS + self.occupied[level].trailing_zeros() as usize)
     }
 
-    /// Moves time to the next slot, and its items to finer slots but for the first
-    /// that is due, which is returned.
-    fn advance(&mut self) -> Option<T> {
-        let index = self.next_slot()?;
+    /// Advances time to the next slot, and moves its items to `current` or to finer slots.
+    fn advance(&mut self) {
+        let Some(index) = self.next_slot() else {
+            return;
+        };
         let level = index / SLOTS;
         self.occupied[level] &= self.occupied[level] - 1;
         if self.occupied[level] == 0 {
@@ -246,17 +262,20 @@ impl<T> Wheel<T> {
         let slot = &mut self.slots[index];
         self.last = slot.next;
         slot.next = u64::MAX;
-        if slot.entries.len() == 1 {
-            return slot.entries.pop().map(|entry| entry.item);
+        if slot.entries.len() <= SORT_LIMIT {
+            self.current_until = self.last | ((1 << (level as u32 * BITS)) - 1);
+            slot.entries.sort_by_key(|entry| entry.due);
+            self.current.extend(slot.entries.drain(..));
+            return;
         }
+        self.current_until = self.last;
         let mut entries = std::mem::take(&mut slot.entries);
-        entries.drain(..).for_each(|entry| self.place(entry));
-        // The slot keeps its memory for the next time round unless it is large: all
-        // slots together would keep many times what is ever in the queue.
+        entries.drain(..).for_each(|entry| self.insert(entry));
+        // Keep the slot's allocation only if it is small. Otherwise the slots together would retain
+        // many times the peak size of the queue.
         if entries.capacity() <= 1024 {
             self.slots[index].entries = entries;
         }
-        self.current.pop_front()
     }
 }
 
@@ -270,7 +289,26 @@ mod tests {
     }
 
     #[test]
-    fn ties_leave_in_the_order_of_entry() {
+    fn sorted_slot_accepts_many_later_insertions() {
+        const SLOT: u64 = 1 << 30;
+        let mut queue = Queue::default();
+        for due in [4 * SLOT, SLOT, 2 * SLOT - 1] {
+            queue.push(Time(due), (due, 0));
+        }
+        assert_eq!(queue.pop(Time::MAX), Some((Time(SLOT), (SLOT, 0))));
+        let mut expected = vec![(2 * SLOT - 1, 0), (4 * SLOT, 0)];
+        for order in 1..1000 {
+            let due = SLOT + order * 7919 % 300 * 1000;
+            queue.push(Time(due), (due, order));
+            expected.push((due, order));
+        }
+        assert!(queue.wheel.current.len() <= SORT_LIMIT);
+        expected.sort_unstable();
+        assert_eq!(drain(&mut queue), expected);
+    }
+
+    #[test]
+    fn ties_pop_in_insertion_order() {
         let mut queue = Queue::default();
         for (item, due) in [5, 3, 5, 3, 4, 5, 3].into_iter().enumerate() {
             queue.push(Time(due), item);
@@ -279,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_pushed_first_leaves_before_its_ties_and_not_before_earlier_items() {
+    fn push_first_only_wins_ties() {
         let mut queue = Queue::default();
         queue.push(Time(10), "b");
         queue.push(Time(9), "a");
@@ -289,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_leaves_before_it_is_due() {
+    fn pop_waits_for_due_time() {
         let mut queue = Queue::default();
         queue.push(Time(10), 'b');
         queue.push(Time(5), 'a');
@@ -303,7 +341,7 @@ mod tests {
         assert_eq!(queue.next_due(), None);
     }
 
-    /// Delays of all sizes, small ones often so that there are ties.
+    /// Generates delays of all magnitudes. Small delays are frequent, to produce ties.
     fn delay() -> impl Strategy<Value = u64> {
         prop_oneof![4 => 0u64..8, 2 => 0u64..300, 1 => 0u64..100_000, 1 => 0u64..1 << 40]
     }
@@ -312,12 +350,12 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(512))]
 
         #[test]
-        fn items_leave_as_from_a_sorted_list(
+        fn matches_sorted_list(
             start in prop_oneof![Just(0u64), 0u64..1 << 50],
             steps in prop::collection::vec((delay(), prop::bool::weighted(0.1), delay()), 1..200),
         ) {
             let mut queue = Queue::default();
-            // (due, ordinary, order of entry), kept sorted.
+            // Sorted tuples of (due time, pushed normally, insertion order).
             let mut list: Vec<(Time, bool, usize)> = Vec::new();
             let mut now = Time(start);
             for (item, (delay, first, advance)) in steps.into_iter().enumerate() {
@@ -329,7 +367,7 @@ mod tests {
                 }
                 list.push((due, !first, item));
                 list.sort_unstable();
-                // Mostly several are pushed at the same time.
+                // Advance time rarely, so that several items are pushed at the same time.
                 if advance % 4 == 0 {
                     now = Time(now.0 + advance);
                     let due = list.iter().take_while(|entry| entry.0 <= now).count();

@@ -1,10 +1,10 @@
-//! The faults that act on a message when it is sent: loss, duplication,
-//! bandwidth, replaced latency, extra delays.
+//! Faults that apply when a message is sent: loss, duplication, bandwidth limits, replaced latency
+//! and added delay.
 //!
-//! Every fault has a random stream of its own and draws from it once for every
-//! message on its links, whatever other faults do with that message; a copy draws
-//! only from the stream of the fault that made it. So a fault that comes or goes
-//! changes no draw of the others, nor of the network's own latency.
+//! Each fault has its own random stream and draws from it once per message on its links, regardless
+//! of what other faults do to that message. A duplicate draws only from the stream of the fault
+//! that created it. Starting or ending a fault therefore changes neither the draws of other faults
+//! nor the base latencies.
 
 use rand::distr::{Bernoulli, Distribution};
 use rustc_hash::FxHashMap;
@@ -13,9 +13,9 @@ use swelkie_protocol::{Rng, Seed, Time};
 use super::latency::Sampler;
 use super::{Endpoint, FaultId, Links};
 
-/// What a fault does to a message that is sent, ready to be drawn.
+/// The effect of a send-time fault, with its distributions ready to sample.
 #[derive(Clone, Debug)]
-pub enum SendEffect {
+pub(crate) enum SendEffect {
     Loss(Bernoulli),
     Duplicate(Bernoulli),
     Reorder(Bernoulli, Sampler),
@@ -25,141 +25,142 @@ pub enum SendEffect {
     Bandwidth(f64),
 }
 
-/// A fault that is going on.
 #[derive(Clone, Debug)]
-struct Active {
+struct ActiveFault {
     id: FaultId,
     links: Links,
     effect: SendEffect,
     rng: Rng,
-    touched: u64,
-    /// Whether it acted on the message at hand, or on its copy.
-    acted: bool,
+    affected: u64,
+    /// `true` if the fault affected the current message or its duplicate.
+    applied: bool,
 }
 
-/// Which way a message takes.
+/// The combined effect of all send-time faults on a message.
 #[derive(Clone, Copy, Debug)]
-pub enum Route {
-    /// None: it is lost.
+pub(crate) enum Route {
+    /// The given fault dropped the message.
     Lost(FaultId),
-    /// It is due then.
+    /// The message is due at the given time.
     Once(Time),
-    /// It is due at the first time, its copy at the second.
+    /// The given fault duplicated the message. Holds the due times of the original and the copy.
     Twice(FaultId, Time, Time),
 }
 
-/// A message, as far as these faults care.
+/// The properties of a message that send-time faults depend on.
 #[derive(Clone, Copy, Debug)]
-pub struct Sending<'a> {
+pub(crate) struct Outgoing<'a> {
     pub now: Time,
     pub src: Endpoint,
     pub dest: Endpoint,
     pub size: u32,
-    /// The link's latency without a fault, for a copy to draw from.
+    /// The link's base latency distribution, from which a duplicate draws its latency.
     pub sampler: &'a Sampler,
-    /// What the message itself drew from it, in nanoseconds.
+    /// The base latency drawn for the original message, in nanoseconds.
     pub latency: u64,
 }
 
-/// The faults that act on sending, in the order in which they began.
+/// The active send-time faults, in the order they started.
 #[derive(Clone, Debug, Default)]
-pub struct SendFaults {
-    active: Vec<Active>,
-    /// Until when a link is busy with what was sent over it under a bandwidth.
-    busy: FxHashMap<(Endpoint, Endpoint), Time>,
+pub(crate) struct SendFaults {
+    active: Vec<ActiveFault>,
+    /// For each bandwidth-limited link, the time at which it finishes its queued transmissions.
+    busy_until: FxHashMap<(Endpoint, Endpoint), Time>,
 }
 
 impl SendFaults {
-    pub fn are_none(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.active.is_empty()
     }
 
     /// Restarts the active faults with a new seed.
-    pub fn reset(&mut self, seed: Seed) {
+    pub(crate) fn reset(&mut self, seed: Seed) {
         for fault in &mut self.active {
             fault.rng = fault.id.rng(seed);
-            fault.touched = 0;
+            fault.affected = 0;
         }
-        self.busy.clear();
+        self.busy_until.clear();
     }
 
-    pub fn begin(&mut self, id: FaultId, links: Links, effect: SendEffect, rng: Rng) {
-        self.active.push(Active {
+    pub(crate) fn start(&mut self, id: FaultId, links: Links, effect: SendEffect, rng: Rng) {
+        self.active.push(ActiveFault {
             id,
             links,
             effect,
             rng,
-            touched: 0,
-            acted: false,
+            affected: 0,
+            applied: false,
         });
     }
 
-    /// Ends a fault and tells how many messages it touched; none if it is not going on.
-    pub fn end(&mut self, now: Time, id: FaultId) -> Option<u64> {
+    /// Ends a fault. Returns the number of messages it affected, or `None` if it is not active.
+    pub(crate) fn end(&mut self, now: Time, id: FaultId) -> Option<u64> {
         let index = self.active.iter().position(|fault| fault.id == id)?;
         let ended = self.active.remove(index);
-        self.busy.retain(|_, until| *until > now);
-        Some(ended.touched)
+        self.busy_until.retain(|_, until| *until > now);
+        Some(ended.affected)
     }
 
-    pub fn touched(&self, id: FaultId) -> Option<u64> {
+    pub(crate) fn affected(&self, id: FaultId) -> Option<u64> {
         let fault = self.active.iter().find(|fault| fault.id == id);
-        fault.map(|fault| fault.touched)
+        fault.map(|fault| fault.affected)
     }
 
-    /// Decides which way a message takes.
-    pub fn way(&mut self, message: Sending) -> Route {
-        let Sending { src, dest, .. } = message;
-        let (mut loss, mut copier) = (None, None);
+    /// Applies all active faults to a message.
+    pub(crate) fn route(&mut self, message: Outgoing) -> Route {
+        let Outgoing { src, dest, .. } = message;
+        let (mut loss, mut duplicator) = (None, None);
         for (index, fault) in self.active.iter_mut().enumerate() {
-            let (SendEffect::Loss(chance) | SendEffect::Duplicate(chance)) = fault.effect else {
+            let (SendEffect::Loss(bernoulli) | SendEffect::Duplicate(bernoulli)) = fault.effect
+            else {
                 continue;
             };
-            if fault.links.contain(src, dest) && chance.sample(&mut fault.rng) {
-                fault.acted = true;
+            if fault.links.contains(src, dest) && bernoulli.sample(&mut fault.rng) {
+                fault.applied = true;
                 if let SendEffect::Loss(_) = fault.effect {
                     loss.get_or_insert(fault.id);
                 } else {
-                    copier.get_or_insert((index, fault.id));
+                    duplicator.get_or_insert((index, fault.id));
                 }
             }
         }
         let latency = self.latency(message, message.latency, None);
-        let way = if let Some(id) = loss {
+        let route = if let Some(id) = loss {
             Route::Lost(id)
         } else {
-            let due = Time(self.through(message).0.saturating_add(latency));
-            match copier {
+            let due = Time(self.transmit(message).0.saturating_add(latency));
+            match duplicator {
                 None => Route::Once(due),
-                Some((index, id)) => Route::Twice(id, due, self.copy(message, index)),
+                Some((index, id)) => Route::Twice(id, due, self.duplicate(message, index)),
             }
         };
-        self.count(loss.is_some());
-        way
+        self.count_affected(loss.is_some());
+        route
     }
 
-    /// When the copy that fault `index` makes is due.
-    fn copy(&mut self, message: Sending, index: usize) -> Time {
+    /// Returns the due time of the duplicate created by the fault at `index`.
+    fn duplicate(&mut self, message: Outgoing, index: usize) -> Time {
         let mut rng = self.active[index].rng.clone();
         let base = message.sampler.sample(&mut rng);
         let latency = self.latency(message, base, Some(&mut rng));
         self.active[index].rng = rng;
-        Time(self.through(message).0.saturating_add(latency))
+        Time(self.transmit(message).0.saturating_add(latency))
     }
 
-    /// The latency in nanoseconds, `base` being what it is without a fault. Faults
-    /// draw from `stream` if there is one, otherwise each from its own.
-    fn latency(&mut self, message: Sending, base: u64, mut stream: Option<&mut Rng>) -> u64 {
+    /// Returns the latency in nanoseconds, given the fault-free latency `base`.
+    ///
+    /// Faults draw from `stream` if it is given, and otherwise from their own streams.
+    fn latency(&mut self, message: Outgoing, base: u64, mut stream: Option<&mut Rng>) -> u64 {
         let (mut latency, mut extra) = (base, 0u64);
         let mut replaced_by = None;
         for (index, fault) in self.active.iter_mut().enumerate() {
-            if !fault.links.contain(message.src, message.dest) {
+            if !fault.links.contains(message.src, message.dest) {
                 continue;
             }
             let rng = stream.as_deref_mut().unwrap_or(&mut fault.rng);
             let delay = match &fault.effect {
                 SendEffect::Delay(delay) => delay.sample(rng),
-                SendEffect::Reorder(chance, delay) if chance.sample(rng) => delay.sample(rng),
+                SendEffect::Reorder(bernoulli, delay) if bernoulli.sample(rng) => delay.sample(rng),
                 SendEffect::Latency(sampler) => {
                     latency = sampler.sample(rng);
                     replaced_by = Some(index);
@@ -167,43 +168,52 @@ impl SendFaults {
                 }
                 _ => 0,
             };
-            fault.acted |= delay > 0;
+            fault.applied |= delay > 0;
             extra = extra.saturating_add(delay);
         }
         if let Some(index) = replaced_by {
-            self.active[index].acted |= latency != base;
+            self.active[index].applied |= latency != base;
         }
         latency.saturating_add(extra)
     }
 
-    /// When the message has passed the link's bandwidth: it waits for what was sent
-    /// over the link before, then takes its own time.
-    fn through(&mut self, message: Sending) -> Time {
-        let mut least: Option<(&mut bool, f64)> = None;
+    /// Queues the message on its link and returns the time at which its transmission ends. Returns
+    /// the send time if the link has no bandwidth limit.
+    fn transmit(&mut self, message: Outgoing) -> Time {
+        let mut lowest: Option<(&mut bool, f64)> = None;
         for fault in &mut self.active {
             if let SendEffect::Bandwidth(rate) = fault.effect
-                && fault.links.contain(message.src, message.dest)
-                && least.as_ref().is_none_or(|(_, least)| rate < *least)
+                && fault.links.contains(message.src, message.dest)
+                && lowest.as_ref().is_none_or(|(_, lowest)| rate < *lowest)
             {
-                least = Some((&mut fault.acted, rate));
+                lowest = Some((&mut fault.applied, rate));
             }
         }
-        let Some((acted, rate)) = least else {
+        let Some((applied, rate)) = lowest else {
             return message.now;
         };
-        let service = (f64::from(message.size) * 1e9 / rate).round() as u64;
-        let busy = self.busy.entry((message.src, message.dest)).or_default();
-        *busy = Time(message.now.max(*busy).0.saturating_add(service));
-        *acted |= *busy > message.now;
-        *busy
+        let transmission_time = (f64::from(message.size) * 1e9 / rate).round() as u64;
+        let busy_until = self
+            .busy_until
+            .entry((message.src, message.dest))
+            .or_default();
+        *busy_until = Time(
+            message
+                .now
+                .max(*busy_until)
+                .0
+                .saturating_add(transmission_time),
+        );
+        *applied |= *busy_until > message.now;
+        *busy_until
     }
 
-    /// Counts the message for the faults that acted on it; only losses act on a lost one.
-    fn count(&mut self, lost: bool) {
+    /// Updates the faults' message counts. A lost message counts only toward loss faults.
+    fn count_affected(&mut self, lost: bool) {
         for fault in &mut self.active {
-            let acted = std::mem::take(&mut fault.acted);
-            if acted && (!lost || matches!(fault.effect, SendEffect::Loss(_))) {
-                fault.touched += 1;
+            let applied = std::mem::take(&mut fault.applied);
+            if applied && (!lost || matches!(fault.effect, SendEffect::Loss(_))) {
+                fault.affected += 1;
             }
         }
     }

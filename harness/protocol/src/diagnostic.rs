@@ -99,7 +99,7 @@ impl Source {
     ///
     /// An unknown key or variant gets the closest known name as a suggestion. A custom message of
     /// the form `problem; expected …; did you mean …?` is split into message, label and help.
-    pub fn toml_error(&self, error: &toml::de::Error) -> Diagnostic {
+    pub(crate) fn toml_error(&self, error: &toml::de::Error) -> Diagnostic {
         let (message, suggestion) = split_clause(error.message(), "did you mean ");
         let (message, expected) = split_clause(message, "expected ");
         let help = suggestion

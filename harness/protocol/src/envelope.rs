@@ -8,13 +8,13 @@ use serde_json::value::RawValue;
 /// A message whose body is left unparsed. Other top-level keys are ignored.
 #[derive(Debug, Deserialize)]
 pub struct Envelope<'a> {
-    /// The sender it names.
+    /// The sender's id.
     #[serde(borrow)]
     pub src: Cow<'a, str>,
-    /// The destination it names.
+    /// The recipient's id.
     #[serde(borrow)]
     pub dest: Cow<'a, str>,
-    /// Any JSON; a message's is an object.
+    /// The unparsed body. This can be any JSON value, but a valid message has an object.
     #[serde(borrow)]
     pub body: &'a RawValue,
 }

@@ -2,36 +2,36 @@
 
 use std::fmt;
 
-/// How urgent a rumor is.
+/// The urgency of a broadcast value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Priority {
-    /// May wait for a batch.
+    /// May be delayed to fill a batch.
     Bulk,
-    /// The usual.
+    /// The default priority.
     #[default]
     Normal,
-    /// At once, whatever it costs.
+    /// Sent immediately, without batching.
     Urgent,
 }
 
-/// How far a rumor may travel in a hierarchy.
+/// The part of a [hierarchy](crate::hierarchy) that may receive a broadcast value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Sensitivity {
-    /// Only the team it was born in.
+    /// The origin's team.
     Team,
-    /// The teams under the same next leader.
+    /// The origin's department.
     Department,
-    /// The unit of this level: 1 is the team, 2 the department, 3 what is above it, …
+    /// The origin's unit at this level: 1 is the team, 2 the department, and so on.
     Level(u8),
-    /// Everyone.
+    /// All nodes.
     #[default]
     Everyone,
 }
 
 impl Priority {
-    /// The word for it.
+    /// Returns the name used in messages: `bulk`, `normal` or `urgent`.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Priority::Bulk => "bulk",
             Priority::Normal => "normal",
@@ -39,17 +39,16 @@ impl Priority {
         }
     }
 
-    /// The one of this word.
+    /// Parses a name returned by [`Priority::as_str`].
     #[must_use]
-    pub fn parse(word: &str) -> Option<Priority> {
+    pub fn parse(name: &str) -> Option<Priority> {
         let all = [Priority::Bulk, Priority::Normal, Priority::Urgent];
-        all.into_iter().find(|priority| priority.word() == word)
+        all.into_iter().find(|priority| priority.as_str() == name)
     }
 }
 
 impl Sensitivity {
-    /// The level of the unit that may know: 1 is the team; the highest there is for
-    /// everyone.
+    /// Returns the hierarchy level: 1 for a team, and `u8::MAX` for everyone.
     #[must_use]
     pub fn level(self) -> u8 {
         match self {
@@ -60,11 +59,10 @@ impl Sensitivity {
         }
     }
 
-    /// The one of this word: `team`, `department`, `everyone` or the number of a level
-    /// from 1.
+    /// Parses `team`, `department`, `everyone` or a positive level number.
     #[must_use]
-    pub fn parse(word: &str) -> Option<Sensitivity> {
-        Some(match word {
+    pub fn parse(name: &str) -> Option<Sensitivity> {
+        Some(match name {
             "team" => Sensitivity::Team,
             "department" => Sensitivity::Department,
             "everyone" => Sensitivity::Everyone,

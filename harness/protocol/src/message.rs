@@ -1,8 +1,7 @@
-//! The wire: messages, bodies and error codes.
+//! Messages, message bodies and error codes of the Maelstrom protocol.
 //!
-//! A message is `{"src": string, "dest": string, "body": object}` on one line.
-//! A [`Body`] is kept as the JSON text its author wrote and is never rewritten
-//! on its way, so numbers keep their precision and unknown keys survive.
+//! A message is `{"src": string, "dest": string, "body": object}` on one line. A [`Body`] holds the
+//! JSON text exactly as the sender wrote it, so numbers keep their precision and unknown keys survive.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -12,40 +11,34 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// The name of a node, client or service: `n0`, `c3`, `lin-kv`.
-#[derive(Clone, Debug, Default, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[expect(clippy::derived_hash_with_manual_eq, reason = "equal as texts are")]
+/// The id of a node, client or service, such as `n0`, `c3` or `lin-kv`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeId(CompactString);
 
 impl NodeId {
-    /// The name as text.
+    /// Returns the id as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The name as that of a file: what is special in paths becomes `%2F`.
+    /// Returns the id as a file name, with path separators and other special characters percent-encoded.
     #[must_use]
     pub fn file_name(&self) -> String {
         let mut file = String::new();
-        for (at, letter) in self.0.char_indices() {
-            if letter.is_alphanumeric() || "-_".contains(letter) || (letter == '.' && at > 0) {
-                file.push(letter);
+        for (index, character) in self.0.char_indices() {
+            if character.is_alphanumeric()
+                || "-_".contains(character)
+                || (character == '.' && index > 0)
+            {
+                file.push(character);
             } else {
-                let bytes = letter.to_string().into_bytes();
+                let bytes = character.to_string().into_bytes();
                 file.extend(bytes.iter().map(|byte| format!("%{byte:02X}")));
             }
         }
         file
-    }
-}
-
-impl PartialEq for NodeId {
-    /// From the end and without a call: names are short, and most begin alike.
-    fn eq(&self, other: &NodeId) -> bool {
-        let (one, other) = (self.0.as_bytes(), other.0.as_bytes());
-        one.len() == other.len() && (0..one.len()).rev().all(|at| one[at] == other[at])
     }
 }
 
@@ -73,42 +66,43 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// The body of a message: the text of one JSON object. Cheap to clone.
+/// The body of a message: the text of one JSON object. Cloning is cheap.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Body(Bytes);
 
 impl Body {
-    /// Wraps text that is known to be one JSON object, as a validating parser saw it.
+    /// Wraps `text`, which the caller must have validated to be one JSON object.
     #[must_use]
     pub fn from_json(text: Bytes) -> Body {
         debug_assert!(text.first() == Some(&b'{') && text.last() == Some(&b'}'));
         Body(text)
     }
 
-    /// Joins pieces of text to the text of one JSON object. For hot paths, where
-    /// most of a body is at hand as text already.
+    /// Concatenates `pieces`, which must form one JSON object. This avoids serializing text twice.
     #[must_use]
     pub fn concat(pieces: &[&str]) -> Body {
         Body::from_json(pieces.concat().into())
     }
 
-    /// Serialises a value that becomes a JSON object (a struct, a map).
+    /// Serializes a struct or a map.
     ///
     /// # Panics
-    /// If the value does not serialise to a JSON object: a programming error.
+    /// Panics if `value` does not serialize to a JSON object.
     pub fn encode(value: &(impl Serialize + ?Sized)) -> Body {
         Body(encode_object(value).into())
     }
 
-    /// Like [`Body::encode`], with one more integer field at the end. How
-    /// `msg_id` and `in_reply_to` are added without building a tree.
+    /// Serializes `value` and appends an integer field, such as `msg_id` or `in_reply_to`.
+    ///
+    /// # Panics
+    /// Panics if `value` does not serialize to a JSON object.
     pub fn encode_with(value: &(impl Serialize + ?Sized), field: &str, number: &str) -> Body {
         let mut text = encode_object(value);
         splice(&mut text, field, number);
         Body(text.into())
     }
 
-    /// This body with one more field at the end; `json` is the field's JSON text.
+    /// Returns a copy with one more field. `json` is the field's value as JSON text.
     #[must_use]
     pub fn with_field(&self, field: &str, json: &str) -> Body {
         let mut text = Vec::with_capacity(self.0.len() + field.len() + json.len() + 4);
@@ -117,8 +111,9 @@ impl Body {
         Body(text.into())
     }
 
-    /// The same object without line ends: a message is one line. In JSON they stand
-    /// only where a space may.
+    /// Replaces line breaks with spaces, because a message must fit on one line.
+    ///
+    /// The value is unchanged, as JSON allows raw line breaks only as whitespace.
     #[must_use]
     pub fn on_one_line(self) -> Body {
         if memchr::memchr2(b'\n', b'\r', &self.0).is_none() {
@@ -134,42 +129,42 @@ impl Body {
         Body(self.0.iter().map(space).collect())
     }
 
-    /// The JSON text.
+    /// Returns the JSON text.
     #[must_use]
     pub fn as_bytes(&self) -> &Bytes {
         &self.0
     }
 
-    /// Length of the JSON text in bytes.
+    /// Returns the length of the JSON text in bytes.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Never true: the shortest body is `{}`.
+    /// Always returns `false`, because the shortest body is `{}`.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Reads the body as a `T`, borrowing from it where `T` can.
+    /// Deserializes the body, borrowing from it where possible.
     ///
     /// # Errors
-    /// If the text does not have the shape of a `T`.
+    /// Returns an error if the body does not match `T`.
     pub fn parse<'a, T: Deserialize<'a>>(&'a self) -> serde_json::Result<T> {
         serde_json::from_str(self.text())
     }
 
-    /// The JSON text; empty if it is no UTF-8. To see that once is faster than for each string in it.
+    /// Returns the JSON text, or an empty string if it is not valid UTF-8.
     #[must_use]
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.0).unwrap_or_default()
     }
 
-    /// The fields every body shares.
+    /// Parses the fields that all message types share.
     ///
     /// # Errors
-    /// If `type` is there and is not a string.
+    /// Returns an error if `type` is present and is not a string.
     pub fn header(&self) -> serde_json::Result<Header<'_>> {
         self.parse()
     }
@@ -182,7 +177,7 @@ impl fmt::Debug for Body {
 }
 
 fn encode_object(value: &(impl Serialize + ?Sized)) -> Vec<u8> {
-    let text = serde_json::to_vec(value).expect("a message body serialises");
+    let text = serde_json::to_vec(value).expect("a message body is serializable");
     assert!(
         text.first() == Some(&b'{'),
         "a message body is a JSON object, got {}",
@@ -210,23 +205,24 @@ fn splice(text: &mut Vec<u8>, field: &str, json: &str) {
     text.push(b'}');
 }
 
-/// The fields every body shares. Programs in the wild write any JSON into the
-/// two ids (null, 0, strings), hence raw values.
+/// The fields that all message types share.
+///
+/// The ids are raw values because nodes put arbitrary JSON there, including null and strings.
 #[derive(Debug, Deserialize)]
 pub struct Header<'a> {
-    /// `type`, empty when missing.
+    /// The `type` field, or an empty string if it is missing.
     #[serde(rename = "type", borrow, default)]
     pub kind: Cow<'a, str>,
-    /// `msg_id` as written; null counts as missing.
+    /// The `msg_id` field, or `None` if it is missing or null.
     #[serde(borrow, default)]
     pub msg_id: Option<&'a RawValue>,
-    /// `in_reply_to` as written; null counts as missing.
+    /// The `in_reply_to` field, or `None` if it is missing or null.
     #[serde(borrow, default)]
     pub in_reply_to: Option<&'a RawValue>,
 }
 
 impl Header<'_> {
-    /// `in_reply_to` if it is a non-negative integer.
+    /// Returns `in_reply_to` if it is a non-negative integer.
     #[must_use]
     pub fn in_reply_to(&self) -> Option<u64> {
         self.in_reply_to.and_then(|raw| raw.get().parse().ok())
@@ -236,32 +232,32 @@ impl Header<'_> {
 /// One message between two endpoints.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// Who wrote it.
+    /// The sender.
     pub src: NodeId,
-    /// Whom it is for.
+    /// The recipient.
     pub dest: NodeId,
-    /// What it says.
+    /// The payload.
     pub body: Body,
 }
 
-/// What a node answers when it cannot serve a request.
+/// The code of a Maelstrom `error` reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ErrorCode {
-    /// 0, indefinite: no answer in time.
+    /// 0: the request timed out. Indefinite.
     Timeout,
     /// 1: the destination does not exist.
     NodeNotFound,
-    /// 10: no such request type.
+    /// 10: the request type is not supported.
     NotSupported,
-    /// 11: try again later.
+    /// 11: the request cannot be served now, but may succeed later.
     TemporarilyUnavailable,
     /// 12: the request does not have the expected shape.
     MalformedRequest,
-    /// 13, indefinite: internal failure.
+    /// 13: internal error. Indefinite.
     Crash,
-    /// 14: definitely not done.
+    /// 14: a general failure; the operation did not take place.
     Abort,
-    /// 20: no such key.
+    /// 20: the key does not exist.
     KeyDoesNotExist,
     /// 21: the key exists already.
     KeyAlreadyExists,
@@ -269,7 +265,7 @@ pub enum ErrorCode {
     PreconditionFailed,
     /// 30: the transaction was aborted.
     TxnConflict,
-    /// Any other code; 1000 and up are the author's own. Indefinite.
+    /// Any other code. Codes from 1000 are application-defined. Indefinite.
     Other(u64),
 }
 
@@ -292,7 +288,7 @@ impl ErrorCode {
         (ErrorCode::TxnConflict, 30, "txn-conflict"),
     ];
 
-    /// The number on the wire.
+    /// Returns the numeric code.
     #[must_use]
     pub fn code(self) -> u64 {
         match self {
@@ -307,21 +303,21 @@ impl ErrorCode {
         }
     }
 
-    /// The error code for a number on the wire.
+    /// Converts a numeric code.
     #[must_use]
     pub fn from_code(code: u64) -> ErrorCode {
         let named = Self::NAMED.iter().find(|row| row.1 == code);
         named.map_or(ErrorCode::Other(code), |row| row.0)
     }
 
-    /// The field's name for it; `other` for codes without one.
+    /// Returns Maelstrom's name for the code, or `other` if it has none.
     #[must_use]
     pub fn name(self) -> &'static str {
         let named = Self::NAMED.iter().find(|row| row.0 == self);
         named.map_or("other", |row| row.2)
     }
 
-    /// True if the operation did not and will not happen.
+    /// Returns `true` if the operation did not and will not take effect.
     #[must_use]
     pub fn is_definite(self) -> bool {
         !matches!(
@@ -331,12 +327,12 @@ impl ErrorCode {
     }
 }
 
-/// A member of the cluster, by its position in the list of members.
+/// A cluster member, identified by its index in `node_ids`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Peer(pub u32);
 
 impl Peer {
-    /// As an index.
+    /// Returns the index as a `usize`.
     #[must_use]
     pub fn index(self) -> usize {
         self.0 as usize
@@ -349,7 +345,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_name_becomes_a_file_name_that_stays_in_its_folder() {
+    fn file_name_cannot_escape_its_directory() {
         for (name, file) in [
             ("n0", "n0"),
             ("../x", "%2E.%2Fx"),
@@ -361,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_keeps_the_text_its_author_wrote() {
+    fn body_preserves_original_text() {
         let text = r#"{"type":"x", "n":12345678901234567890123, "z":1,"a":2}"#;
         let body = Body::from_json(Bytes::from_static(text.as_bytes()));
         assert_eq!(body.as_bytes(), text);
@@ -373,19 +369,19 @@ mod tests {
     }
 
     #[test]
-    fn a_body_of_several_lines_becomes_one() {
+    fn line_breaks_become_spaces() {
         let body = Body::from_json(Bytes::from_static(b"{\n \"a\": 1\r\n}"));
         assert_eq!(body.on_one_line().as_bytes(), "{  \"a\": 1  }");
     }
 
     #[test]
-    fn a_field_is_added_to_an_empty_object_without_a_comma() {
+    fn appends_field_to_empty_object() {
         let body = Body::encode_with(&json!({}), "msg_id", "1");
         assert_eq!(body.as_bytes(), r#"{"msg_id":1}"#);
     }
 
     #[test]
-    fn header_takes_what_programs_in_the_wild_write_as_ids() {
+    fn header_accepts_any_json_as_ids() {
         for (text, reply) in [
             (r#"{"type":"a","in_reply_to":3}"#, Some(3)),
             (r#"{"type":"a","in_reply_to":null,"msg_id":"uuid"}"#, None),
@@ -398,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn error_codes_round_trip_and_know_which_are_definite() {
+    fn error_codes_round_trip() {
         for code in 0..40 {
             assert_eq!(ErrorCode::from_code(code).code(), code);
         }

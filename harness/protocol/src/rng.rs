@@ -1,9 +1,11 @@
-//! One seed per run; every component forks its own stream from it by name, so
-//! that adding a fault does not change the operations.
+//! Seeded random number streams.
+//!
+//! A run has one seed. Each component derives its own stream from that seed by name, so that adding
+//! a fault does not change the generated operations.
 
 use rand::SeedableRng;
 
-/// The random stream of one component: fast, seedable, the same on every platform.
+/// A fast random number generator whose output is the same on every platform.
 pub type Rng = rand_xoshiro::Xoshiro256PlusPlus;
 
 /// A seed from which independent streams are forked by name.
@@ -11,12 +13,11 @@ pub type Rng = rand_xoshiro::Xoshiro256PlusPlus;
 pub struct Seed(pub u64);
 
 impl Seed {
-    /// The seed of a component: the same name always gives the same seed,
-    /// different names unrelated ones.
+    /// Derives the seed of the component `name`. Different names give unrelated seeds.
     #[must_use]
     pub fn child(self, name: &str) -> Seed {
-        // FNV-1a over the name, then the SplitMix64 finalizer (Steele, Lea,
-        // Flood 2014) so that close names and seeds end far apart.
+        // FNV-1a over the name, then the SplitMix64 finalizer (Steele, Lea and Flood, 2014), so
+        // that similar names and seeds give unrelated results.
         let mut hash = self.0 ^ 0xcbf2_9ce4_8422_2325;
         for byte in name.bytes() {
             hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
@@ -27,13 +28,13 @@ impl Seed {
         Seed(mixed ^ (mixed >> 31))
     }
 
-    /// The random stream of this seed.
+    /// Creates a generator from this seed.
     #[must_use]
     pub fn rng(self) -> Rng {
         Rng::seed_from_u64(self.0)
     }
 
-    /// The random stream of a component: `seed.child(name).rng()`.
+    /// Creates the generator of the component `name`. Equivalent to `self.child(name).rng()`.
     #[must_use]
     pub fn fork(self, name: &str) -> Rng {
         self.child(name).rng()
@@ -46,7 +47,7 @@ mod tests {
     use rand::Rng as _;
 
     #[test]
-    fn streams_of_different_names_differ_and_of_the_same_name_agree() {
+    fn stream_depends_on_seed_and_name() {
         let seed = Seed(7);
         assert_eq!(seed.fork("n0").next_u64(), seed.fork("n0").next_u64());
         assert_ne!(seed.fork("n0").next_u64(), seed.fork("n1").next_u64());

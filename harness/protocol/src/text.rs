@@ -1,4 +1,4 @@
-//! Formatting for people: counts, lists, suggestions, and escaping of text that nodes control.
+//! Text formatting: counts, lists, suggestions, and escaping of text that nodes control.
 //!
 //! Anything that a node wrote must pass through [`excerpt`] or [`printable`] before it is shown,
 //! because terminals and CI systems interpret some character sequences as commands.
@@ -8,9 +8,10 @@ pub mod table;
 use std::borrow::Borrow;
 use std::fmt::{Display, Write as _};
 
-/// At most `max` characters of what a node wrote, on one line, with everything
-/// escaped that could act on a terminal (control characters, escapes, bidi marks) or
-/// on the log of a CI system; says how long it was when it was cut.
+/// Escapes untrusted text and truncates it to `max` characters on one line.
+///
+/// Control characters, bidirectional marks and CI log commands are escaped. Truncated text ends
+/// with the original length in bytes.
 #[must_use]
 pub fn excerpt(text: impl AsRef<[u8]>, max: usize) -> String {
     let bytes = text.as_ref();
@@ -28,14 +29,13 @@ pub fn excerpt(text: impl AsRef<[u8]>, max: usize) -> String {
     out
 }
 
-/// An element, a name, a cause: sixty characters of it at most, safe to show.
+/// Returns an [`excerpt`] of at most 60 characters, for values and names within a message.
 #[must_use]
 pub fn short(text: impl AsRef<[u8]>) -> String {
     excerpt(text, 60)
 }
 
-/// Text with everything escaped that could act on a terminal or on the log of a CI
-/// system; newlines are kept.
+/// Escapes untrusted text like [`excerpt`], but keeps newlines and does not truncate.
 #[must_use]
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -48,13 +48,13 @@ pub fn printable(text: &str) -> String {
     out
 }
 
-/// Text without the colours that a program gave it for a terminal.
+/// Removes ANSI color sequences.
 #[must_use]
-pub fn uncoloured(text: &str) -> String {
+pub fn strip_colors(text: &str) -> String {
     let mut parts = text.split("\x1b[");
     let mut out = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let rest = part.trim_start_matches(|one: char| one.is_ascii_digit() || one == ';');
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
         match rest.strip_prefix('m') {
             Some(rest) => out.push_str(rest),
             None => out.extend(["\x1b[", part]),
@@ -63,13 +63,13 @@ pub fn uncoloured(text: &str) -> String {
     out
 }
 
-/// Pushes a line; a newline in it is escaped.
+/// Appends `line` with all control characters escaped, including newlines.
 fn push_line(out: &mut String, line: &str) {
     // GitHub: `::error::` at the beginning of a line is a command.
-    let mut begins = line.trim_start().starts_with("::");
+    let mut at_command_prefix = line.trim_start().starts_with("::");
     for (index, character) in line.char_indices() {
-        if begins && character == ':' {
-            begins = false;
+        if at_command_prefix && character == ':' {
+            at_command_prefix = false;
             out.extend(character.escape_unicode());
         } else if character == '#' && is_marker(&line[index..]) {
             out.extend(character.escape_unicode());
@@ -79,35 +79,35 @@ fn push_line(out: &mut String, line: &str) {
     }
 }
 
-/// `##[command]` on GitHub, `##vso[…]` on Azure, `##teamcity[…]`, wherever it stands.
+/// Returns `true` if `text` starts with a CI log command: `##[…]`, `##vso[…]` or `##teamcity[…]`.
 fn is_marker(text: &str) -> bool {
     let Some(rest) = text.strip_prefix("##") else {
         return false;
     };
-    let rest = rest.trim_start_matches(|one: char| one.is_ascii_alphabetic());
+    let rest = rest.trim_start_matches(|c: char| c.is_ascii_alphabetic());
     rest.starts_with('[')
 }
 
 fn push_escaped(out: &mut String, character: char) {
-    let acts = character.is_control()
+    let needs_escape = character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-        // No XML can hold the last two.
+        // XML does not allow U+FFFE and U+FFFF.
         || matches!(character, '\u{feff}' | '\u{fffe}' | '\u{ffff}');
-    if acts {
+    if needs_escape {
         out.extend(character.escape_default());
     } else {
         out.push(character);
     }
 }
 
-/// `1 node`, `2 nodes`, `12,345 messages`
+/// Formats a count with a noun: `1 node`, `12,345 messages`.
 #[must_use]
-pub fn counted(count: u64, one: &str, many: &str) -> String {
-    let word = if count == 1 { one } else { many };
+pub fn counted(count: u64, singular: &str, plural: &str) -> String {
+    let word = if count == 1 { singular } else { plural };
     format!("{} {word}", grouped(count))
 }
 
-/// `12,345`
+/// Formats an integer with thousands separators: `12,345`.
 #[must_use]
 pub fn grouped(count: u64) -> String {
     let digits = count.to_string();
@@ -121,17 +121,17 @@ pub fn grouped(count: u64) -> String {
     out
 }
 
-/// `7.92`, `79.2`, `1,234`; whole numbers without a point.
+/// Formats a number with about three significant digits: `7.92`, `79.2`, `1,234`. Integers have no decimals.
 #[must_use]
 pub fn three_digits(number: f64) -> String {
-    let size = number.abs();
-    if !number.is_finite() || size < 1e15 && number.fract() == 0.0 && size < 1000.0 {
+    let magnitude = number.abs();
+    if !number.is_finite() || magnitude < 1e15 && number.fract() == 0.0 && magnitude < 1000.0 {
         format!("{number}")
-    } else if size >= 999.5 {
+    } else if magnitude >= 999.5 {
         let sign = if number < 0.0 { "-" } else { "" };
-        format!("{sign}{}", grouped(size.round() as u64))
+        format!("{sign}{}", grouped(magnitude.round() as u64))
     } else {
-        let digits = match size {
+        let digits = match magnitude {
             ..9.995 => 2,
             ..99.95 => 1,
             _ => 0,
@@ -140,10 +140,10 @@ pub fn three_digits(number: f64) -> String {
     }
 }
 
-/// `n1`, `n1 and n2`, `n1, n2 and 3 more`: the first `most` names.
+/// Formats at most `limit` names as a list: `n1`, `n1 and n2`, `n1, n2 and 3 more`.
 #[must_use]
-pub fn list<S: Borrow<str> + Display>(names: &[S], most: usize) -> String {
-    let (shown, rest) = names.split_at(names.len().min(most));
+pub fn list<S: Borrow<str> + Display>(names: &[S], limit: usize) -> String {
+    let (shown, rest) = names.split_at(names.len().min(limit));
     match (shown, rest.len()) {
         (_, more @ 1..) => format!("{} and {more} more", shown.join(", ")),
         ([], 0) => String::new(),
@@ -152,9 +152,9 @@ pub fn list<S: Borrow<str> + Display>(names: &[S], most: usize) -> String {
     }
 }
 
-/// Words in quotation marks for a message: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
+/// Formats alternatives, each enclosed in `quote`: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
 #[must_use]
-pub fn either<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -> String {
+pub fn alternatives<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -> String {
     let words = words
         .into_iter()
         .map(|word| format!("{quote}{word}{quote}"));
@@ -166,49 +166,54 @@ pub fn either<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -> Stri
     }
 }
 
-/// The candidate that a mistyped word most likely means, if one is close enough.
+/// Returns the candidate most similar to a mistyped `word`, by Damerau-Levenshtein distance, if any is close.
 #[must_use]
 pub fn closest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
-    let most = word.chars().count().div_ceil(3);
+    let max_distance = word.chars().count().div_ceil(3);
     // `n7` is not a mistyped `n3`.
     let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
-    let numbered =
+    let differs_only_in_digits =
         |candidate: &&str| letters(candidate) == letters(&word) && *candidate != letters(&word);
-    let candidates = candidates.into_iter().filter(|one| !numbered(one));
-    let slips = |one: &str| strsim::damerau_levenshtein(&word, &one.to_lowercase());
-    let close = candidates.map(|one| (slips(one), one));
-    let close = close.filter(|&(slips, _)| slips <= most);
-    close.min_by_key(|&(slips, _)| slips).map(|(_, one)| one)
+    let candidates = candidates
+        .into_iter()
+        .filter(|candidate| !differs_only_in_digits(candidate));
+    let distance = |candidate: &str| strsim::damerau_levenshtein(&word, &candidate.to_lowercase());
+    let close = candidates.map(|candidate| (distance(candidate), candidate));
+    let close = close.filter(|&(distance, _)| distance <= max_distance);
+    close
+        .min_by_key(|&(distance, _)| distance)
+        .map(|(_, candidate)| candidate)
 }
 
-/// ``there is no figure `hop`: did you mean `hops`? (known: …)``
+/// Formats an error for an unknown name: ``unknown metric `hop`; did you mean `hops`? (expected one of: …)``.
 #[must_use]
 pub fn unknown<'a>(
-    what: &str,
+    kind: &str,
     name: &str,
     known: impl IntoIterator<Item = &'a str> + Clone,
 ) -> String {
-    let meant = closest(name, known.clone());
-    let meant = meant.map_or(String::new(), |meant| format!(": did you mean `{meant}`?"));
+    let (hint, name) = (hint(name, known.clone()), name.escape_debug());
     let known: Vec<&str> = known.into_iter().collect();
-    let (name, known) = (name.escape_debug(), known.join(", "));
-    format!("there is no {what} `{name}`{meant} (known: {known})")
+    let known = known.join(", ");
+    format!("unknown {kind} `{name}`{hint} (expected one of: {known})")
 }
 
-/// ``; did you mean `n1`?`` if a candidate is close, nothing otherwise.
+/// Returns ``; did you mean `n1`?`` if a candidate is close to `word`, and an empty string otherwise.
 #[must_use]
 pub fn hint<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
     let closest = closest(word, candidates);
-    closest.map_or_else(String::new, |one| format!("; did you mean `{one}`?"))
+    closest.map_or_else(String::new, |candidate| {
+        format!("; did you mean `{candidate}`?")
+    })
 }
 
-/// What a panic said.
+/// Returns the message of a panic payload.
 #[must_use]
 pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("it panicked")
+        .unwrap_or("panic without a message")
 }
 
 #[cfg(test)]
@@ -216,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_act_on_a_terminal_is_escaped() {
+    fn escapes_control_characters() {
         assert_eq!(
             excerpt(b"a\x1b[31mb\x00\xffc", 99),
             "a\\u{1b}[31mb\\u{0}\u{fffd}c"
@@ -225,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_ci_system_would_take_for_a_command_is_none() {
+    fn escapes_ci_commands() {
         for (text, shown) in [
             ("::error::x", "\\u{3a}:error::x"),
             (
@@ -243,13 +248,13 @@ mod tests {
     }
 
     #[test]
-    fn long_text_is_cut_and_says_how_long_it_was() {
+    fn truncated_text_reports_its_length() {
         assert_eq!(excerpt([b'x'; 1000], 3), "xxx… (1000 bytes)");
         assert_eq!(excerpt(b"xxx", 3), "xxx");
     }
 
     #[test]
-    fn numbers_have_the_digits_a_person_needs() {
+    fn formats_numbers() {
         for (number, text) in [
             (7.0, "7"),
             (7.916, "7.92"),
@@ -267,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lists_of_names_end_in_a_count() {
+    fn long_lists_end_in_a_count() {
         assert_eq!(list(&["a"], 2), "a");
         assert_eq!(list(&["a", "b"], 2), "a and b");
         assert_eq!(list(&["a", "b", "c", "d"], 2), "a, b and 2 more");

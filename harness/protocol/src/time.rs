@@ -16,16 +16,16 @@ pub struct Time(pub u64);
 impl Time {
     /// The start of the run.
     pub const ZERO: Time = Time(0);
-    /// Later than anything that happens.
+    /// The latest representable time, used as "never".
     pub const MAX: Time = Time(u64::MAX);
 
-    /// Nanoseconds since the start of the run.
+    /// Returns the nanoseconds since the start of the run.
     #[must_use]
     pub fn nanos(self) -> u64 {
         self.0
     }
 
-    /// Time elapsed since `earlier`, zero if it is in the future.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than `self`.
     #[must_use]
     pub fn since(self, earlier: Time) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
@@ -35,8 +35,8 @@ impl Time {
 impl Add<Duration> for Time {
     type Output = Time;
     #[inline]
-    fn add(self, span: Duration) -> Time {
-        let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
+    fn add(self, duration: Duration) -> Time {
+        let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         Time(self.0.saturating_add(nanos))
     }
 }
@@ -49,8 +49,8 @@ impl Sub<Time> for Time {
 }
 
 impl fmt::Display for Time {
-    /// Seconds with milliseconds: `12.345 s`.
+    /// Formats the time in seconds with three decimals: `12.345 s`.
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&crate::units::moment(self.0))
+        f.write_str(&crate::units::timestamp(self.0))
     }
 }

@@ -1,9 +1,8 @@
-//! Durations, fractions, sizes and rates as people write them.
+//! Parsing and formatting of durations, percentages, sizes and rates.
 //!
-//! One grammar for flags and schedule files: a decimal number and its unit,
-//! `100ms`, `1.5s`, `1m30s`, `25%`, `64KiB/s`. A bare number means what the caller
-//! says it means, or is an error that asks for the unit. The printers marked
-//! exact write text that parses to the very same value; the others are for people.
+//! Flags and configuration files share one grammar, a decimal number followed by a unit: `100ms`,
+//! `1.5s`, `1m30s`, `25%`, `64KiB/s`. The `exact_*` functions produce text that parses back to the
+//! same value. The other formatting functions round for display.
 
 mod quantity;
 
@@ -16,20 +15,19 @@ pub use quantity::{
     ByteRate, HumanDuration, NUMBER_PATTERN, Percentage, TIME_UNIT_PATTERN, deserialize_quantity,
 };
 
-/// What is wrong with a quantity someone wrote: what stands there, what was
-/// expected and, where it can be guessed, what was meant.
+/// An error from parsing a quantity.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct UnitError {
-    /// What is wrong, the offending text escaped: `"10" lacks a unit`.
+    /// The problem, with the input escaped: `"10" lacks a unit`.
     pub problem: String,
-    /// What was expected: `a duration such as "250ms" or "1.5s"`.
+    /// The expected format: `a duration such as "250ms" or "1.5s"`.
     pub expected: String,
-    /// What may have been meant, quoted: `"10s" or "10ms"`.
+    /// Suggested corrections, quoted: `"10s" or "10ms"`.
     pub suggestion: Option<String>,
 }
 
 impl UnitError {
-    /// The same as text.
+    /// Creates an error from its three parts.
     #[must_use]
     pub fn new(problem: String, expected: &str, suggestion: Option<String>) -> UnitError {
         let expected = expected.to_owned();
@@ -79,7 +77,7 @@ impl Unit {
         Unit::Nanos,
     ];
 
-    /// As it is written.
+    /// Returns the unit's symbol, such as `ms`.
     #[must_use]
     pub fn symbol(self) -> &'static str {
         match self {
@@ -92,7 +90,7 @@ impl Unit {
         }
     }
 
-    /// Its length in nanoseconds.
+    /// Returns the length of the unit in nanoseconds.
     #[must_use]
     pub fn nanos(self) -> u64 {
         match self {
@@ -112,7 +110,7 @@ impl Unit {
         Unit::ALL.into_iter().find(|unit| unit.symbol() == symbol)
     }
 
-    /// What people write when they mean a unit, and which one they mean.
+    /// Maps a common misspelling, such as `sec`, to its unit.
     fn guess(word: &str) -> Option<Unit> {
         let word = word.to_lowercase();
         Some(match word.as_str() {
@@ -140,29 +138,29 @@ const RATE: &str = r#"a rate such as "64KiB/s", "1MB/s" or "10Mbit/s""#;
 
 const SIZE: &str = r#"a size above 0, such as "500B", "1KB" or "64KiB""#;
 
-/// Reads a duration: `100ms`, `1.5s`, `250us`, `2m`, `1h`, `1m30s`. A number
-/// without a unit is in units of `bare`. Fractions are exact to the nanosecond;
-/// what is finer is rounded.
+/// Parses a duration: `100ms`, `1.5s`, `250us`, `2m`, `1h`, `1m30s`.
+///
+/// A number without a unit is interpreted in `default_unit`. The result is rounded to nanoseconds.
 ///
 /// # Errors
-/// If it is no duration, if its unit is unknown, if it has no unit and needs one,
-/// if it is longer than 584 years.
-pub fn parse_duration(text: &str, bare: Option<Unit>) -> Result<Duration, UnitError> {
+/// Returns an error if the text is malformed, the unit is unknown, the unit is missing and there is
+/// no default, or the duration exceeds `u64::MAX` nanoseconds (584 years).
+pub fn parse_duration(text: &str, default_unit: Option<Unit>) -> Result<Duration, UnitError> {
     let text = text.trim();
     let fail = |problem: String, suggestion| UnitError::new(problem, DURATION, suggestion);
     let mut rest = text;
     let mut total: u128 = 0;
-    let mut shortest: Option<Unit> = None;
+    let mut previous_unit: Option<Unit> = None;
     loop {
         let Some((number, after)) = split_number(rest) else {
-            return Err(fail(not_a("duration", text), None));
+            return Err(fail(invalid_quantity("duration", text), None));
         };
         let end = after
             .find(|c: char| c.is_ascii_digit())
             .unwrap_or(after.len());
         let symbol = after[..end].trim();
         rest = &after[end..];
-        let unit = match (Unit::parse(symbol), bare) {
+        let unit = match (Unit::parse(symbol), default_unit) {
             (Some(unit), _) => unit,
             (None, Some(unit)) if symbol.is_empty() && number.len() == text.len() => unit,
             (None, _) if symbol.is_empty() => {
@@ -173,18 +171,18 @@ pub fn parse_duration(text: &str, bare: Option<Unit>) -> Result<Duration, UnitEr
                 ));
             }
             (None, _) => {
-                let whole = shortest.is_none() && rest.is_empty();
+                let whole = previous_unit.is_none() && rest.is_empty();
                 let suggestion = Unit::guess(symbol).filter(|_| whole);
                 let suggestion = suggestion.map(|unit| format!("\"{number}{}\"", unit.symbol()));
                 let problem = format!("{symbol:?} in {text:?} is not a unit of time");
                 return Err(fail(problem, suggestion));
             }
         };
-        if shortest.is_some_and(|earlier| earlier.nanos() <= unit.nanos()) {
-            let problem = format!("the units in {text:?} do not go from long to short");
+        if previous_unit.is_some_and(|earlier| earlier.nanos() <= unit.nanos()) {
+            let problem = format!("the units in {text:?} are not in descending order");
             return Err(fail(problem, None));
         }
-        shortest = Some(unit);
+        previous_unit = Some(unit);
         total = scaled(number, unit.nanos())
             .and_then(|nanos| total.checked_add(nanos))
             .filter(|&nanos| nanos <= u128::from(u64::MAX))
@@ -195,30 +193,31 @@ pub fn parse_duration(text: &str, bare: Option<Unit>) -> Result<Duration, UnitEr
     }
 }
 
-/// Reads a percentage of any size. `99.9%` is 0.999, which 99.9 / 100 is not.
+/// Parses a percentage, which may exceed 100%. `99.9%` gives exactly 0.999, unlike `99.9 / 100.0`.
 #[must_use]
 pub fn parse_percent(text: &str) -> Option<f64> {
     let (number, after) = split_number(text.trim())?;
     (after.trim() == "%").then(|| decimal(number, -2))
 }
 
-/// Reads a fraction: `25%`, `0.1%`. With `bare`, a number from 0 to 1 without the
-/// percent sign is one, too.
+/// Parses a percentage, such as `25%`, into a fraction from 0 to 1.
+///
+/// If `allow_bare` is set, a plain number from 0 to 1 is accepted as well.
 ///
 /// # Errors
-/// If it is no fraction, lacks the percent sign, or is not between 0 and 1.
-pub fn parse_fraction(text: &str, bare: bool) -> Result<f64, UnitError> {
+/// Returns an error if the text is malformed, lacks a required percent sign, or is out of range.
+pub fn parse_fraction(text: &str, allow_bare: bool) -> Result<f64, UnitError> {
     let text = text.trim();
     let fail = |problem: String, suggestion| UnitError::new(problem, FRACTION, suggestion);
     let Some((number, after)) = split_number(text) else {
-        return Err(fail(not_a("fraction", text), None));
+        return Err(fail(invalid_quantity("fraction", text), None));
     };
     match parse_percent(text) {
         Some(value @ ..=1.0) => Ok(value),
         Some(_) => Err(fail(format!("{text:?} is more than 100%"), None)),
         None if after.is_empty() => {
             let value = decimal(number, 0);
-            if bare && value <= 1.0 {
+            if allow_bare && value <= 1.0 {
                 return Ok(value);
             }
             // 0.25 is a fraction, 25 was meant as a percentage.
@@ -230,11 +229,11 @@ pub fn parse_fraction(text: &str, bare: bool) -> Result<f64, UnitError> {
             let suggestion = (value <= 100.0).then(|| format!("\"{percent}%\""));
             Err(fail(format!("{text:?} lacks a percent sign"), suggestion))
         }
-        _ => Err(fail(not_a("fraction", text), None)),
+        _ => Err(fail(invalid_quantity("fraction", text), None)),
     }
 }
 
-/// Units of rates: symbol, decimal exponent, binary factor of one in bytes.
+/// Rate units as (symbol, decimal exponent, factor). One unit is `10^exponent · factor` bytes per second.
 const RATES: [(&str, i32, f64); 12] = [
     ("GB/s", 9, 1.0),
     ("MB/s", 6, 1.0),
@@ -250,15 +249,15 @@ const RATES: [(&str, i32, f64); 12] = [
     ("Gbit/s", 9, 0.125),
 ];
 
-/// Reads a rate in bytes per second: `500B/s`, `1MB/s` (10⁶), `64KiB/s` (2¹⁰), `10Mbit/s`.
+/// Parses a rate into bytes per second: `500B/s`, `1MB/s` (10⁶), `64KiB/s` (2¹⁰), `10Mbit/s`.
 ///
 /// # Errors
-/// If it is no rate, its unit is missing or unknown, or it is zero.
+/// Returns an error if the text is malformed, the unit is missing or unknown, or the rate is zero.
 pub fn parse_rate(text: &str) -> Result<f64, UnitError> {
     let text = text.trim();
     let fail = |problem: String, suggestion| UnitError::new(problem, RATE, suggestion);
     let Some((number, after)) = split_number(text) else {
-        return Err(fail(not_a("rate", text), None));
+        return Err(fail(invalid_quantity("rate", text), None));
     };
     let symbol = after.trim();
     let Some(&(_, exponent, factor)) = RATES.iter().find(|row| row.0 == symbol) else {
@@ -268,13 +267,14 @@ pub fn parse_rate(text: &str) -> Result<f64, UnitError> {
         });
         let problem = match symbol {
             "" => format!("{text:?} lacks a unit"),
-            _ => format!("{symbol:?} in {text:?} is not a unit of rates"),
+            _ => format!("{symbol:?} in {text:?} is not a rate unit"),
         };
         return Err(fail(problem, guess));
     };
     let rate = decimal(number, exponent) * factor;
     if rate == 0.0 {
-        let problem = format!("{text:?} would let nothing through (a cut or a hold does that)");
+        let problem =
+            format!("{text:?} is zero (to block a link, use a `partition` or `hold` fault)");
         return Err(fail(problem, None));
     }
     if !rate.is_finite() {
@@ -283,20 +283,20 @@ pub fn parse_rate(text: &str) -> Result<f64, UnitError> {
     Ok(rate)
 }
 
-/// Reads a size in bytes: `500`, `500B`, `1.5KB` (10³), `64KiB` (2¹⁰).
+/// Parses a size into bytes: `500`, `500B`, `1.5KB` (10³), `64KiB` (2¹⁰).
 ///
 /// # Errors
-/// If it is no size, its unit is unknown, or it is less than a byte.
+/// Returns an error if the text is malformed, the unit is unknown, or the size is less than one byte.
 pub fn parse_size(text: &str) -> Result<u64, UnitError> {
     let text = text.trim();
     match text.parse() {
         // `ByteSize` saturates on overflow.
         Ok(ByteSize(bytes)) if bytes > 0 && bytes < u64::MAX => Ok(bytes),
-        _ => Err(UnitError::new(not_a("size", text), SIZE, None)),
+        _ => Err(UnitError::new(invalid_quantity("size", text), SIZE, None)),
     }
 }
 
-/// What may have been meant by a symbol that is none: `MBps`, `Mb/s`, `MB`.
+/// Suggests valid rate units for an unknown symbol such as `MBps`, `Mb/s` or `MB`.
 fn guess_rate(symbol: &str) -> Option<Vec<&'static str>> {
     if symbol.is_empty() {
         return Some(vec!["B/s", "kB/s"]);
@@ -316,11 +316,10 @@ fn guess_rate(symbol: &str) -> Option<Vec<&'static str>> {
     (!found.is_empty()).then_some(found)
 }
 
-/// A duration, exactly: `1.5s`, `100ms`, `2m`, `1h`. [`parse_duration`] gives the
-/// same duration back (up to its limit of 584 years).
+/// Formats a duration losslessly for [`parse_duration`]: `1.5s`, `100ms`, `2m`, `1h`.
 #[must_use]
-pub fn exact_duration(span: Duration) -> String {
-    let nanos = span.as_nanos();
+pub fn exact_duration(duration: Duration) -> String {
+    let nanos = duration.as_nanos();
     let whole = [Unit::Hours, Unit::Minutes].into_iter();
     let whole = whole.filter(|unit| nanos.is_multiple_of(u128::from(unit.nanos())));
     let fractional = [Unit::Seconds, Unit::Millis, Unit::Micros].into_iter();
@@ -331,13 +330,13 @@ pub fn exact_duration(span: Duration) -> String {
         0 => Unit::Seconds,
         _ => unit.unwrap_or(Unit::Nanos),
     };
-    let one = u128::from(unit.nanos());
-    let (integer, rest) = (nanos / one, nanos % one);
+    let scale = u128::from(unit.nanos());
+    let (integer, rest) = (nanos / scale, nanos % scale);
     if rest == 0 {
         return format!("{integer}{}", unit.symbol());
     }
-    // Only powers of ten of nanoseconds come here, so the digits are finite.
-    let width = one.ilog10() as usize;
+    // The unit is a power of ten here, so the decimal expansion is finite.
+    let width = scale.ilog10() as usize;
     let fraction = format!("{rest:0width$}");
     format!(
         "{integer}.{}{}",
@@ -346,19 +345,19 @@ pub fn exact_duration(span: Duration) -> String {
     )
 }
 
-/// A moment of the run, for people: `2.317 s`.
+/// Formats nanoseconds since the start of the run as seconds: `2.317 s`.
 #[must_use]
-pub fn moment(nanos: u64) -> String {
+pub fn timestamp(nanos: u64) -> String {
     format!("{:.3} s", nanos as f64 / 1e9)
 }
 
-/// A duration for people, to three digits: `98.7 ms`, `1.50 s`, `2 min 5 s`.
+/// Formats a duration for display, with three significant digits: `98.7 ms`, `1.50 s`, `2 min 5 s`.
 #[must_use]
-pub fn short_duration(span: Duration) -> String {
-    let seconds = span.as_secs_f64();
-    let (value, unit) = match span.as_nanos() {
+pub fn short_duration(duration: Duration) -> String {
+    let seconds = duration.as_secs_f64();
+    let (value, unit) = match duration.as_nanos() {
         0 => return "0 s".to_owned(),
-        1..1_000 => return format!("{} ns", span.as_nanos()),
+        1..1_000 => return format!("{} ns", duration.as_nanos()),
         1_000..999_500 => (seconds * 1e6, "µs"),
         999_500..999_500_000 => (seconds * 1e3, "ms"),
         999_500_000..119_500_000_000 => (seconds, "s"),
@@ -379,10 +378,10 @@ pub fn short_duration(span: Duration) -> String {
     format!("{value:.digits$} {unit}")
 }
 
-/// A fraction for people: two digits, of the percentage or of what it lacks of 100.
+/// Formats a fraction as a percentage, with more decimals close to 0% and 100%: `42%`, `99.95%`.
 #[must_use]
-pub fn percent(share: f64) -> String {
-    let percent = share * 100.0;
+pub fn percent(fraction: f64) -> String {
+    let percent = fraction * 100.0;
     let small = percent.min(100.0 - percent);
     let digits = match small {
         _ if percent == 0.0 || percent == 100.0 => 0,
@@ -400,25 +399,13 @@ pub fn short_size(bytes: u64) -> String {
     ByteSize(bytes).display().iec().to_string()
 }
 
-/// A size, exactly: `64MiB`. [`parse_size`] gives the same number back.
-#[must_use]
-pub fn exact_size(bytes: u64) -> String {
-    let power = (bytes.trailing_zeros() as usize / 10).min(3);
-    format!(
-        "{}{}",
-        bytes >> (10 * power),
-        ["B", "KiB", "MiB", "GiB"][power]
-    )
-}
-
-/// A fraction as a percentage, exactly: `25%`. [`parse_fraction`] gives the same number back.
+/// Formats a fraction losslessly for [`parse_fraction`]: `25%`.
 #[must_use]
 pub fn exact_fraction(fraction: f64) -> String {
     format!("{}%", shift(&fraction.to_string(), 2))
 }
 
-/// A rate in bytes per second, exactly: `1MB/s`, `65.536kB/s`. [`parse_rate`] gives
-/// the same number back.
+/// Formats a rate in bytes per second losslessly for [`parse_rate`]: `1MB/s`, `65.536kB/s`.
 #[must_use]
 pub fn exact_rate(rate: f64) -> String {
     let unit = RATES[..4].iter().find(|row| rate >= 10f64.powi(row.1));
@@ -426,15 +413,15 @@ pub fn exact_rate(rate: f64) -> String {
     format!("{}{symbol}", shift(&rate.to_string(), -exponent))
 }
 
-fn not_a(what: &str, text: &str) -> String {
+fn invalid_quantity(kind: &str, text: &str) -> String {
     match text {
-        "" => format!("the {what} is empty"),
+        "" => format!("the {kind} is empty"),
         _ if text.starts_with('-') => format!("{text:?} is negative"),
-        _ => format!("{text:?} is not a {what}"),
+        _ => format!("{text:?} is not a {kind}"),
     }
 }
 
-/// Splits a plain decimal number (`12`, `1.5`) off the front of a text.
+/// Splits a leading decimal number (`12`, `1.5`) from the rest of `text`.
 fn split_number(text: &str) -> Option<(&str, &str)> {
     let end = text
         .find(|c: char| !c.is_ascii_digit() && c != '.')
@@ -446,7 +433,7 @@ fn split_number(text: &str) -> Option<(&str, &str)> {
     plain.then_some((number, rest))
 }
 
-/// The decimal `number` times `unit`, rounded to an integer; none if it is huge.
+/// Returns the decimal `number` times `unit`, rounded to an integer, or `None` on overflow.
 fn scaled(number: &str, unit: u64) -> Option<u128> {
     let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
     // `.5` is a number, too.
@@ -457,15 +444,15 @@ fn scaled(number: &str, unit: u64) -> Option<u128> {
     if fraction.is_empty() {
         return Some(integer);
     }
-    let one = 10u128.pow(fraction.len() as u32);
+    let scale = 10u128.pow(fraction.len() as u32);
     let part = fraction.parse::<u128>().ok()? * u128::from(unit);
-    integer.checked_add((part + one / 2) / one)
+    integer.checked_add((part + scale / 2) / scale)
 }
 
-/// The double nearest to the decimal `number` times 10^`exponent`.
+/// Returns the `f64` nearest to the decimal `number` times 10^`exponent`.
 fn decimal(number: &str, exponent: i32) -> f64 {
     let text = format!("{number}e{exponent}");
-    text.parse().expect("a plain decimal number is a double")
+    text.parse().expect("a plain decimal number parses as f64")
 }
 
 /// Moves the decimal point of a plain decimal number `places` to the right.

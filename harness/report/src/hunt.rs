@@ -1,4 +1,5 @@
-//! What a hunt found: a table of causes, then each with its smallest run. In a terminal, and as a page.
+//! The results of a hunt, for the terminal and as HTML: a table of causes, then each cause with its
+//! minimized run.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,31 +12,31 @@ use swelkie_store::report::Report;
 
 use crate::summary::{BAD, SummaryWriter, safe, warnings};
 
-/// A hunt that is over.
-pub struct Overview {
-    /// What was found in how many runs.
+/// The results of a finished hunt.
+pub struct HuntSummary {
+    /// One sentence that says how many causes were found in how many runs.
     pub headline: String,
-    /// How much there is left to see.
-    pub seen: String,
+    /// A description of the search coverage, which indicates how much is left to find.
+    pub coverage: String,
     /// The aggregated warnings of all runs.
     pub warnings: Vec<String>,
-    /// The seed of its first runs.
+    /// The seed from which the hunt started.
     pub seed: u64,
-    /// What was found.
+    /// The distinct causes of failure that were found.
     pub causes: Vec<HuntFinding>,
 }
 
-/// A cause that was found.
+/// One distinct cause of failure that a hunt found.
 pub struct HuntFinding {
-    /// Its [key](Cause::key).
+    /// The [key](Cause::key) of the cause.
     pub key: String,
-    /// When.
-    pub after: Duration,
-    /// How many runs failed for it.
+    /// Time from the start of the hunt until the cause was first found.
+    pub found_after: Duration,
+    /// Number of runs that failed with this cause.
     pub runs: u64,
-    /// How large the first one was, and the smallest is.
+    /// Descriptions of the size of the first failing run and of the minimized run.
     pub sizes: [String; 2],
-    /// Of the smallest.
+    /// The report of the minimized run.
     pub report: Report,
 }
 
@@ -45,23 +46,26 @@ impl HuntFinding {
     fn row(&self) -> [String; 3] {
         [
             safe(&self.key),
-            short_duration(self.after),
+            short_duration(self.found_after),
             grouped(self.runs),
         ]
     }
 
     fn cause(&self) -> Option<&Cause> {
-        self.report.causes.iter().find(|one| one.is(&self.key))
+        self.report
+            .causes
+            .iter()
+            .find(|cause| cause.matches(&self.key))
     }
 
-    /// What happened, and what is often behind it.
-    fn story(&self) -> Vec<String> {
+    /// Returns the lines that describe the failure and its likely cause.
+    fn description(&self) -> Vec<String> {
         let Some(cause) = self.cause() else {
             return vec![
-                "It did not fail so when it was played again: see `swelkie doctor audit`.".into(),
+                "The failure did not reproduce when the run was repeated; see `swelkie doctor audit`.".into(),
             ];
         };
-        let lines = cause.story(&self.report.anomalies).lines().map(safe);
+        let lines = cause.description(&self.report.anomalies).lines().map(safe);
         lines
             .chain(
                 cause
@@ -71,44 +75,51 @@ impl HuntFinding {
             .collect()
     }
 
-    fn smallest(&self) -> String {
+    fn size_reduction(&self) -> String {
         safe(&self.sizes.join(" → "))
     }
 }
 
-impl Overview {
-    /// For a terminal.
-    pub fn tell(&self, page: &mut SummaryWriter) {
-        page.prose(&self.headline, 2);
+impl HuntSummary {
+    /// Writes the results as terminal text.
+    pub fn write(&self, out: &mut SummaryWriter) {
+        out.wrapped(&self.headline, 2);
         if !self.causes.is_empty() {
             let mut rows = vec![COLUMNS.map(String::from).to_vec()];
-            rows.extend(self.causes.iter().map(|one| one.row().to_vec()));
-            page.gap();
-            page.table(1, &rows);
+            rows.extend(self.causes.iter().map(|finding| finding.row().to_vec()));
+            out.blank_line();
+            out.table(1, &rows);
         }
-        for one in &self.causes {
-            page.gap();
-            page.line(&page.paint(&safe(&one.key), BAD));
-            for line in one.story() {
-                page.prose(&format!("  {line}"), 4);
+        for finding in &self.causes {
+            out.blank_line();
+            out.line(&out.paint(&safe(&finding.key), BAD));
+            for line in finding.description() {
+                out.wrapped(&format!("  {line}"), 4);
             }
-            page.fact("smallest", &one.smallest());
-            page.quote("again", &safe(&one.report.run.command));
-            if let Some(file) = &one.report.run.report {
-                page.quote("report", &safe(&file.display().to_string()));
+            out.fact("minimized", &finding.size_reduction());
+            out.fact_unwrapped("reproduce", &safe(&finding.report.run.command));
+            if let Some(file) = &finding.report.run.report {
+                out.fact_unwrapped("report", &safe(&file.display().to_string()));
             }
         }
-        warnings(page, &self.warnings);
-        page.gap();
-        page.fact("seen", &self.seen);
-        page.fact("seed", &self.seed.to_string());
+        warnings(out, &self.warnings);
+        out.blank_line();
+        out.fact("coverage", &self.coverage);
+        out.fact("seed", &self.seed.to_string());
     }
 
-    /// A page that stands as deep in the `store` as those of runs, and leads to them.
+    /// Renders the results as an HTML page that links to the report of each minimized run. The
+    /// links are relative, so the page must be saved at the same depth in `store` as those reports.
     #[must_use]
     pub fn html(&self, store: &Path) -> String {
-        let link = |one: &HuntFinding| {
-            let file = one.report.run.report.as_ref()?.strip_prefix(store).ok()?;
+        let link = |finding: &HuntFinding| {
+            let file = finding
+                .report
+                .run
+                .report
+                .as_ref()?
+                .strip_prefix(store)
+                .ok()?;
             Some(format!("../../{}", file.display()))
         };
         let page = html! {
@@ -122,17 +133,17 @@ impl Overview {
                 }
                 body { main {
                     h1 { (self.headline) }
-                    p.soft { (self.seen) ". Seed " (self.seed) "." }
+                    p.muted { (self.coverage) ". Seed " (self.seed) "." }
                     @for warning in &self.warnings { p { "Warning: " (safe(warning)) } }
                     table {
                         tr { @for column in COLUMNS { th { (column) } } }
-                        @for one in &self.causes { tr { @for cell in one.row() { td { (cell) } } } }
+                        @for finding in &self.causes { tr { @for cell in finding.row() { td { (cell) } } } }
                     }
-                    @for one in &self.causes {
-                        h2.state.invalid { (safe(&one.key)) }
-                        @for line in one.story() { p { (line) } }
-                        p { a href=[link(one)] { "The smallest run" } ": " (one.smallest()) }
-                        p { code { (safe(&one.report.run.command)) } }
+                    @for finding in &self.causes {
+                        h2.state.invalid { (safe(&finding.key)) }
+                        @for line in finding.description() { p { (line) } }
+                        p { a href=[link(finding)] { "Minimized run" } ": " (finding.size_reduction()) }
+                        p { code { (safe(&finding.report.run.command)) } }
                     }
                 } }
             }

@@ -1,14 +1,38 @@
-//! How a run looks: to a person in a terminal or a browser, to a CI system, to other programs.
+//! Renders the results of a Swelkie run for terminals, browsers, CI systems and other tools.
 //!
-//! Everything here is made of a run's report and files, and changes no verdict. Text that a
-//! node controls is escaped. How a run is made is not known here.
+//! - [`summary`], [`show`], [`listing`] and [`hunt`] produce terminal output.
+//! - [`html`] produces the self-contained HTML report, and [`serve`] serves a store over HTTP.
+//! - [`ci`] produces JUnit XML and the GitHub and GitLab log formats.
+//! - [`export`] produces a Perfetto trace.
+//!
+//! All output is derived from the report and files of a stored run. This crate does not execute
+//! runs and never changes a verdict. Text that a node controls is always escaped.
+//!
+//! # Examples
+//!
+//! Print the summary of the latest run and write its HTML report:
+//!
+//! ```no_run
+//! use std::path::Path;
+//!
+//! use swelkie_report::html::{self, HtmlOptions};
+//! use swelkie_report::summary::summary;
+//! use swelkie_store::archive::Archive;
+//!
+//! let archive = Archive::open(Path::new("store/latest"))?;
+//! print!("{}", summary(&archive.report, false));
+//!
+//! let report = html::render(&archive, &HtmlOptions::default());
+//! html::write(&report, Path::new("report.html"))?;
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 pub mod ci;
 pub mod export;
+pub mod html;
 pub mod hunt;
 pub mod layout;
 pub mod listing;
-pub mod page;
 pub mod render;
 pub mod serve;
 pub mod shell;
@@ -16,5 +40,5 @@ pub mod show;
 pub mod summary;
 pub mod warnings;
 
-/// The style sheet of pages that list runs.
+/// The style sheet of the server's pages and the hunt summary.
 const LIST_STYLE: &str = include_str!("lists.css");

@@ -1,4 +1,5 @@
-//! The runs of a store as a table, in a terminal or a browser: pure, time is an argument.
+//! The table of runs in a store, for the terminal and the web server. The current time is a
+//! parameter, so the output is deterministic.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -10,58 +11,58 @@ use swelkie_store::archive::{RunState, StoredRun};
 
 use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
 
-/// A run in a line.
+/// One row of the table: the key facts of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct RunRow {
-    /// Its name below the store.
+    /// The path of the run relative to the store.
     pub name: String,
-    /// Its directory.
+    /// The run directory.
     pub directory: String,
-    /// How it stands.
+    /// The verdict, or the state of a run that has none.
     pub verdict: RunState,
-    /// The verdict in a sentence, or why it cannot be read.
+    /// The verdict in one sentence, or the reason why the run is unreadable.
     pub headline: String,
-    /// The exit status it had; none while it is not over.
+    /// The exit status, or `None` if the run is unfinished.
     pub exit_status: Option<u8>,
-    /// When it began, UTC.
+    /// The start time in RFC 3339 format, in UTC.
     pub started: Option<String>,
-    /// How long ago that was, seconds.
+    /// Seconds since the start.
     pub age_s: Option<f64>,
-    /// How long it took or, if it is running, has taken; seconds.
-    pub took_s: Option<f64>,
-    /// What was run; none if that cannot be read.
+    /// Wall-clock duration in seconds. For a run in progress, the time elapsed so far.
+    pub duration_s: Option<f64>,
+    /// The parameters of the run, or `None` if it is unreadable.
     #[serde(flatten)]
-    pub plan: Option<Planned>,
-    /// Operations that ended ok.
+    pub plan: Option<RunParameters>,
+    /// Number of operations that completed with `ok`.
     pub ok: Option<u64>,
-    /// All operations.
+    /// Total number of operations.
     pub operations: Option<u64>,
-    /// Messages between nodes per operation.
+    /// Number of messages between nodes per operation.
     pub msgs_per_op: Option<f64>,
 }
 
-/// What was run.
+/// The parameters of a run that appear in a [`RunRow`].
 #[derive(Clone, Debug, Serialize)]
-pub struct Planned {
-    /// The workload.
+pub struct RunParameters {
+    /// The name of the workload.
     pub workload: String,
-    /// `flood` or the program.
+    /// The name of a built-in node, such as `flood`, or the path of a program.
     pub target: String,
     /// `live` or `sim`.
     pub mode: String,
-    /// How many faults.
+    /// Number of planned faults.
     pub faults: usize,
-    /// What they did: `cut`, `kill`.
+    /// The distinct actions of the faults, such as `kill` and `partition`.
     pub actions: BTreeSet<String>,
-    /// The seed.
+    /// The seed of the run.
     pub seed: u64,
 }
 
 impl RunRow {
-    /// A run of a store; `now` is when it is listed.
+    /// Creates the row for a stored run. `now` determines its age.
     #[must_use]
-    pub fn of(entry: &StoredRun, now: SystemTime) -> RunRow {
-        let mut listed = RunRow {
+    pub fn new(entry: &StoredRun, now: SystemTime) -> RunRow {
+        let mut row = RunRow {
             name: entry.name.clone(),
             directory: entry.directory.display().to_string(),
             verdict: entry.state(),
@@ -69,7 +70,7 @@ impl RunRow {
             exit_status: None,
             started: None,
             age_s: None,
-            took_s: None,
+            duration_s: None,
             plan: None,
             ok: None,
             operations: None,
@@ -78,31 +79,31 @@ impl RunRow {
         let report = match &entry.archive {
             Ok(archive) => &archive.report,
             Err(error) => {
-                listed.headline = error.to_string();
-                return listed;
+                row.headline = error.to_string();
+                return row;
             }
         };
-        listed.headline.clone_from(&report.headline);
-        let begun = humantime::parse_rfc3339(&report.run.started).ok();
-        listed.started = begun.map(|_| report.run.started.clone());
-        let age = begun.and_then(|begun| now.duration_since(begun).ok());
-        listed.age_s = age.map(|age| age.as_secs_f64());
-        listed.took_s = match listed.verdict {
-            RunState::InProgress => listed.age_s,
+        row.headline.clone_from(&report.headline);
+        let start = humantime::parse_rfc3339(&report.run.started).ok();
+        row.started = start.map(|_| report.run.started.clone());
+        let age = start.and_then(|start| now.duration_since(start).ok());
+        row.age_s = age.map(|age| age.as_secs_f64());
+        row.duration_s = match row.verdict {
+            RunState::InProgress => row.age_s,
             RunState::Killed => None,
             _ => Some(report.run.wall_s),
         };
-        listed.exit_status = report.is_over().then_some(report.exit_status);
-        let count = |name: &str| report.figures.get(name).map(|figure| figure.as_f64());
-        listed.ok = count("ops.ok").map(|count| count as u64);
-        listed.operations = count("ops.count").map(|count| count as u64);
-        listed.msgs_per_op = count("net.until-recovery.msgs-per-op");
+        row.exit_status = report.is_finished().then_some(report.exit_status);
+        let metric = |name: &str| report.metrics.get(name).map(|value| value.as_f64());
+        row.ok = metric("ops.ok").map(|count| count as u64);
+        row.operations = metric("ops.count").map(|count| count as u64);
+        row.msgs_per_op = metric("net.until-recovery.msgs-per-op");
         let plan = &report.plan;
         let actions = report
             .faults
             .iter()
             .map(|fault| fault.scope.action.clone().into_owned());
-        listed.plan = Some(Planned {
+        row.plan = Some(RunParameters {
             workload: plan.workload.clone(),
             target: plan.target.clone(),
             mode: plan.mode.clone().into_owned(),
@@ -110,73 +111,85 @@ impl RunRow {
             actions: actions.collect(),
             seed: plan.seed,
         });
-        listed
+        row
     }
 }
 
-/// The word for a state; what is bad stands out without colours.
+/// Returns the label of a state. Failures are in upper case, so they stand out without color.
 #[must_use]
-pub fn word(state: RunState) -> String {
-    let word = state.name().replace('-', " ");
+pub(crate) fn state_label(state: RunState) -> String {
+    let label = state.name().replace('-', " ");
     match state {
-        RunState::Invalid | RunState::NotRun => word.to_uppercase(),
-        _ => word,
+        RunState::Invalid | RunState::NotRun => label.to_uppercase(),
+        _ => label,
     }
 }
 
-/// A column: its heading, how soon it is left out where there is no room (0: never), and
-/// what it says.
+/// A table column: its heading, its drop priority, and a function that formats a cell.
+///
+/// If the table is too wide, the column with the highest drop priority is removed first. A column
+/// with priority 0 is never removed.
 pub type Column = (&'static str, u8, fn(&RunRow) -> String);
 
-/// What is told of a run.
+/// The columns of the table, from left to right.
 pub const COLUMNS: [Column; 12] = [
     ("run", 0, |run| safe(&run.name)),
-    ("verdict", 0, |run| word(run.verdict)),
-    ("when", 0, |run| run.age_s.map_or_else(String::new, ago)),
-    ("began, UTC", 10, |run| {
-        run.started.as_deref().map_or_else(String::new, absolute)
+    ("verdict", 0, |run| state_label(run.verdict)),
+    ("when", 0, |run| {
+        run.age_s.map_or_else(String::new, format_age)
+    }),
+    ("start (UTC)", 10, |run| {
+        run.started
+            .as_deref()
+            .map_or_else(String::new, format_start)
     }),
     ("workload", 9, |run| {
-        planned(run, |plan| safe(&plan.workload))
+        plan_cell(run, |plan| safe(&plan.workload))
     }),
-    ("target", 1, |run| planned(run, |plan| target(&plan.target))),
-    ("mode", 6, |run| planned(run, |plan| safe(&plan.mode))),
-    ("faults", 5, |run| planned(run, faults)),
-    ("seed", 8, |run| planned(run, |plan| plan.seed.to_string())),
+    ("target", 1, |run| {
+        plan_cell(run, |plan| short_target(&plan.target))
+    }),
+    ("mode", 6, |run| plan_cell(run, |plan| safe(&plan.mode))),
+    ("faults", 5, |run| plan_cell(run, format_faults)),
+    ("seed", 8, |run| {
+        plan_cell(run, |plan| plan.seed.to_string())
+    }),
     ("ok", 2, |run| match (run.ok, run.operations) {
-        (Some(ok), Some(all)) => format!("{} of {}", grouped(ok), grouped(all)),
+        (Some(ok), Some(total)) => format!("{} of {}", grouped(ok), grouped(total)),
         _ => String::new(),
     }),
     ("msgs/op", 4, |run| {
         run.msgs_per_op.map_or_else(String::new, three_digits)
     }),
     ("took", 3, |run| {
-        let took = run
-            .took_s
-            .and_then(|took| Duration::try_from_secs_f64(took).ok());
-        match (took, run.verdict) {
+        let duration = run
+            .duration_s
+            .and_then(|duration| Duration::try_from_secs_f64(duration).ok());
+        match (duration, run.verdict) {
             (None, _) => String::new(),
-            (Some(took), RunState::InProgress) => format!("{} so far", short_duration(took)),
-            (Some(took), _) => short_duration(took),
+            (Some(duration), RunState::InProgress) => {
+                format!("{} so far", short_duration(duration))
+            }
+            (Some(duration), _) => short_duration(duration),
         }
     }),
 ];
 
-fn planned(run: &RunRow, word: impl Fn(&Planned) -> String) -> String {
-    run.plan.as_ref().map_or_else(String::new, word)
+fn plan_cell(run: &RunRow, format: impl Fn(&RunParameters) -> String) -> String {
+    run.plan.as_ref().map_or_else(String::new, format)
 }
 
-/// A program by its name: its directory is in the results.
-fn target(target: &str) -> String {
-    let short = match target.rsplit_once('/') {
+/// Shortens the path of a program to its file name. `results.json` has the full path.
+fn short_target(short_target: &str) -> String {
+    let short = match short_target.rsplit_once('/') {
         Some((_, name)) if !name.is_empty() => name,
-        _ => target,
+        _ => short_target,
     };
     excerpt(short.as_bytes(), 32)
 }
 
-/// `3 cut kill`
-fn faults(plan: &Planned) -> String {
+/// Formats the number of faults and their actions, such as `3 kill partition`.
+fn format_faults(plan: &RunParameters) -> String {
     let actions: Vec<String> = plan.actions.iter().map(|action| safe(action)).collect();
     match (plan.faults, actions.len()) {
         (0, _) => "none".to_owned(),
@@ -186,8 +199,8 @@ fn faults(plan: &Planned) -> String {
     }
 }
 
-/// `42 s ago`, `3 min ago`, `5 h ago`, `12 days ago`
-fn ago(seconds: f64) -> String {
+/// Formats an age, such as `42 s ago`, `3 min ago`, `5 h ago` or `12 days ago`.
+fn format_age(seconds: f64) -> String {
     let (seconds, minutes, hours) = (seconds, seconds / 60.0, seconds / 3600.0);
     match seconds {
         ..1.0 => "just now".to_owned(),
@@ -198,63 +211,63 @@ fn ago(seconds: f64) -> String {
     }
 }
 
-/// `2026-11-22 12:18:54`
-fn absolute(started: &str) -> String {
+/// Formats an RFC 3339 timestamp as `2026-11-22 12:18:54`.
+fn format_start(started: &str) -> String {
     safe(started.trim_end_matches('Z')).replace('T', " ")
 }
 
-/// The table, in as many columns as fit into `width` (none: all of them), and why some
-/// cannot be read.
+/// Renders the table, followed by the error of each unreadable run. If `width` is given, drops
+/// columns until the table fits.
 #[must_use]
 pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
     let mut columns: Vec<&Column> = COLUMNS.iter().collect();
-    let mut text = draw(runs, &columns);
-    let wide = |text: &str| {
+    let mut text = format_table(runs, &columns);
+    let text_width = |text: &str| {
         text.lines()
             .map(|line| line.chars().count())
             .max()
             .unwrap_or(0)
     };
-    while width.is_some_and(|width| wide(&text) > width) {
-        let dispensable = (0..columns.len()).max_by_key(|&column| columns[column].1);
-        let Some(column) = dispensable.filter(|&column| columns[column].1 > 0) else {
+    while width.is_some_and(|width| text_width(&text) > width) {
+        let least_important = (0..columns.len()).max_by_key(|&column| columns[column].1);
+        let Some(column) = least_important.filter(|&column| columns[column].1 > 0) else {
             break;
         };
         columns.remove(column);
-        text = draw(runs, &columns);
+        text = format_table(runs, &columns);
     }
-    let mut page = SummaryWriter::new(color);
+    let mut out = SummaryWriter::new(color);
     for (index, line) in text.lines().enumerate() {
-        // A heading and its rule come first.
+        // The first two lines are the header and its rule.
         let Some(run) = index.checked_sub(2).and_then(|index| runs.get(index)) else {
-            let line = page.paint(line, FAINT);
-            page.line(&line);
+            let line = out.paint(line, FAINT);
+            out.line(&line);
             continue;
         };
-        let word = word(run.verdict);
-        let painted = page.paint(&word, style(run.verdict));
-        // The name before it has no blanks of our making.
-        page.line(&line.replacen(&format!(" {word} "), &format!(" {painted} "), 1));
+        let label = state_label(run.verdict);
+        let painted = out.paint(&label, style(run.verdict));
+        // Generated run names contain no spaces, so the first match is in the verdict column.
+        out.line(&line.replacen(&format!(" {label} "), &format!(" {painted} "), 1));
     }
     let unreadable = runs
         .iter()
         .filter(|run| run.verdict == RunState::Unreadable);
     let mut reasons = unreadable.map(|run| &run.headline).peekable();
     if reasons.peek().is_some() {
-        page.gap();
+        out.blank_line();
     }
     for reason in reasons {
-        page.line(&format!("unreadable: {}", excerpt(reason.as_bytes(), 300)));
+        out.line(&format!("unreadable: {}", excerpt(reason.as_bytes(), 300)));
     }
-    page.text()
+    out.into_text()
 }
 
-fn draw(runs: &[RunRow], columns: &[&Column]) -> String {
+fn format_table(runs: &[RunRow], columns: &[&Column]) -> String {
     let mut rows = vec![columns.iter().map(|column| column.0.to_owned()).collect()];
     let row = |run| columns.iter().map(|column| column.2(run)).collect();
     rows.extend(runs.iter().map(row));
-    let numbers = ["seed", "ok", "msgs/op", "took"];
-    swelkie_protocol::text::table::ruled(&rows, &|at| !numbers.contains(&columns[at].0))
+    let numeric = ["seed", "ok", "msgs/op", "took"];
+    swelkie_protocol::text::table::ruled(&rows, &|index| !numeric.contains(&columns[index].0))
 }
 
 fn style(state: RunState) -> anstyle::Style {

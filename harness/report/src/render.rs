@@ -1,5 +1,7 @@
-//! What is drawn of a run when it is over. The verdict stands before any of this begins,
-//! and nothing here can change it: what fails, or panics, is told and that is all.
+//! Writes the derived files of a finished run: the HTML report and `junit.xml`.
+//!
+//! The verdict is final before rendering starts. An error or panic in a renderer is reported, but
+//! does not change the verdict or stop the other renderers.
 
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,52 +9,52 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use swelkie_store::archive::Archive;
 
 use crate::ci;
-use crate::page::{self, PageOptions};
+use crate::html::{self, HtmlOptions};
 
-/// A file that is made of a run: its name in the run's directory, and who makes it.
-type Rendering = (&'static str, fn(&Archive) -> Result<(), Box<dyn Error>>);
+/// The name of a file in the run directory, and the function that writes it.
+type Renderer = (&'static str, fn(&Archive) -> Result<(), Box<dyn Error>>);
 
-/// What every run gets.
-const RENDERINGS: &[Rendering] = &[
-    // Last: it refers to files that are there.
+/// The files that are written for every run.
+const RENDERERS: &[Renderer] = &[
+    // This must be last, because it links to the other files only if they exist.
     ("junit.xml", |archive| Ok(ci::write_junit(archive)?)),
 ];
 
-/// The page, which a run may be told to go without.
+/// The file name of the HTML report.
 pub const REPORT: &str = "report.html";
 
-/// Draws everything, the page only if it is asked for; returns what could not be drawn
-/// and why.
+/// Writes `junit.xml`, and the HTML report if `with_report` is set. Returns a warning for each file
+/// that could not be written.
 #[must_use]
 pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
-    let report: &[Rendering] = &[(REPORT, draw_report)];
+    let report: &[Renderer] = &[(REPORT, write_report)];
     let report = if with_report { report } else { &[] };
-    [render(report, archive), render(RENDERINGS, archive)].concat()
+    [render(report, archive), render(RENDERERS, archive)].concat()
 }
 
-fn draw_report(archive: &Archive) -> Result<(), Box<dyn Error>> {
-    // The run's own search for the paths of elements has the same bound.
-    let options = PageOptions {
+fn write_report(archive: &Archive) -> Result<(), Box<dyn Error>> {
+    // The propagation analysis during the run has the same limit.
+    let options = HtmlOptions {
         journal_bytes: 256 << 20,
-        ..PageOptions::default()
+        ..HtmlOptions::default()
     };
-    let page = page::page(archive, &options);
-    Ok(page::write(&page, &archive.directory.join(REPORT))?)
+    let report = html::render(archive, &options);
+    Ok(html::write(&report, &archive.directory.join(REPORT))?)
 }
 
-fn render(renderings: &[Rendering], archive: &Archive) -> Vec<String> {
+fn render(renderers: &[Renderer], archive: &Archive) -> Vec<String> {
     let mut failures = Vec::new();
-    for (name, draw) in renderings {
-        // What a rendering leaves half-done is its own file.
-        let why = match catch_unwind(AssertUnwindSafe(|| draw(archive))) {
+    for (name, write) in renderers {
+        // A renderer that panics can leave only its own file incomplete.
+        let reason = match catch_unwind(AssertUnwindSafe(|| write(archive))) {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => error.to_string(),
             Err(panic) => format!(
-                "Swelkie failed at it: {}",
+                "internal error: {}",
                 swelkie_protocol::text::panic_message(&*panic)
             ),
         };
-        failures.push(format!("there is no {name}: {why}"));
+        failures.push(format!("failed to generate {name}: {reason}"));
     }
     failures
 }
@@ -63,25 +65,25 @@ mod tests {
     use swelkie::options::{Options, Target};
 
     #[test]
-    fn a_rendering_that_fails_or_panics_is_told_and_the_others_are_drawn() {
+    fn failed_renderer_does_not_stop_the_others() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
         options.sim = true;
         options.store = directory.path().to_owned();
-        options.run().expect("it runs");
+        options.run().expect("the simulation starts");
         let archive = Archive::open(&directory.path().join("latest")).expect("a run");
-        let draw: &[Rendering] = &[
+        let renderers: &[Renderer] = &[
             ("a.html", |_| Err("the disk is full".into())),
-            ("b.html", |_| panic!("no such colour")),
+            ("b.html", |_| panic!("no such color")),
             ("c.html", |archive| {
                 Ok(std::fs::write(archive.directory.join("c.html"), "")?)
             }),
         ];
         assert_eq!(
-            render(draw, &archive),
+            render(renderers, &archive),
             [
-                "there is no a.html: the disk is full",
-                "there is no b.html: Swelkie failed at it: no such colour"
+                "failed to generate a.html: the disk is full",
+                "failed to generate b.html: internal error: no such color"
             ]
         );
         assert!(archive.directory.join("c.html").exists());

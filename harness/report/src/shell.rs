@@ -11,7 +11,7 @@ pub fn quote(word: impl AsRef<OsStr>) -> String {
     if !bytes.is_empty() && bytes.iter().all(plain) {
         return String::from_utf8_lossy(bytes).into_owned();
     }
-    // Only NUL cannot be quoted, and no argument has one.
+    // Only NUL cannot be quoted, and an argument cannot contain it.
     let quoted = shlex::bytes::try_quote(bytes).unwrap_or_default();
     String::from_utf8_lossy(&quoted).into_owned()
 }

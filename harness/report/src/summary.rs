@@ -1,99 +1,100 @@
-//! The terminal summary: what a person reads in ten seconds.
+//! The terminal summary of a run.
 //!
-//! Verdict first, then the evidence, what else nodes did wrong, the figures, the
-//! faults, and how to run it again. Pure: a [`Report`] in, text out. Everything that
-//! a node may have written is escaped once more here; rendering changes no verdict.
+//! The summary starts with the verdict, followed by anomalies, protocol violations, metrics, faults
+//! and the command that reproduces the run. It is a pure function of a [`Report`]. Any text that a
+//! node may have written is escaped here, even if it was escaped before.
 //!
-//! Times are counted from the start of the run, as in `history.jsonl`.
+//! Times are relative to the start of the run, as in `history.jsonl`.
 
-mod evidence;
-pub(crate) mod figures;
+mod findings;
+pub(crate) mod metrics;
 pub mod style;
 
 use std::time::Duration;
 
-use swelkie_checkers::{Figure, Figures, Validity, Verdict};
+use swelkie_checkers::{Metric, Metrics, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
-use swelkie_store::judge;
+use swelkie_store::check;
 use swelkie_store::report::Report;
 
-pub use evidence::warnings;
-pub use style::{BAD, DOUBTFUL, FAINT, GOOD, HINT, SummaryWriter, TITLE, safe};
+pub use findings::warnings;
+pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 
-/// The summary of a run, with a newline at its end.
+/// Renders the summary of a run without line wrapping. The result ends with a newline.
 #[must_use]
 pub fn summary(report: &Report, color: bool) -> String {
-    fill(SummaryWriter::new(color), report, false)
+    render(SummaryWriter::new(color), report, false)
 }
 
-/// The same for a screen of so many columns; with `all` of the evidence and all faults.
+/// Renders the summary of a run, wrapped to `width` columns. If `all` is set, the lists of
+/// anomalies, violations and faults are not truncated.
 #[must_use]
-pub fn on_screen(report: &Report, color: bool, width: usize, all: bool) -> String {
-    fill(SummaryWriter::new(color).of_width(width), report, all)
+pub fn wrapped_summary(report: &Report, color: bool, width: usize, all: bool) -> String {
+    render(SummaryWriter::new(color).with_width(width), report, all)
 }
 
-fn fill(mut page: SummaryWriter, report: &Report, all: bool) -> String {
-    headline(&mut page, word(report), &report.headline);
-    evidence::causes(&mut page, report, all);
-    evidence::offences(&mut page, &report.offences, &report.anomalies, all);
-    evidence::warnings(&mut page, &report.warnings);
-    evidence::warnings(&mut page, &report.run.not_drawn);
-    operations(&mut page, &report.figures);
-    page.gap();
-    for (label, text) in figures::facts(report) {
-        page.fact(label, &text);
+fn render(mut out: SummaryWriter, report: &Report, all: bool) -> String {
+    write_headline(&mut out, run_label(report), &report.headline);
+    findings::write_causes(&mut out, report, all);
+    findings::write_violations(&mut out, &report.violations, &report.anomalies, all);
+    findings::warnings(&mut out, &report.warnings);
+    findings::warnings(&mut out, &report.run.render_errors);
+    write_operations(&mut out, &report.metrics);
+    out.blank_line();
+    for (label, text) in metrics::facts(report) {
+        out.fact(label, &text);
     }
-    evidence::faults(&mut page, &report.faults, all);
-    again(&mut page, report);
-    page.text()
+    findings::write_faults(&mut out, &report.faults, all);
+    write_footer(&mut out, report);
+    out.into_text()
 }
 
-/// What a history shows that was judged by itself.
+/// Renders the verdict of a history that was checked on its own, without a run.
 #[must_use]
-pub fn of_history(workload: &str, verdict: &Verdict, color: bool, width: usize) -> String {
-    let mut page = SummaryWriter::new(color).of_width(width);
-    headline(
-        &mut page,
-        verdict_word(verdict.validity),
-        &judge::headline(workload, verdict),
+pub fn history_summary(workload: &str, verdict: &Verdict, color: bool, width: usize) -> String {
+    let mut out = SummaryWriter::new(color).with_width(width);
+    write_headline(
+        &mut out,
+        validity_label(verdict.validity),
+        &check::headline(workload, verdict),
     );
-    evidence::anomalies(&mut page, &verdict.anomalies);
-    evidence::warnings(&mut page, &verdict.warnings);
-    operations(&mut page, &verdict.figures);
-    page.text()
+    findings::write_anomalies(&mut out, &verdict.anomalies);
+    findings::warnings(&mut out, &verdict.warnings);
+    write_operations(&mut out, &verdict.metrics);
+    out.into_text()
 }
 
-/// The verdict in a word, and its colour.
-pub(crate) fn word(report: &Report) -> (&'static str, anstyle::Style) {
+/// Returns the label and style of a run's verdict.
+pub(crate) fn run_label(report: &Report) -> (&'static str, anstyle::Style) {
     match report.exit_status {
         254 => ("NOT RUN", style::BAD),
-        _ => verdict_word(report.validity),
+        _ => validity_label(report.validity),
     }
 }
 
-fn verdict_word(validity: Validity) -> (&'static str, anstyle::Style) {
+fn validity_label(validity: Validity) -> (&'static str, anstyle::Style) {
     match validity {
         Validity::Valid => ("Valid", style::GOOD),
         Validity::Invalid => ("INVALID", style::BAD),
-        Validity::Unknown => ("UNKNOWN", style::DOUBTFUL),
+        Validity::Unknown => ("UNKNOWN", style::UNDECIDED),
     }
 }
 
-fn headline(page: &mut SummaryWriter, (word, style): (&str, anstyle::Style), text: &str) {
-    let word = page.paint(word, style);
-    page.line(&format!("{word}: {}", style::safe(text)));
+fn write_headline(out: &mut SummaryWriter, (label, style): (&str, anstyle::Style), text: &str) {
+    let label = out.paint(label, style);
+    out.line(&format!("{label}: {}", style::safe(text)));
 }
 
-fn operations(page: &mut SummaryWriter, figures: &Figures) {
-    let rows = figures::operations(figures);
+fn write_operations(out: &mut SummaryWriter, metrics: &Metrics) {
+    let rows = metrics::operations(metrics);
     if !rows.is_empty() {
-        page.gap();
-        page.table(1, &rows);
+        out.blank_line();
+        out.table(1, &rows);
     }
 }
 
-fn again(page: &mut SummaryWriter, report: &Report) {
+fn write_footer(out: &mut SummaryWriter, report: &Report) {
     let plan = &report.plan;
     let nodes = counted(plan.nodes.len() as u64, "node", "nodes");
     let wall = short_duration(Duration::from_secs_f64(report.run.wall_s));
@@ -102,36 +103,37 @@ fn again(page: &mut SummaryWriter, report: &Report) {
         "sim" => format!("{} simulated in {wall}", short_duration(simulated)),
         _ => format!("took {wall}"),
     };
-    let took = match report.is_over() {
+    let took = match report.is_finished() {
         true => format!("{nodes}, {took}"),
         false => nodes,
     };
-    page.gap();
-    page.fact("seed", &format!("{}  ({took})", plan.seed));
+    out.blank_line();
+    out.fact("seed", &format!("{}  ({took})", plan.seed));
     if let Some(time) = report.run.virtual_time {
-        page.fact("repeats", time.level.story());
+        out.fact("determinism", time.determinism.description());
     }
     if !report.run.command.is_empty() {
-        page.quote("again", &style::safe(&report.run.command));
+        out.fact_unwrapped("reproduce", &style::safe(&report.run.command));
     }
     if let Some(trace) = &report.run.trace {
-        page.quote("trace", &style::safe(&trace.file.display().to_string()));
-        page.quote("", &style::safe(&trace.story));
+        out.fact_unwrapped("trace", &style::safe(&trace.file.display().to_string()));
+        out.fact_unwrapped("", &style::safe(&trace.description));
     }
     if let Some(file) = &report.run.report {
-        page.quote("report", &style::safe(&file.display().to_string()));
+        out.fact_unwrapped("report", &style::safe(&file.display().to_string()));
     }
     if let Some(directory) = &report.run.directory {
-        page.quote("files", &style::safe(&directory.display().to_string()));
+        out.fact_unwrapped("files", &style::safe(&directory.display().to_string()));
     }
 }
 
-/// A figure for people: durations with their unit, other numbers to three digits.
-pub fn shown(figure: Figure) -> String {
-    match figure {
-        Figure::Duration(nanos) => short_duration(Duration::from_nanos(nanos)),
-        Figure::Count(count) => grouped(count),
-        Figure::Number(number) => three_digits(number),
+/// Formats a metric for display: a duration with its unit, a count with thousands separators, and
+/// any other number to three significant digits.
+pub fn format_metric(metric: Metric) -> String {
+    match metric {
+        Metric::Duration(nanos) => short_duration(Duration::from_nanos(nanos)),
+        Metric::Count(count) => grouped(count),
+        Metric::Number(number) => three_digits(number),
     }
 }
 

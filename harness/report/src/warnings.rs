@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_engine::Offence;
+use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::grouped;
 use swelkie_store::report::Report;
 
@@ -26,27 +26,27 @@ struct Group {
 impl Warnings {
     /// Collects a run's warnings, including protocol violations that left the verdict unchanged.
     #[must_use]
-    pub fn of(report: &Report) -> Warnings {
+    pub fn from_report(report: &Report) -> Warnings {
         let group = |text| Group {
             runs: 1,
             example: (report.plan.seed, text),
         };
         let mut groups = BTreeMap::new();
-        for text in report.warnings.iter().chain(&report.run.not_drawn) {
+        for text in report.warnings.iter().chain(&report.run.render_errors) {
             let mut key = (pattern(text), 0);
             while groups.contains_key(&key) {
                 key.1 += 1;
             }
             groups.insert(key, group(text.clone()));
         }
-        for violation in &report.offences {
+        for violation in &report.violations {
             let kind = &violation.kind;
             let is_anomaly = report.anomalies.iter().any(|anomaly| anomaly.kind == *kind);
             // A late reply may be the network's fault.
-            if !is_anomaly && kind != Offence::LateReply.word() {
+            if !is_anomaly && kind != ViolationKind::LateReply.as_str() {
                 groups
                     .entry((kind.to_string(), 0))
-                    .or_insert_with(|| group(format!("{kind}: {}", violation.story)));
+                    .or_insert_with(|| group(format!("{kind}: {}", violation.description)));
             }
         }
         Warnings { runs: 1, groups }
@@ -55,15 +55,17 @@ impl Warnings {
     /// Adds the warnings of other runs. The result does not depend on the order of calls.
     pub fn merge(&mut self, other: &Warnings) {
         self.runs += other.runs;
-        for (key, theirs) in &other.groups {
-            let merge = |ours: &mut Group| {
-                ours.runs += theirs.runs;
-                if theirs.example < ours.example {
-                    ours.example.clone_from(&theirs.example);
+        for (key, other_group) in &other.groups {
+            let merge = |group: &mut Group| {
+                group.runs += other_group.runs;
+                if other_group.example < group.example {
+                    group.example.clone_from(&other_group.example);
                 }
             };
             let entry = self.groups.entry(key.clone());
-            entry.and_modify(merge).or_insert_with(|| theirs.clone());
+            entry
+                .and_modify(merge)
+                .or_insert_with(|| other_group.clone());
         }
     }
 
@@ -84,7 +86,7 @@ impl Warnings {
 
 /// Removes the numbers from a text, along with units of time, which vary with the magnitude.
 fn pattern(text: &str) -> String {
-    let words = text.split(|one: char| !one.is_alphabetic());
+    let words = text.split(|c: char| !c.is_alphabetic());
     words
         .filter(|word| !["ns", "µs", "ms", "s"].contains(word))
         .collect()

@@ -25,14 +25,14 @@ use swelkie_workloads::recorded::{DecodeError, Decoder, Schema};
 
 use event::{Event, flag, name};
 
-pub use initial::InitialValue;
+pub use initial::{InitialValue, ParseInitialValueError};
 use source::Source;
 pub use verdict::{check, check_from};
 
 /// The time between two events that have no timestamps.
 const TICK: Nanos = 1_000_000;
 
-/// Why a history cannot be read.
+/// An error from reading a history.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The input could not be read.
@@ -43,7 +43,7 @@ pub enum Error {
     Malformed {
         /// The line on which the event starts, from 1.
         line: usize,
-        /// What is wrong and what was expected.
+        /// A description of the problem and of the expected input.
         message: String,
     },
     /// The run that wrote the history left out a value to save space.
@@ -101,8 +101,8 @@ struct Reader<'a> {
     history: History,
     /// Node indices by name.
     nodes: FxHashMap<String, usize>,
-    /// The stand-in node of each process whose events name no node.
-    stand_ins: FxHashMap<u64, usize>,
+    /// The placeholder node of each process whose events name no node.
+    placeholders: FxHashMap<u64, usize>,
     /// The pending operation of each process.
     pending: FxHashMap<u64, usize>,
     /// The operations marked `recovery`.
@@ -111,8 +111,10 @@ struct Reader<'a> {
     incarnations: Vec<Option<u32>>,
     /// The number of completions before the first nemesis event.
     first_fault: Option<usize>,
-    /// Whether events have a `process`. The first event decides.
+    /// `true` if events have a `process`. The first event decides.
     has_processes: Option<bool>,
+    /// `true` if the history marks no final reads, so that only its last read is checked.
+    pooled: bool,
     now: Nanos,
     last_timestamp: Nanos,
     time_decreased: bool,
@@ -130,12 +132,13 @@ impl<'a> Reader<'a> {
             decoder: Decoder::new(workload.schema(), initial.map(|value| &*value.0)),
             history: History::default(),
             nodes: FxHashMap::default(),
-            stand_ins: FxHashMap::default(),
+            placeholders: FxHashMap::default(),
             pending: FxHashMap::default(),
             recovery: Vec::new(),
             incarnations: Vec::new(),
             first_fault: None,
             has_processes: None,
+            pooled: false,
             now: 0,
             last_timestamp: 0,
             time_decreased: false,
@@ -178,7 +181,7 @@ impl<'a> Reader<'a> {
             return Err(unexpected(
                 "process",
                 event.process,
-                "a number from 0, or \"nemesis\"",
+                "a non-negative integer or \"nemesis\"",
             ));
         };
         let process = match (
@@ -206,14 +209,14 @@ impl<'a> Reader<'a> {
             Some("ok") => Outcome::Ok,
             Some("fail") => Outcome::Fail,
             // Jepsen records a deliberate client crash as `info`.
-            Some("info") if self.workload.ends_client(f) => Outcome::Ok,
+            Some("info") if self.workload.resets_client(f) => Outcome::Ok,
             Some("info") => Outcome::Info,
             other => return Err(unexpected("type", other, "invoke, ok, fail or info")),
         };
         self.complete(process, f, outcome, event)
     }
 
-    /// Sets the time of the current event. Time never decreases: the order of events is what counts.
+    /// Sets the time of the current event. It never decreases, because event order wins.
     fn advance(&mut self, time: Option<&str>) -> Result<(), EventError> {
         let text = time.unwrap_or("null");
         if let Ok(timestamp) = text.parse() {
@@ -243,13 +246,13 @@ impl<'a> Reader<'a> {
             });
         }
         let input = event.decode(f, |fields| {
-            self.decoder.input(f, fields, &mut self.history.elements)
+            self.decoder.input(f, fields, &mut self.history.values)
         })?;
         let incarnation = name(event.incarnation)
             .map(|number| number.parse())
             .transpose();
         let incarnation = incarnation
-            .map_err(|_| unexpected("incarnation", event.incarnation, "a number from 0"))?;
+            .map_err(|_| unexpected("incarnation", event.incarnation, "a non-negative integer"))?;
         self.incarnations.push(incarnation);
         let client = name(event.client).and_then(|name| name.strip_prefix('c')?.parse().ok());
         let operation = Operation {
@@ -257,14 +260,14 @@ impl<'a> Reader<'a> {
             client: client.unwrap_or(process as u32),
             node: match name(event.node) {
                 Some(name) => self.node(&name),
-                None => self.stand_in(process),
+                None => self.placeholder(process),
             },
             incarnation: 0,
             phase: Phase::Main,
             f,
             input,
             invoked: self.now,
-            after: self.history.completions.len(),
+            prior_completions: self.history.completions.len(),
             completed: None,
             outcome: Outcome::Pending,
             output: Value::Nothing,
@@ -300,10 +303,10 @@ impl<'a> Reader<'a> {
         operation.outcome = outcome;
         operation.completed = Some(self.now);
         if outcome == Outcome::Ok {
-            let elements = &mut self.history.elements;
+            let values = &mut self.history.values;
             operation.output =
-                event.decode(f, |fields| self.decoder.output(operation, fields, elements))?;
-            let served = &mut self.history.nodes[operation.node].served;
+                event.decode(f, |fields| self.decoder.output(operation, fields, values))?;
+            let served = &mut self.history.nodes[operation.node].last_served;
             *served = (*served).max(operation.invoked);
         } else {
             operation.cause = Some(Box::new(event.cause()));
@@ -332,17 +335,17 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn stand_in(&mut self, process: u64) -> usize {
+    fn placeholder(&mut self, process: u64) -> usize {
         let add = || add_node(&mut self.history, format!("process {process}"));
-        *self.stand_ins.entry(process).or_insert_with(add)
+        *self.placeholders.entry(process).or_insert_with(add)
     }
 }
 
 fn add_node(history: &mut History, name: String) -> usize {
     history.nodes.push(NodeRecord {
         name,
-        judged: false,
-        served: 0,
+        checked: false,
+        last_served: 0,
     });
     history.nodes.len() - 1
 }

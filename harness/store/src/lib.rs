@@ -1,21 +1,50 @@
-//! What a run leaves behind.
+//! Storage, checking and analysis of Swelkie test runs.
 //!
-//! [`store`] writes a run's files while it goes, [`archive`] reads them back, its messages
-//! through [`journal`]; nobody else knows their formats. [`report`] is what `results.json` says,
-//! [`judge`] makes it of what the engine was left with, [`propagation`] says which paths elements
-//! took, [`causes`] what is behind the anomalies. [`histories`] are those that anything wrote.
+//! - [`store`] writes a run's files, and [`archive`] reads them back. No other module accesses the
+//!   file system, and no other crate parses these files.
+//! - [`journal`] parses the message journal, `messages.jsonl`.
+//! - [`check`] turns a finished run into a verdict, and [`report`] defines `results.json`.
+//! - [`propagation`] traces the paths of values, and [`causes`] groups anomalies by root cause.
+//! - [`histories`] checks histories recorded by Swelkie, Jepsen or other tools.
 //!
-//! Nothing here knows who runs, or how anything looks. Only `store` and `archive` touch
-//! the disk.
+//! This crate neither runs nodes nor renders reports.
+//!
+//! # Examples
+//!
+//! Check a recorded history:
+//!
+//! ```
+//! use swelkie_checkers::Validity;
+//! use swelkie_store::{check, histories};
+//! use swelkie_workloads::registry::{self, Options};
+//!
+//! let history = r#"
+//!     {"process":0,"type":"invoke","f":"broadcast","value":7,"node":"n0"}
+//!     {"process":0,"type":"ok","f":"broadcast","value":7}
+//!     {"process":0,"type":"invoke","f":"read","value":null,"node":"n0","final":true}
+//!     {"process":0,"type":"ok","f":"read","value":[7]}
+//!     {"process":1,"type":"invoke","f":"read","value":null,"node":"n1","final":true}
+//!     {"process":1,"type":"ok","f":"read","value":[7]}
+//! "#;
+//! let workload = registry::build("broadcast", &Options::default())?;
+//! let verdict = histories::check(&mut history.as_bytes(), &*workload)?;
+//!
+//! assert_eq!(verdict.validity, Validity::Valid);
+//! assert_eq!(
+//!     check::headline(workload.name(), &verdict),
+//!     "the only acknowledged value reached both nodes"
+//! );
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 pub mod archive;
-mod catalogue;
+mod catalog;
 pub mod causes;
+pub mod check;
 pub mod histories;
 pub mod journal;
-pub mod judge;
 pub mod propagation;
 pub mod report;
 pub mod store;
 
-pub use catalogue::catalogue;
+pub use catalog::metric_catalog;

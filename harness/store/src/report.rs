@@ -1,87 +1,104 @@
-//! What a run says in the end, for people and machines: `results.json`, the
-//! terminal summary and the library's return value are made from it.
+//! The report of a run: the contents of `results.json` and the source of the terminal summary.
 
 use std::borrow::Cow;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::{Anomaly, Figures, Validity};
-use swelkie_engine::{FaultRecord, Milestones, Offence};
+use swelkie_checkers::{Anomaly, Metrics, Validity};
+use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
-use crate::catalogue;
-use crate::causes::{Cause, by_kind};
-use crate::propagation::Basis;
+use crate::causes::{Cause, group_by_kind};
+use crate::metric_catalog;
+use crate::propagation::ValueSource;
 
-/// The report of a run. Serialised it is `results.json`, version 1; everything but
-/// `run` is the same to the byte for a seed in simulation.
+/// The format version of `results.json` that this crate writes and reads.
+pub const VERSION: u32 = 2;
+
+/// An error from [`Report::from_json`].
+#[derive(Debug, thiserror::Error)]
+pub enum ParseError {
+    /// The input is not UTF-8.
+    #[error(transparent)]
+    Utf8(#[from] std::str::Utf8Error),
+    /// The input is not the JSON of a report.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    /// The report has a format version other than [`VERSION`].
+    #[error("unsupported format version {0}, expected version {VERSION}")]
+    UnsupportedVersion(u32),
+}
+
+/// The report of a run, which is serialized as `results.json`.
+///
+/// In simulation, every field except `run` is deterministic for a given seed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Report {
-    /// Version of this file's fields.
+    /// The format version, [`VERSION`].
     pub version: u32,
-    /// Was every promise kept?
+    /// The verdict.
     pub validity: Validity,
-    /// The verdict in one sentence.
+    /// A one-line summary of the verdict.
     pub headline: String,
-    /// 0 valid, 1 invalid, 2 unknown, 254 found wrong before a node started,
-    /// 130 or 143 interrupted.
+    /// The exit status: 0 if valid, 1 if invalid, 2 if unknown, 254 if the run failed before any
+    /// node started, and 130 or 143 if it was interrupted.
     pub exit_status: u8,
-    /// What was run.
+    /// The configuration of the run.
     pub plan: PlanSummary,
-    /// The evidence, most telling first.
+    /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
-    /// What is behind the anomalies. Runs that fail for the same reason share its key.
+    /// The anomalies, grouped by root cause.
     #[serde(default)]
     pub causes: Vec<Cause>,
-    /// Which fields of messages the figures called `carried` were read from, and
-    /// whether that is certain; none if the journal was not read.
-    pub carried: Option<Basis>,
-    /// What nodes did wrong without breaking a promise by it.
-    pub offences: Vec<OffenceReport>,
-    /// What the reader should know before trusting the figures.
+    /// The message fields that the `propagation` metrics are based on, or `None` if the journal
+    /// was not analyzed.
+    pub propagation: Option<ValueSource>,
+    /// The non-fatal protocol violations.
+    pub violations: Vec<ViolationReport>,
+    /// Caveats about the verdict and the metrics.
     pub warnings: Vec<String>,
-    /// Everything that was measured.
-    pub figures: Figures,
-    /// What became of each fault.
+    /// The metrics, by name.
+    pub metrics: Metrics,
+    /// The planned faults and their effects.
     pub faults: Vec<FaultRecord>,
-    /// When what happened.
+    /// The times at which the phases of the run started and ended.
     pub milestones: Milestones,
-    /// Messages and bytes between nodes and services, by link.
+    /// The traffic on each link between nodes and services.
     pub links: Vec<LinkReport>,
-    /// What belongs to this one execution: host, wall times, places.
+    /// Details of this execution, such as the host, wall-clock times and paths.
     pub run: RunInfo,
 }
 
-/// What was run, resolved.
+/// The resolved configuration of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PlanSummary {
-    /// The workload.
+    /// The name of the workload.
     pub workload: String,
-    /// `flood` or the program.
+    /// The built-in node, such as `flood`, or the program under test.
     pub target: String,
-    /// Whether the nodes are built-in ones, whose messages are known.
+    /// `true` if the nodes are built in, so that their message formats are known.
     #[serde(default)]
     pub builtin: bool,
-    /// `live` or `sim`.
+    /// The mode: `live` or `sim`.
     pub mode: Cow<'static, str>,
     /// The nodes' names.
     pub nodes: Vec<String>,
-    /// The seed.
+    /// The random seed.
     pub seed: u64,
-    /// Seconds.
+    /// The time limit, in seconds.
     pub time_limit_s: f64,
-    /// Operations per second; none for as fast as it goes.
+    /// The number of operations per second, or `None` if the rate is unlimited.
     pub rate: Option<f64>,
-    /// Client slots.
+    /// The number of concurrent clients.
     pub concurrency: usize,
-    /// `100ms exponential`
+    /// The network latency and its distribution, such as `100ms exponential`.
     pub latency: String,
     /// The topology's name, for workloads that have one.
     pub topology: Option<String>,
-    /// What the labels of elements are drawn from, if they have any.
+    /// The priorities and sensitivities that values are labeled with, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub labels: Option<String>,
-    /// How many faults are planned.
+    /// The number of planned faults.
     pub faults: usize,
     /// The options that `swelkie check` needs to check this run's history by the same rules.
     #[serde(default)]
@@ -93,147 +110,146 @@ pub struct PlanSummary {
 pub struct CheckerOptions {
     /// The names of the consistency models.
     pub consistency_models: Vec<String>,
-    /// Whether a read may list an element more than once.
+    /// `true` if a read may list a value more than once.
     pub allow_duplicates: bool,
 }
 
-/// One kind of offence of one node.
+/// The protocol violations of one kind by one node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct OffenceReport {
-    /// `not-json`, …
+pub struct ViolationReport {
+    /// The kind of violation, such as `not-json`.
     pub kind: Cow<'static, str>,
-    /// The node.
+    /// The name of the node.
     pub node: String,
-    /// How often.
+    /// The number of occurrences.
     pub count: u64,
-    /// When first, nanoseconds since the start of the run.
+    /// The time of the first occurrence, in nanoseconds since the start of the run.
     pub first_ns: u64,
-    /// The first time: what, what was expected, what to do.
-    pub story: String,
-    /// The last of what it wrote to stderr, where that may explain it.
+    /// A description of the first occurrence, with the expected behavior and advice.
+    pub description: String,
+    /// The end of the node's stderr, if it may explain the violation.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
 }
 
-impl OffenceReport {
-    /// The kinds of what Maelstrom would not have let pass.
+impl ViolationReport {
+    /// Returns the kinds of those `violations` that Maelstrom would reject.
     #[must_use]
-    pub fn refused_by_maelstrom(offences: &[OffenceReport]) -> Vec<&str> {
-        let refused = Offence::REFUSED_BY_MAELSTROM.map(Offence::word);
-        let kinds = offences.iter().map(|offence| &*offence.kind);
-        let mut kinds: Vec<&str> = kinds.filter(|kind| refused.contains(kind)).collect();
+    pub fn rejected_by_maelstrom(violations: &[ViolationReport]) -> Vec<&str> {
+        let rejected = ViolationKind::REJECTED_BY_MAELSTROM.map(ViolationKind::as_str);
+        let kinds = violations.iter().map(|violation| &*violation.kind);
+        let mut kinds: Vec<&str> = kinds.filter(|kind| rejected.contains(kind)).collect();
         kinds.dedup();
         kinds
     }
 }
 
-/// What a link carried.
+/// The traffic on one directed link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LinkReport {
-    /// From.
+    /// The sender.
     pub src: String,
-    /// To.
+    /// The recipient.
     pub dest: String,
-    /// How many messages.
+    /// The number of messages.
     pub messages: u64,
-    /// How many bytes of bodies.
+    /// The total size of their bodies, in bytes.
     pub bytes: u64,
 }
 
-/// The traces of a run's nodes, put together.
+/// A file that merges the traces of a run's nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Traced {
-    /// The file.
+pub struct MergedTrace {
+    /// The path of the file.
     pub file: PathBuf,
-    /// What it says, in a line.
-    pub story: String,
+    /// A one-line summary of the trace.
+    pub description: String,
 }
 
-/// How far a run of programs in virtual time can be repeated.
+/// The degree to which a simulation of external programs is deterministic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Level {
-    /// The same bytes, and the programs saw nothing of the machine.
+#[serde(rename_all = "kebab-case")]
+pub enum Determinism {
+    /// The run is reproducible, and the programs could not observe the host machine.
     Exact,
-    /// The same bytes on this machine.
-    Repeatable,
-    /// Time jumps, but bytes may differ; warnings say why.
-    Virtual,
+    /// The run is reproducible on this machine.
+    SameMachine,
+    /// The run used virtual time, but may not be reproducible. The warnings give the reason.
+    BestEffort,
 }
 
-impl Level {
-    /// Its name, and what that means.
+impl Determinism {
+    /// Returns a description of the guarantee, for the terminal summary.
     #[must_use]
-    pub fn story(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
-            Level::Exact => "exact: the same bytes, and nodes see a fixed x86-64-v3 machine",
-            Level::Repeatable => {
-                "repeatable: the same bytes on this machine, whose processor cannot be hidden"
-            }
-            Level::Virtual => "virtual: the bytes may differ next time, as the warnings say",
+            Determinism::Exact => "exact: reproducible, and nodes see a fixed x86-64-v3 machine",
+            Determinism::SameMachine => "reproducible on this machine (nodes can observe its CPU)",
+            Determinism::BestEffort => "not guaranteed: another run may differ (see the warnings)",
         }
     }
 }
 
-/// What virtual time was like for programs.
+/// Details of a simulation of external programs in virtual time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualTime {
-    /// How far the run can be repeated.
-    pub level: Level,
-    /// How many processors they were told they may use.
+    /// The degree to which the run is deterministic.
+    pub determinism: Determinism,
+    /// The number of processors reported to the programs.
     pub processors: u32,
 }
 
-/// What belongs to this one execution.
+/// Details of one execution, which can differ between runs with the same seed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunInfo {
-    /// The command that runs this again.
+    /// The command that reproduces the run.
     pub command: String,
-    /// When it began, UTC.
+    /// The start time, in UTC.
     pub started: String,
-    /// How long it took, seconds.
+    /// The wall-clock duration, in seconds.
     pub wall_s: f64,
-    /// Where its files are; none if it kept none.
+    /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,
-    /// Its page, to open in a browser; none if it was not drawn.
+    /// The path of the HTML report, or `None` if it was not rendered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<PathBuf>,
-    /// Whether its history, messages and nodes' files were not kept: see
-    /// `--keep`.
+    /// `true` if the history, journal and node files were discarded because of `--keep`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub dropped: bool,
-    /// What could not be drawn of it and why: no part of the verdict.
+    pub records_discarded: bool,
+    /// Errors from rendering reports. They do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub not_drawn: Vec<String>,
-    /// The nodes' traces, put together.
+    pub render_errors: Vec<String>,
+    /// The merged traces of the nodes, if tracing was enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trace: Option<Traced>,
-    /// Of programs in virtual time.
+    pub trace: Option<MergedTrace>,
+    /// Details of the simulation, if external programs ran in virtual time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_time: Option<VirtualTime>,
-    /// The program's version.
+    /// The version of Swelkie.
     pub swelkie: String,
-    /// `linux x86_64, 2 cores`
+    /// A description of the host, such as `linux x86_64, 2 cores`.
     pub host: String,
 }
 
 impl Report {
-    /// The report of a run that has begun and is not over: unknown. It stands in the
-    /// run's directory until the run ends, and stays there if Swelkie is killed.
+    /// Creates the placeholder report of a run that has just started. Its verdict is unknown.
+    ///
+    /// The placeholder is stored until the run ends, and remains if Swelkie is killed.
     #[must_use]
-    pub fn begun(plan: PlanSummary, run: RunInfo) -> Report {
+    pub fn in_progress(plan: PlanSummary, run: RunInfo) -> Report {
         Report {
-            version: 1,
+            version: VERSION,
             validity: Validity::Unknown,
-            headline: "the run is not over: it is in progress, or Swelkie was killed".to_owned(),
+            headline: "the run has not finished: it is in progress, or Swelkie was killed"
+                .to_owned(),
             exit_status: 2,
             plan,
             anomalies: Vec::new(),
             causes: Vec::new(),
-            carried: None,
-            offences: Vec::new(),
+            propagation: None,
+            violations: Vec::new(),
             warnings: Vec::new(),
-            figures: Figures::default(),
+            metrics: Metrics::default(),
             faults: Vec::new(),
             milestones: Milestones::default(),
             links: Vec::new(),
@@ -241,35 +257,43 @@ impl Report {
         }
     }
 
-    /// Reads a `results.json`.
+    /// Parses the contents of `results.json`.
     ///
     /// # Errors
-    /// If it is none, or one of a newer version.
-    pub fn from_json(json: &[u8]) -> Result<Report, serde_json::Error> {
-        let json = str::from_utf8(json).map_err(serde::de::Error::custom)?;
-        let mut report: Report = serde_json::from_str(json)?;
-        if report.version > 1 {
-            let text = format!(
-                "it has version {}, and this Swelkie reads version 1",
-                report.version
-            );
-            return Err(serde::de::Error::custom(text));
+    /// Returns an error if the input is not a report, or if its version is not [`VERSION`].
+    pub fn from_json(json: &[u8]) -> Result<Report, ParseError> {
+        #[derive(Deserialize)]
+        struct Versioned {
+            version: u32,
         }
+        let json = str::from_utf8(json)?;
+        let parsed = serde_json::from_str::<Report>(json);
+        // A report of another version may not parse, but its version is the more useful error.
+        let version = match &parsed {
+            Ok(report) => Some(report.version),
+            Err(_) => serde_json::from_str(json)
+                .ok()
+                .map(|Versioned { version }| version),
+        };
+        if let Some(version) = version.filter(|&version| version != VERSION) {
+            return Err(ParseError::UnsupportedVersion(version));
+        }
+        let mut report = parsed?;
         if report.causes.is_empty() {
-            report.causes = by_kind(Vec::new(), &report.anomalies, &report.figures);
+            report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
         }
         if let Ok(workload) =
             swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
         {
-            catalogue(&*workload).restore(&mut report.figures);
+            metric_catalog(&*workload).restore_kinds(&mut report.metrics);
         }
         Ok(report)
     }
 
-    /// For tests: does nothing if every promise was kept.
+    /// Asserts that the run is valid. Intended for tests.
     ///
     /// # Panics
-    /// If not, with the verdict, what is behind it, and where the run's page is.
+    /// Panics if it is not. The message contains the headline, the causes and the report's path.
     #[track_caller]
     pub fn assert_valid(&self) {
         if self.exit_status == 0 {
@@ -279,16 +303,15 @@ impl Report {
             .causes
             .iter()
             .map(|cause| format!("\n  {}", cause.text));
-        let page = self.run.report.as_ref().or(self.run.directory.as_ref());
-        let page = page.map(|path| format!("\n  report: {}", path.display()));
-        let more: String = causes.chain(page).collect();
-        panic!("{:?}: {}{more}", self.validity, self.headline);
+        let location = self.run.report.as_ref().or(self.run.directory.as_ref());
+        let location = location.map(|path| format!("\n  report: {}", path.display()));
+        let details: String = causes.chain(location).collect();
+        panic!("{:?}: {}{details}", self.validity, self.headline);
     }
 
-    /// Whether the run came to its end, whatever the verdict. If not, this is what stands in
-    /// its directory while it is in progress, and stays if Swelkie is killed.
+    /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.
     #[must_use]
-    pub fn is_over(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         self.milestones.end != Time::ZERO || self.exit_status != 2
     }
 }

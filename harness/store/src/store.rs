@@ -1,28 +1,26 @@
-//! What a run leaves on disk.
+//! Writes the files of a run.
 //!
 //! ```text
 //!   store/<workload>/<UTC time>-<seed>/   results.json  history.jsonl  messages.jsonl
 //!                                         faults.toml   nodes/n0.stderr.log  nodes/n0/…
-//!   store/latest, store/<workload>/latest   links to the newest run
+//!   store/latest, store/<workload>/latest   symbolic links to the newest run
 //! ```
 //!
-//! The two streams are written while the run goes; whatever kills the harness, what
-//! happened until 100 ms before is there. A last line may be torn: readers accept it.
-//! From the beginning there is a `results.json`, which says that the run is not over, and
-//! while it goes on `history.jsonl` is locked (flock). [`archive`](crate::archive) reads
-//! all of this back.
+//! The history and the journal are streamed during the run, so at most the last 100 ms are lost if
+//! the harness is killed. Readers tolerate a truncated last line. A placeholder `results.json`
+//! exists from the start, and `history.jsonl` is locked with `flock` while the run is in progress.
+//! [`archive`](crate::archive) reads these files.
 //!
-//! When the disk takes no more, the streams end there and say so, and make some room: for the
-//! verdict, and for what nodes store ([`Store::torn`]).
+//! If the disk fills up, the streams stop. The journal is truncated to leave room for the verdict
+//! and for the nodes' files, and records that it is incomplete. See [`Store::write_error`].
 //!
-//! A run whose records may be dropped in the end can be held in memory instead
-//! ([`Store::held`]): it has no directory before it is over, and most of what it
-//! recorded is never written.
+//! A run whose records may be discarded at the end can be [buffered](Store::buffered) in memory
+//! instead. It has no directory until it ends or exceeds the buffer.
 //!
 //! ```text
-//!   held ── more than 64 MiB ──► directory ──┐
-//!     └──────── it is over ──────────────────┴─► settle: all files, or results.json
-//!                                                        and faults.toml alone
+//!   buffered ── more than 64 MiB ──► directory ──┐
+//!       └─────────── run ends ───────────────────┴─► finish: all files, or only
+//!                                                            results.json and faults.toml
 //! ```
 
 use std::fs::{self, File};
@@ -40,25 +38,25 @@ use swelkie_protocol::Time;
 
 use crate::report::Report;
 
-/// Bytes that are left free on a disk, or a sixteenth of a small one.
-const ROOM: u64 = 16 << 20;
+/// The number of bytes to leave free on the disk, capped at a sixteenth of its size.
+const DISK_RESERVE: u64 = 16 << 20;
 
-/// Bytes of records that a run is held in memory for.
-pub const HELD: usize = 64 << 20;
+/// The number of bytes that a [buffered](Store::buffered) store keeps in memory.
+pub(crate) const BUFFER_LIMIT: usize = 64 << 20;
 
-/// Where a run's directory is made.
+/// The location of a run's directory: `<root>/<workload>/<name>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunPath {
-    /// `store`
+    /// The store directory, such as `store`.
     pub root: PathBuf,
-    /// The directory of the workload in it.
+    /// The name of the workload's subdirectory.
     pub workload: String,
-    /// The directory of the run in that; if it exists, a suffix is added.
+    /// The name of the run's directory. A numeric suffix is added if it already exists.
     pub name: String,
 }
 
 impl RunPath {
-    /// The name of a run that began then.
+    /// Returns the directory name of a run, such as `2026-11-22T12-18-54-1` for seed 1.
     #[must_use]
     pub fn name(started: SystemTime, seed: u64) -> String {
         let time = humantime::format_rfc3339_seconds(started).to_string();
@@ -66,24 +64,24 @@ impl RunPath {
     }
 }
 
-/// The files of one run; none of them when the run keeps nothing.
+/// A writer for the files of one run.
 pub struct Store {
     files: Files,
-    /// Why the streams end before the run does.
-    torn: Option<io::Error>,
+    /// The error that stopped the streams before the end of the run.
+    write_error: Option<io::Error>,
 }
 
 enum Files {
-    Nothing,
-    Held(Held),
+    Disabled,
+    Buffered(Buffered),
     Streams(Streams),
-    /// A directory without records.
+    /// A directory whose history, journal and node files were discarded.
     Bare(PathBuf),
 }
 
-/// A run without a directory, so far.
-struct Held {
-    place: RunPath,
+/// The in-memory records of a run that has no directory yet.
+struct Buffered {
+    path: RunPath,
     history: Vec<u8>,
     messages: Vec<u8>,
 }
@@ -95,90 +93,94 @@ struct Streams {
 }
 
 impl Store {
-    /// A store that keeps nothing.
+    /// Creates a store that discards everything.
     #[must_use]
-    pub fn none() -> Store {
-        Store::of(Files::Nothing)
+    pub fn disabled() -> Store {
+        Store::new(Files::Disabled)
     }
 
-    /// Makes the run's directory, opens its streams and points `latest` to it.
+    /// Creates the run's directory, opens its streams, and points the `latest` links to it.
     ///
     /// # Errors
-    /// If the directory or a file cannot be made; the message names it.
-    pub fn create(place: &RunPath) -> io::Result<Store> {
-        Ok(Store::of(Files::Streams(Streams::create(place)?)))
+    /// Returns an error that names the path if a directory, file or link cannot be created.
+    pub fn create(path: &RunPath) -> io::Result<Store> {
+        Ok(Store::new(Files::Streams(Streams::create(path)?)))
     }
 
-    /// Holds what is recorded in memory, up to [`HELD`] bytes, until [`Store::settle`].
+    /// Creates a store that buffers up to [`BUFFER_LIMIT`] bytes in memory until [`Store::finish`].
     #[must_use]
-    pub fn held(place: RunPath) -> Store {
-        Store::of(Files::Held(Held {
-            place,
+    pub fn buffered(path: RunPath) -> Store {
+        Store::new(Files::Buffered(Buffered {
+            path,
             history: Vec::new(),
             messages: Vec::new(),
         }))
     }
 
-    fn of(files: Files) -> Store {
-        Store { files, torn: None }
+    fn new(files: Files) -> Store {
+        Store {
+            files,
+            write_error: None,
+        }
     }
 
-    /// Why the streams end before the run does, if they do: the disk takes no more.
+    /// Returns the error, such as a full disk, that stopped the streams before the end of the run.
     #[must_use]
-    pub fn torn(&self) -> Option<&io::Error> {
-        self.torn.as_ref()
+    pub fn write_error(&self) -> Option<&io::Error> {
+        self.write_error.as_ref()
     }
 
-    /// The run's directory; none if it has none yet.
+    /// Returns the run's directory, or `None` if it has not been created.
     #[must_use]
     pub fn directory(&self) -> Option<&Path> {
         match &self.files {
             Files::Streams(streams) => Some(&streams.directory),
             Files::Bare(directory) => Some(directory),
-            Files::Held(_) | Files::Nothing => None,
+            Files::Buffered(_) | Files::Disabled => None,
         }
     }
 
-    /// Empties the journal into the streams; `see` gets the lines about messages. What a
-    /// torn store is given is gone.
-    pub fn flush(&mut self, now: Time, journal: &mut Journal, see: &mut dyn FnMut(&[u8])) {
+    /// Drains `journal` into the streams, and passes the new message records to `observe`.
+    ///
+    /// After a [write error](Store::write_error), the records are discarded.
+    pub fn flush(&mut self, now: Time, journal: &mut Journal, observe: &mut dyn FnMut(&[u8])) {
         let (history, messages) = (journal.take_history(), journal.take_messages());
-        see(&messages);
+        observe(&messages);
         let pending = history.len() + messages.len();
-        if let Files::Held(held) = &self.files
-            && held.history.len() + held.messages.len() + pending > HELD
-            && self.torn.is_none()
+        if let Files::Buffered(buffered) = &self.files
+            && buffered.history.len() + buffered.messages.len() + pending > BUFFER_LIMIT
+            && self.write_error.is_none()
         {
-            match held.write() {
+            match buffered.write() {
                 Ok(streams) => self.files = Files::Streams(streams),
-                Err(error) => self.torn = Some(error),
+                Err(error) => self.write_error = Some(error),
             }
         }
         match &mut self.files {
-            _ if self.torn.is_some() => {}
-            Files::Nothing | Files::Bare(_) => {}
-            Files::Held(held) => {
-                held.history.extend_from_slice(&history);
-                held.messages.extend_from_slice(&messages);
+            _ if self.write_error.is_some() => {}
+            Files::Disabled | Files::Bare(_) => {}
+            Files::Buffered(buffered) => {
+                buffered.history.extend_from_slice(&history);
+                buffered.messages.extend_from_slice(&messages);
             }
             Files::Streams(streams) => {
                 if let Err(error) = streams.append(&history, &messages) {
-                    streams.end(now);
-                    self.torn = Some(error);
+                    streams.truncate_journal(now);
+                    self.write_error = Some(error);
                 }
             }
         }
         journal.recycle(history, messages);
     }
 
-    /// What was recorded of messages until now.
+    /// Returns a reader of the message journal as recorded so far.
     ///
     /// # Errors
-    /// If it cannot be read, or nothing is kept.
+    /// Returns an error if the journal is not kept or cannot be opened.
     pub fn messages(&self) -> io::Result<Box<dyn BufRead + '_>> {
         match &self.files {
-            Files::Nothing | Files::Bare(_) => Err(io::ErrorKind::NotFound.into()),
-            Files::Held(held) => Ok(Box::new(Cursor::new(&held.messages))),
+            Files::Disabled | Files::Bare(_) => Err(io::ErrorKind::NotFound.into()),
+            Files::Buffered(buffered) => Ok(Box::new(Cursor::new(&buffered.messages))),
             Files::Streams(streams) => {
                 let file = File::open(streams.directory.join("messages.jsonl"))?;
                 Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
@@ -186,147 +188,148 @@ impl Store {
         }
     }
 
-    /// The run is over: its directory is made if it has none, and its records are
-    /// brought there or, unless they are `kept`, thrown away.
+    /// Ends the run and creates its directory if necessary. The history, journal and node files are
+    /// stored if `keep` is set, and deleted otherwise.
     ///
     /// # Errors
-    /// If the disk does not take it.
-    pub fn settle(&mut self, kept: bool) -> io::Result<()> {
+    /// Returns an error if a file cannot be written or removed.
+    pub fn finish(&mut self, keep: bool) -> io::Result<()> {
         match &self.files {
-            Files::Held(held) if kept => self.files = Files::Streams(held.write()?),
-            Files::Held(held) => self.files = Files::Bare(held.place.make()?),
-            Files::Streams(streams) if !kept => {
+            Files::Buffered(buffered) if keep => self.files = Files::Streams(buffered.write()?),
+            Files::Buffered(buffered) => self.files = Files::Bare(buffered.path.create()?),
+            Files::Streams(streams) if !keep => {
                 let directory = streams.directory.clone();
                 remove_records(&directory)?;
                 self.files = Files::Bare(directory);
             }
-            Files::Streams(_) | Files::Bare(_) | Files::Nothing => {}
+            Files::Streams(_) | Files::Bare(_) | Files::Disabled => {}
         }
         Ok(())
     }
 
-    /// Writes the schedule.
+    /// Writes the fault schedule to `faults.toml`. Does nothing if there is no directory.
     ///
     /// # Errors
-    /// If the disk does not take it.
+    /// Returns an error if the file cannot be written.
     pub fn write_faults(&self, toml: &str) -> io::Result<()> {
         self.write("faults.toml", toml.as_bytes())
     }
 
-    /// Writes `results.json`, all of it at once: who reads it sees the old one or this.
+    /// Replaces `results.json` atomically. Does nothing if there is no directory.
     ///
     /// # Errors
-    /// If the disk does not take it.
+    /// Returns an error if the file cannot be written.
     pub fn write_results(&self, report: &Report) -> io::Result<()> {
         let Some(directory) = self.directory() else {
             return Ok(());
         };
         let mut text = serde_json::to_vec_pretty(report)?;
         text.push(b'\n');
-        let (fresh, name) = (directory.join(".results.json"), "results.json");
-        let written =
-            fs::write(&fresh, &text).and_then(|()| fs::rename(&fresh, directory.join(name)));
+        let (temporary, name) = (directory.join(".results.json"), "results.json");
+        let written = fs::write(&temporary, &text)
+            .and_then(|()| fs::rename(&temporary, directory.join(name)));
         written.map_err(|error| {
-            let _ = fs::remove_file(&fresh);
-            named(directory, name)(error)
+            let _ = fs::remove_file(&temporary);
+            write_error_at(directory, name)(error)
         })
     }
 
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
         match self.directory() {
             Some(directory) => {
-                fs::write(directory.join(name), content).map_err(named(directory, name))
+                fs::write(directory.join(name), content).map_err(write_error_at(directory, name))
             }
             None => Ok(()),
         }
     }
 }
 
-impl Held {
+impl Buffered {
     fn write(&self) -> io::Result<Streams> {
-        let mut streams = Streams::create(&self.place)?;
+        let mut streams = Streams::create(&self.path)?;
         streams.append(&self.history, &self.messages)?;
         Ok(streams)
     }
 }
 
 impl Streams {
-    fn create(place: &RunPath) -> io::Result<Streams> {
-        let directory = place.make()?;
-        make_directories(&directory.join("nodes"))?;
-        let history = make_file(&directory.join("history.jsonl"))?;
-        // Says that the run goes on, to whoever tries; whatever ends us takes it away.
-        // A file system without locks is no reason not to run.
+    fn create(path: &RunPath) -> io::Result<Streams> {
+        let directory = path.create()?;
+        create_dirs(&directory.join("nodes"))?;
+        let history = create_file(&directory.join("history.jsonl"))?;
+        // The lock marks the run as in progress, and is released however this process exits. Errors
+        // are ignored because some file systems do not support locks.
         let _ = rustix::fs::flock(&history, FlockOperation::NonBlockingLockExclusive);
         Ok(Streams {
             history,
-            messages: make_file(&directory.join("messages.jsonl"))?,
+            messages: create_file(&directory.join("messages.jsonl"))?,
             directory,
         })
     }
 
     fn append(&mut self, history: &[u8], messages: &[u8]) -> io::Result<()> {
-        let named = |name| named(&self.directory, name);
-        (self.has_room(history.len() + messages.len())).map_err(named("messages.jsonl"))?;
-        (self.history.write_all(history)).map_err(named("history.jsonl"))?;
-        (self.messages.write_all(messages)).map_err(named("messages.jsonl"))
+        let write_error_at = |name| write_error_at(&self.directory, name);
+        (self.check_free_space(history.len() + messages.len()))
+            .map_err(write_error_at("messages.jsonl"))?;
+        (self.history.write_all(history)).map_err(write_error_at("history.jsonl"))?;
+        (self.messages.write_all(messages)).map_err(write_error_at("messages.jsonl"))
     }
 
-    /// Whether the disk takes so many bytes and has some left for others: a node that cannot
-    /// store anything looks broken.
-    fn has_room(&self, bytes: usize) -> io::Result<()> {
+    /// Returns an error unless writing `bytes` would leave the reserve free. Without the reserve,
+    /// a node that fails to write its own files would appear to be buggy.
+    fn check_free_space(&self, bytes: usize) -> io::Result<()> {
         let disk = rustix::fs::fstatvfs(&self.history)?;
-        let spare = ROOM.min(disk.f_blocks * disk.f_frsize / 16);
+        let reserve = DISK_RESERVE.min(disk.f_blocks * disk.f_frsize / 16);
         let free = disk.f_bavail * disk.f_frsize;
-        // Some file systems do not tell how large they are.
-        match disk.f_blocks > 0 && free < spare + bytes as u64 {
+        // Some file systems report a size of zero.
+        match disk.f_blocks > 0 && free < reserve + bytes as u64 {
             true => Err(io::Error::other("the disk is full")),
             false => Ok(()),
         }
     }
 
-    /// The disk takes no more: the end of the messages makes room for what matters more, and
-    /// says that it is missing. If that fails too, the last line is torn.
-    fn end(&self, now: Time) {
+    /// Frees disk space by replacing the end of the journal with an `omit` record. If that fails
+    /// too, the last line stays truncated.
+    fn truncate_journal(&self, now: Time) {
         let path = self.directory.join("messages.jsonl");
-        let shorten = || -> io::Result<()> {
+        let truncate = || -> io::Result<()> {
             let file = File::options().read(true).write(true).open(path)?;
             let length = file.metadata()?.len();
-            let mut end = length - (length / 2).min(ROOM);
+            let mut end = length - (length / 2).min(DISK_RESERVE);
             let mut before = vec![0; end.min(1 << 20) as usize];
             end -= before.len() as u64;
             file.read_exact_at(&mut before, end)?;
             let line = before.iter().rposition(|&byte| byte == b'\n');
-            end += line.map_or(0, |at| at as u64 + 1);
+            end += line.map_or(0, |index| index as u64 + 1);
             file.set_len(end)?;
-            file.write_all_at(&Omitted::Everything.line(now, 0), end)
+            file.write_all_at(&Omitted::Everything.to_record(now, 0), end)
         };
-        let _ = shorten();
+        let _ = truncate();
     }
 }
 
 impl RunPath {
-    /// Makes the directory and points `latest` to it. Runs of one process take turns,
-    /// so that `latest` is the one that was made last.
-    fn make(&self) -> io::Result<PathBuf> {
-        static TURN: Mutex<()> = Mutex::new(());
+    /// Creates the directory and points the `latest` links to it. A lock orders the runs of this
+    /// process, so that `latest` is the directory that was created last.
+    fn create(&self) -> io::Result<PathBuf> {
+        static LOCK: Mutex<()> = Mutex::new(());
         let parent = self.root.join(&self.workload);
-        make_directories(&parent)?;
-        let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-        let directory = make_fresh(&parent, &self.name)?;
-        let short = directory.file_name().expect("it has a name");
-        point(&parent.join("latest"), Path::new(short))?;
-        point(
+        create_dirs(&parent)?;
+        let _guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+        let directory = create_unique_dir(&parent, &self.name)?;
+        let name = directory.file_name().expect("a run directory has a name");
+        replace_symlink(&parent.join("latest"), Path::new(name))?;
+        replace_symlink(
             &self.root.join("latest"),
-            &Path::new(&self.workload).join(short),
+            &Path::new(&self.workload).join(name),
         )?;
         Ok(directory)
     }
 }
 
-/// Takes away what only a run that keeps its records has.
+/// Removes the history, the journal and the nodes' files.
 fn remove_records(directory: &Path) -> io::Result<()> {
-    let gone = |result: io::Result<()>, name| match result {
+    let ignore_not_found = |result: io::Result<()>, name| match result {
         Err(err) if err.kind() != io::ErrorKind::NotFound => {
             let path = directory.join(name);
             let text = format!("cannot remove {}: {err}", path.display());
@@ -335,10 +338,10 @@ fn remove_records(directory: &Path) -> io::Result<()> {
         _ => Ok(()),
     };
     for name in ["history.jsonl", "messages.jsonl"] {
-        gone(fs::remove_file(directory.join(name)), name)?;
+        ignore_not_found(fs::remove_file(directory.join(name)), name)?;
     }
     for name in ["nodes", "shared"] {
-        gone(remove_tree(&directory.join(name)), name)?;
+        ignore_not_found(remove_tree(&directory.join(name)), name)?;
     }
     Ok(())
 }
@@ -360,7 +363,7 @@ pub fn remove_tree(root: &Path) -> io::Result<()> {
 }
 
 /// Gives the owner full access to a directory, without following a symbolic link.
-/// Returns whether `path` is now an accessible directory.
+/// Returns `true` if `path` is now an accessible directory.
 pub fn restore_access(path: &Path) -> bool {
     const OWNER: u32 = 0o700;
     path.symlink_metadata().is_ok_and(|metadata| {
@@ -370,56 +373,55 @@ pub fn restore_access(path: &Path) -> bool {
     })
 }
 
-/// Makes `parent/name`, or `parent/name-2` and so on if it exists.
-fn make_fresh(parent: &Path, name: &str) -> io::Result<PathBuf> {
+/// Creates `parent/name` or, if that exists, the first free one of `name-2`, `name-3` and so on.
+fn create_unique_dir(parent: &Path, name: &str) -> io::Result<PathBuf> {
     for attempt in 1.. {
         let directory = match attempt {
             1 => parent.join(name),
-            more => parent.join(format!("{name}-{more}")),
+            suffix => parent.join(format!("{name}-{suffix}")),
         };
         match fs::create_dir(&directory) {
             Ok(()) => return Ok(directory),
             Err(err) if err.kind() == io::ErrorKind::AlreadyExists => {}
-            Err(err) => return Err(named(parent, name)(err)),
+            Err(err) => return Err(write_error_at(parent, name)(err)),
         }
     }
     unreachable!("the loop returns")
 }
 
-/// Makes a link point somewhere, replacing the one that is there at once. Processes
-/// may race for it; the last one wins.
-fn point(link: &Path, target: &Path) -> io::Result<()> {
+/// Creates or atomically replaces a symbolic link. If processes race, the last one wins.
+fn replace_symlink(link: &Path, target: &Path) -> io::Result<()> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
-    let own = format!(".latest-{}-{count}", std::process::id());
-    let fresh = link.with_file_name(own);
-    let _ = fs::remove_file(&fresh);
-    symlink(target, &fresh)
-        .and_then(|()| fs::rename(&fresh, link))
+    let name = format!(".latest-{}-{count}", std::process::id());
+    let temporary = link.with_file_name(name);
+    let _ = fs::remove_file(&temporary);
+    symlink(target, &temporary)
+        .and_then(|()| fs::rename(&temporary, link))
         .map_err(|err| io::Error::new(err.kind(), format!("cannot link {}: {err}", link.display())))
 }
 
-fn make_directories(path: &Path) -> io::Result<()> {
+fn create_dirs(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path).map_err(|err| {
         let text = format!(
-            "cannot make the directory {}: {err}; --store names another place",
+            "cannot create directory {}: {err}; use --store to choose another location",
             path.display()
         );
         io::Error::new(err.kind(), text)
     })
 }
 
-fn make_file(path: &Path) -> io::Result<File> {
-    let text = |err: io::Error| {
+fn create_file(path: &Path) -> io::Result<File> {
+    let add_context = |err: io::Error| {
         io::Error::new(
             err.kind(),
             format!("cannot write {}: {err}", path.display()),
         )
     };
-    File::create(path).map_err(text)
+    File::create(path).map_err(add_context)
 }
 
-fn named(directory: &Path, name: &str) -> impl FnOnce(io::Error) -> io::Error {
+fn write_error_at(directory: &Path, name: &str) -> impl FnOnce(io::Error) -> io::Error {
     let path = directory.join(name);
     move |err| {
         io::Error::new(

@@ -1,4 +1,4 @@
-//! Histories that the reference recorded and judged get the same verdicts here.
+//! Checks that Swelkie agrees with Maelstrom's verdicts on histories that Maelstrom recorded.
 
 mod registers;
 mod transactions;
@@ -12,14 +12,14 @@ use swelkie_checkers::History;
 use swelkie_store::histories;
 use swelkie_workloads::registry::{self, Options};
 
-/// A folder of histories.
-fn folder(workload: &str) -> PathBuf {
+/// Returns the directory that contains the histories of `workload`.
+fn fixture_dir(workload: &str) -> PathBuf {
     let tests = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests");
     tests.join("histories").join(workload)
 }
 
 fn history(workload: &str, file: &str) -> History {
-    let file = File::open(folder(workload).join(format!("{file}.gz"))).unwrap();
+    let file = File::open(fixture_dir(workload).join(format!("{file}.gz"))).unwrap();
     let workload = registry::build(workload, &Options::default()).unwrap();
     histories::read(&mut BufReader::new(GzDecoder::new(file)), &*workload).unwrap()
 }

@@ -1,12 +1,13 @@
-//! The time needed to find each of twelve planted bugs, and how far their runs shrink.
+//! Measures the time needed to find each of twelve seeded bugs, and how far the failing runs
+//! shrink.
 //!
 //!     cargo bench -p swelkie --bench hunt
 //!
-//! Each sample uses another seed, and is stopped after a minute. Takes a quarter of an hour.
+//! Each sample uses a different seed and times out after a minute. Takes about 15 minutes in total.
 
 mod notes;
 #[path = "../tests/common/runtimes.rs"]
-#[expect(dead_code, reason = "it has nodes of its own")]
+#[expect(dead_code, reason = "this benchmark uses its own list of nodes")]
 mod runtimes;
 
 use std::cell::Cell;
@@ -20,7 +21,7 @@ use tempfile::TempDir;
 
 const TIMEOUT_SECONDS: &str = "60";
 
-/// A node with a planted bug.
+/// A node with a seeded bug.
 #[derive(Clone, Copy)]
 struct Bug {
     workload: &'static str,
@@ -62,7 +63,7 @@ impl Bug {
         }
     }
 
-    /// Returns whether the node keeps nothing on disk. A kill would expose that, and not the bug.
+    /// Returns `true` if the node persists nothing. A kill would expose that instead of the bug.
     fn is_volatile(self) -> bool {
         matches!(self.argument, Some("race" | "waits"))
     }
@@ -87,7 +88,8 @@ impl Fixture {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let target = match bug.argument {
             Some(argument) => {
-                let program = runtimes::prepare(bug.node, directory.path()).expect("its runtime");
+                let program = runtimes::prepare(bug.node, directory.path())
+                    .expect("the node's runtime is installed");
                 [vec!["--bin".to_owned()], program, vec![argument.to_owned()]].concat()
             }
             None => vec!["--builtin".to_owned(), bug.node.to_owned()],
@@ -134,7 +136,7 @@ fn main() {
     notes::print();
 }
 
-/// `swelkie hunt`, until its first finding.
+/// Measures `swelkie hunt` until its first finding.
 #[divan::bench(args = BUGS, sample_count = 8, sample_size = 1)]
 fn hunt(bencher: Bencher, bug: Bug) {
     let fixture = Fixture::new(bug);
@@ -145,7 +147,7 @@ fn hunt(bencher: Bencher, bug: Bug) {
             .stderr(Stdio::piped())
             .spawn()
             .expect("swelkie starts");
-        // The first line is the first finding. SIGALRM tells `timeout` that the time is up.
+        // The first line is the first finding. SIGALRM makes `timeout` kill the command.
         BufReader::new(hunt.stderr.as_mut().expect("piped"))
             .lines()
             .next();
@@ -154,7 +156,7 @@ fn hunt(bencher: Bencher, bug: Bug) {
     });
 }
 
-/// The baseline: a plain sweep under random faults, until its first invalid run.
+/// Measures the baseline: a plain sweep with random faults, until its first invalid run.
 #[divan::bench(args = BUGS, sample_count = 8, sample_size = 1)]
 fn sweep(bencher: Bencher, bug: Bug) {
     let fixture = Fixture::new(bug);
@@ -175,7 +177,7 @@ fn sweep(bencher: Bencher, bug: Bug) {
     });
 }
 
-/// A whole hunt with a budget of 15 s. The notes show each cause and its smallest run.
+/// Runs a complete hunt with a budget of 15 s. The notes show each cause and its minimized run.
 #[divan::bench(args = BUGS, sample_count = 1, sample_size = 1)]
 fn shrink(bencher: Bencher, bug: Bug) {
     let fixture = Fixture::new(bug);
@@ -188,10 +190,10 @@ fn shrink(bencher: Bencher, bug: Bug) {
         notes::add(bug.to_string());
         for cause in stdout
             .split("\n\n")
-            .filter(|part| part.contains("\nsmallest "))
+            .filter(|part| part.contains("\nminimized "))
         {
-            let smallest = cause.lines().filter(|line| line.starts_with("smallest "));
-            for line in cause.lines().take(2).chain(smallest) {
+            let minimized = cause.lines().filter(|line| line.starts_with("minimized "));
+            for line in cause.lines().take(2).chain(minimized) {
                 notes::add(format!("    {line}"));
             }
         }

@@ -1,13 +1,13 @@
-//! Real processes: throughput against a bare relay, and echo.
+//! Measures live runs: message throughput compared with a bare relay, and echo throughput.
 //!
 //!     cargo bench -p swelkie --bench live
 //!
-//! The machine is noisy, so each figure is measured in turns with the bare relay
-//! and given as a ratio of medians; CPU is this process's own (harness or relay),
-//! not the nodes'.
+//! To compensate for noise, samples of the harness alternate with samples of the relay, and the
+//! result is a ratio of medians. CPU time is that of this process (harness or relay), excluding the
+//! nodes.
 //!
-//! The relay moves whole-line chunks from each node to the next and looks at
-//! nothing: no parsing, no latency, no journal. It is what a harness cannot beat.
+//! The relay forwards chunks of complete lines from each node to the next, without parsing, latency
+//! or a journal. It is an upper bound on the throughput of any harness.
 //!
 //! This benchmark does not use divan, which times a fixed amount of work: a live run lasts for a
 //! fixed time, and its results are the work done and the CPU time used.
@@ -26,46 +26,46 @@ use swelkie_engine::Rate;
 use swelkie_network::node_names;
 
 const NODES: usize = 5;
-const TURNS: usize = 5;
-const SPAN: Duration = Duration::from_secs(2);
+const SAMPLES: usize = 5;
+const RUN_DURATION: Duration = Duration::from_secs(2);
 
-/// CPU time of this process, seconds.
-fn cpu() -> f64 {
+/// Returns the CPU time of this process in seconds.
+fn cpu_seconds() -> f64 {
     let now = clock_gettime(ClockId::ProcessCPUTime);
     now.tv_sec as f64 + now.tv_nsec as f64 / 1e9
 }
 
-/// What one turn measured.
+/// The result of one measurement.
 #[derive(Clone, Copy)]
-struct Turn {
+struct Sample {
     per_second: f64,
     cpu_us: f64,
 }
 
-fn turn(count: f64, wall: f64, cpu: f64) -> Turn {
-    Turn {
+fn new_sample(count: f64, wall: f64, cpu: f64) -> Sample {
+    Sample {
         per_second: count / wall,
         cpu_us: cpu * 1e6 / count,
     }
 }
 
-fn median(turns: &[Turn], of: impl Fn(&Turn) -> f64) -> f64 {
-    let mut values: Vec<f64> = turns.iter().map(of).collect();
+fn median(samples: &[Sample], field: impl Fn(&Sample) -> f64) -> f64 {
+    let mut values: Vec<f64> = samples.iter().map(field).collect();
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
 
-/// A node with pipes and nothing else.
-struct Bare {
+/// A node that is connected directly to the relay.
+struct RelayNode {
     child: Child,
     stdin: ChildStdin,
     stdout: ChildStdout,
-    /// The beginning of a line whose end has not come.
-    rest: Vec<u8>,
+    /// The buffered incomplete line.
+    partial_line: Vec<u8>,
 }
 
-impl Bare {
-    fn start(index: usize) -> Bare {
+impl RelayNode {
+    fn start(index: usize) -> RelayNode {
         let mut child = Command::new(env!("CARGO_BIN_EXE_swelkie"))
             .args(["node", "circulate:window=64"])
             .stdin(Stdio::piped())
@@ -83,15 +83,15 @@ impl Bare {
             r#"{{"id":0,"src":"c0","dest":"n{index}","body":{{"type":"init","msg_id":1,"node_id":"n{index}","node_ids":[{names}]}}}}"#
         )
         .expect("init is written");
-        Bare {
+        RelayNode {
             stdout: child.stdout.take().expect("piped"),
             stdin,
             child,
-            rest: Vec::new(),
+            partial_line: Vec::new(),
         }
     }
 
-    /// Reads the answer to init, so that only tokens are left.
+    /// Discards the `init_ok` reply, so that only the circulating messages remain.
     fn skip_init_ok(&mut self) {
         let mut byte = [0];
         while byte[0] != b'\n' {
@@ -100,14 +100,14 @@ impl Bare {
     }
 }
 
-/// Moves chunks round the ring and counts lines.
-fn relay() -> io::Result<Turn> {
-    let mut nodes: Vec<Bare> = (0..NODES).map(Bare::start).collect();
-    nodes.iter_mut().for_each(Bare::skip_init_ok);
-    let (clock, before) = (Instant::now(), cpu());
+/// Forwards chunks around the ring of nodes, and counts the lines.
+fn measure_relay() -> io::Result<Sample> {
+    let mut nodes: Vec<RelayNode> = (0..NODES).map(RelayNode::start).collect();
+    nodes.iter_mut().for_each(RelayNode::skip_init_ok);
+    let (start, before) = (Instant::now(), cpu_seconds());
     let mut lines = 0;
     let mut chunk = vec![0; 1 << 18];
-    while clock.elapsed() < SPAN {
+    while start.elapsed() < RUN_DURATION {
         let mut fds: Vec<PollFd> = nodes
             .iter()
             .map(|node| PollFd::from_borrowed_fd(node.stdout.as_fd(), PollFlags::IN))
@@ -121,15 +121,19 @@ fn relay() -> io::Result<Turn> {
         for index in (0..NODES).filter(|&index| ready[index]) {
             let node = &mut nodes[index];
             let length = node.stdout.read(&mut chunk)?;
-            let mut whole = std::mem::take(&mut node.rest);
-            whole.extend_from_slice(&chunk[..length]);
-            let end = memchr::memrchr(b'\n', &whole).map_or(0, |end| end + 1);
-            node.rest = whole.split_off(end);
-            lines += memchr::memchr_iter(b'\n', &whole).count();
-            nodes[(index + 1) % NODES].stdin.write_all(&whole)?;
+            let mut complete = std::mem::take(&mut node.partial_line);
+            complete.extend_from_slice(&chunk[..length]);
+            let end = memchr::memrchr(b'\n', &complete).map_or(0, |end| end + 1);
+            node.partial_line = complete.split_off(end);
+            lines += memchr::memchr_iter(b'\n', &complete).count();
+            nodes[(index + 1) % NODES].stdin.write_all(&complete)?;
         }
     }
-    let result = turn(lines as f64, clock.elapsed().as_secs_f64(), cpu() - before);
+    let result = new_sample(
+        lines as f64,
+        start.elapsed().as_secs_f64(),
+        cpu_seconds() - before,
+    );
     for node in &mut nodes {
         node.child.kill()?;
         node.child.wait()?;
@@ -137,27 +141,31 @@ fn relay() -> io::Result<Turn> {
     Ok(result)
 }
 
-/// A live run whose figure is counted.
-fn harness(options: &Options, figure: &str) -> Turn {
-    let before = cpu();
-    let report = options.run().expect("the run ends");
+/// Performs a live run, and measures the rate of the given counter metric.
+fn measure_harness(options: &Options, metric: &str) -> Sample {
+    let before = cpu_seconds();
+    let report = options.run().expect("the run completes");
     assert_eq!(report.exit_status, 0, "{:?}", report.anomalies);
-    let used = cpu() - before;
+    let cpu = cpu_seconds() - before;
     let milestones = report.milestones;
-    let begin = milestones.zero.expect("it operated").nanos();
-    let wall = (milestones.end.nanos() - begin) as f64 / 1e9;
-    // The next turn shall find the memory that this one's journal took.
-    let directory = report.run.directory.as_ref().expect("it was kept");
-    std::fs::remove_dir_all(directory).expect("it can be removed");
-    let count = report.figures.get(figure).expect("it is measured").as_f64();
-    turn(count, wall, used)
+    let start_ns = milestones.zero.expect("the workload started").nanos();
+    let wall = (milestones.end.nanos() - start_ns) as f64 / 1e9;
+    // Delete the journal to free its page cache for the next sample.
+    let directory = report.run.directory.as_ref().expect("the run was stored");
+    std::fs::remove_dir_all(directory).expect("the run directory is removed");
+    let count = report
+        .metrics
+        .get(metric)
+        .expect("the metric exists")
+        .as_f64();
+    new_sample(count, wall, cpu)
 }
 
 fn options(spec: &str, nodes: usize, store: &std::path::Path) -> Options {
     let mut options = Options::new("echo", Target::Builtin(spec.to_owned()));
     options.report = false;
     options.nodes = node_names(nodes);
-    options.time_limit = SPAN;
+    options.time_limit = RUN_DURATION;
     options.store = store.to_owned();
     options
 }
@@ -166,27 +174,27 @@ fn throughput(store: &std::path::Path) {
     let mut options = options("circulate:window=64", NODES, store);
     options.rate = Rate::PerSecond(5.0);
     let (mut relays, mut harnesses) = (Vec::new(), Vec::new());
-    for _ in 0..TURNS {
-        relays.push(relay().expect("the relay runs"));
-        harnesses.push(harness(&options, "net.all.msgs"));
+    for _ in 0..SAMPLES {
+        relays.push(measure_relay().expect("the relay runs"));
+        harnesses.push(measure_harness(&options, "net.all.msgs"));
     }
-    let rate = |turns: &[Turn]| median(turns, |turn| turn.per_second);
-    let spent = |turns: &[Turn]| median(turns, |turn| turn.cpu_us);
-    println!("messages circulating between {NODES} nodes, journal on ({TURNS} turns, medians)");
+    let rate = |samples: &[Sample]| median(samples, |sample| sample.per_second);
+    let cpu_per_message = |samples: &[Sample]| median(samples, |sample| sample.cpu_us);
+    println!("messages circulating between {NODES} nodes, journal on ({SAMPLES} samples, medians)");
     println!(
         "  bare relay   {:>9.0} msgs/s   {:.2} us CPU per message",
         rate(&relays),
-        spent(&relays)
+        cpu_per_message(&relays)
     );
     println!(
         "  swelkie      {:>9.0} msgs/s   {:.2} us CPU per message",
         rate(&harnesses),
-        spent(&harnesses)
+        cpu_per_message(&harnesses)
     );
     println!(
         "  ratio        {:>9.2}            {:.2}",
         rate(&harnesses) / rate(&relays),
-        spent(&harnesses) / spent(&relays)
+        cpu_per_message(&harnesses) / cpu_per_message(&relays)
     );
 }
 
@@ -195,11 +203,13 @@ fn echo(store: &std::path::Path) {
         let mut options = options("echo", 1, store);
         options.rate = Rate::Max;
         options.concurrency = Some(Concurrency::Clients(clients));
-        let turns: Vec<Turn> = (0..TURNS).map(|_| harness(&options, "ops.ok")).collect();
+        let samples: Vec<Sample> = (0..SAMPLES)
+            .map(|_| measure_harness(&options, "ops.ok"))
+            .collect();
         println!(
             "echo, one node, {clients:>2} clients: {:>8.0} ops/s   {:.2} us CPU per operation",
-            median(&turns, |turn| turn.per_second),
-            median(&turns, |turn| turn.cpu_us),
+            median(&samples, |sample| sample.per_second),
+            median(&samples, |sample| sample.cpu_us),
         );
     }
 }

@@ -1,9 +1,9 @@
-//! Simulated clusters: protocol messages per second on one core.
+//! Measures the throughput of simulated clusters, in messages per second on one core.
 //!
 //!     cargo bench -p swelkie --bench simulation
 //!
-//! Built-in nodes in this process, JSON bodies, virtual time. A message is counted
-//! when it is sent; reading and writing of JSON by the nodes is included.
+//! The nodes are built-in and run in this process. Messages are counted when they are sent. The
+//! time includes the nodes' JSON parsing and serialization.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ fn measure(bencher: Bencher, mut options: Options, journal: Journal) {
         options.store = store.path().to_owned();
         let report = options.run().expect("the run completes");
         assert_eq!(report.exit_status, 0, "{:?}", report.anomalies);
-        let messages = report.figures.get("net.all.msgs").expect("a message count");
+        let messages = report.metrics.get("net.all.msgs").expect("a message count");
         messages.as_f64() as u64
     };
     // The seed is fixed, so every run sends the same messages.
@@ -48,7 +48,7 @@ fn main() {
     divan::main();
 }
 
-/// Messages that circulate between 25 nodes.
+/// Measures messages that circulate among 25 nodes.
 #[divan::bench(args = [Journal::Off, Journal::On], sample_count = 5, sample_size = 1)]
 fn circulate(bencher: Bencher, journal: Journal) {
     let mut circulate = Options::new("echo", Target::Builtin("circulate:window=64".to_owned()));
@@ -59,7 +59,7 @@ fn circulate(bencher: Bencher, journal: Journal) {
     measure(bencher, circulate, journal);
 }
 
-/// A flood among 25 fully connected nodes, including reads and the verdict.
+/// Measures a flood among 25 fully connected nodes, including reads and checking.
 #[divan::bench(args = [Journal::Off, Journal::On], sample_count = 5, sample_size = 1)]
 fn flood(bencher: Bencher, journal: Journal) {
     let mut flood = Options::new("broadcast", Target::Builtin("flood".to_owned()));
@@ -69,7 +69,7 @@ fn flood(bencher: Bencher, journal: Journal) {
     flood.latency = Latency::constant(Duration::from_millis(100));
     flood.rate = Rate::PerSecond(100.0);
     flood.time_limit = Duration::from_secs(30);
-    // Final reads as often as it takes, not for ten seconds more.
+    // Stop the final reads as soon as the nodes converge, instead of ten seconds later.
     flood.agreement = Some(Duration::ZERO);
     measure(bencher, flood, journal);
 }

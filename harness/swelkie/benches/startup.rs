@@ -1,4 +1,4 @@
-//! The whole `swelkie test` command from start to exit, with one node and no operations.
+//! Measures the whole `swelkie test` command from start to exit, with one node and no operations.
 //!
 //!     cargo bench -p swelkie --bench startup
 

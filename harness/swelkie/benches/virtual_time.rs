@@ -1,4 +1,5 @@
-//! Programs in virtual time: the duration of the whole command, and its CPU time relative to a live run.
+//! Measures traced programs in simulation: the duration of the whole command, and its CPU time
+//! relative to a live run.
 //!
 //!     cargo bench -p swelkie --bench virtual_time [-- node.go]
 //!
@@ -17,7 +18,7 @@ use tempfile::TempDir;
 const RUN: &str = "--time-limit 20 --rate 50";
 const SWEEP: &str =
     "--sim --time-limit 10 --nemesis partition --nemesis-interval 2 --stress-count 100 --jobs 1";
-/// The cost of one stop is the difference between the two times, divided by 50,000.
+/// Numbers of ptrace stops. The cost of one stop is the difference in time, divided by 50,000.
 const STOPS: [u32; 2] = [0, 50_000];
 
 fn test(options: &str, node: &[String]) -> Command {
@@ -65,8 +66,8 @@ fn main() {
     notes::print();
 }
 
-/// Five nodes that send a message every 100 ms and serve 50 requests a second, for 20 virtual
-/// seconds: about 2,000 messages.
+/// Measures five nodes that send a message every 100 ms and serve 50 requests a second, for 20
+/// virtual seconds. That makes about 2,000 messages.
 #[divan::bench(args = TICKING, sample_count = 10, sample_size = 1)]
 fn runtime(bencher: Bencher, name: &str) {
     let Some((_directory, node)) = build(&format!("ticking/{name}")) else {
@@ -80,7 +81,7 @@ fn runtime(bencher: Bencher, name: &str) {
     ));
 }
 
-/// A node that first makes system calls that the tracer intercepts.
+/// Measures a node that first makes system calls that the tracer intercepts.
 #[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
 fn intercepted_calls(bencher: Bencher, count: u32) {
     let (_stops_directory, stops) = build("stops.c").expect("a C compiler");
@@ -90,14 +91,14 @@ fn intercepted_calls(bencher: Bencher, count: u32) {
     bencher.bench_local(|| run(&mut command));
 }
 
-/// The baseline for [`intercepted_calls`]: ptrace stops at which the tracer does nothing.
+/// Measures the baseline for [`intercepted_calls`]: ptrace stops at which the tracer does nothing.
 #[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
 fn plain_ptrace_stops(bencher: Bencher, count: u32) {
     let (_directory, stops) = build("stops.c").expect("a C compiler");
     bencher.bench_local(|| run(Command::new(&stops[0]).arg(count.to_string())));
 }
 
-/// 100 runs of Go nodes under partitions, on one core.
+/// Measures 100 runs of Go nodes under partitions, on one core.
 #[divan::bench(sample_count = 1, sample_size = 1)]
 fn go_sweep(bencher: Bencher) {
     if let Some((_directory, node)) = build("ticking/node.go") {

@@ -1,7 +1,7 @@
 //! Searches for failures across seeds and fault scenarios, and groups them by cause.
 //!
-//! A hunt is a suite with one test per scenario. The runner takes the scenarios in turn until the
-//! time budget is used up:
+//! A hunt is a suite with one test per scenario. The runner cycles through the scenarios until the
+//! time budget is exhausted:
 //!
 //! ```text
 //!   run        0           1         2              …   12          13        …
@@ -17,12 +17,12 @@ use std::time::{Duration, Instant};
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
-use swelkie_store::journal::Orders;
+use swelkie_store::journal::EventOrderings;
 use swelkie_store::report::Report;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
-use crate::shrink::{reasons, trial};
+use crate::shrink::{cause_keys, run_trial};
 use crate::suite::{Executor, RunOrder, lock};
 
 /// The position of a run in a hunt. Runs are ordered by seed, then by scenario.
@@ -37,7 +37,7 @@ pub struct RunId {
 /// A cause of failure, and the first run that showed it.
 #[derive(Clone, Debug)]
 pub struct Finding {
-    /// The key of the cause, such as `lost/forgotten`.
+    /// The key of the cause, such as `lost/lost-on-restart`.
     pub reason: String,
     /// The first run with this cause.
     pub run: RunId,
@@ -117,18 +117,18 @@ impl Executor for Hunter<'_> {
             scenario,
         };
         let mut watcher = OrderWatcher {
-            orders: Orders::new(&options.nodes),
+            orders: EventOrderings::new(&options.nodes),
             runner,
         };
-        let report = trial(options, None, &mut watcher)
+        let report = run_trial(options, None, &mut watcher)
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
         let is_interrupted = matches!(report.exit_status, 130 | 143);
         if !is_interrupted {
             let mut hunt = lock(&self.hunt);
-            let known = hunt.findings.len();
-            hunt.saw(run, &watcher.orders.seen);
-            hunt.judged(run, &report, self.start.elapsed());
-            (self.on_run)(&hunt, &hunt.findings[known..]);
+            let known_count = hunt.findings.len();
+            hunt.record_orders(run, &watcher.orders.seen);
+            hunt.record_report(run, &report, self.start.elapsed());
+            (self.on_run)(&hunt, &hunt.findings[known_count..]);
         }
         Ok(report)
     }
@@ -141,13 +141,13 @@ impl Executor for Hunter<'_> {
         let hunt = lock(&self.hunt);
         let thirds = if hunt.findings.is_empty() { 3 } else { 2 };
         // At least one run completes, however small the budget is.
-        let is_spent = hunt.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
-        is_spent || self.has_error.load(Ordering::Relaxed)
+        let is_expired = hunt.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
+        is_expired || self.has_error.load(Ordering::Relaxed)
     }
 }
 
 struct OrderWatcher<'a> {
-    orders: Orders,
+    orders: EventOrderings,
     runner: &'a mut dyn Watcher,
 }
 
@@ -166,33 +166,40 @@ impl Watcher for OrderWatcher<'_> {
 }
 
 impl Hunt {
-    fn saw(&mut self, run: RunId, orders: &BTreeSet<u64>) {
-        let known = self.orders.len();
+    fn record_orders(&mut self, run: RunId, orders: &BTreeSet<u64>) {
+        let known_count = self.orders.len();
         for &order in orders {
             let entry = self.orders.entry(order);
-            entry.and_modify(|alone| *alone = None).or_insert(Some(run));
+            entry
+                .and_modify(|only_run| *only_run = None)
+                .or_insert(Some(run));
         }
         self.runs += 1;
-        self.novel += u64::from(self.orders.len() > known);
+        self.novel += u64::from(self.orders.len() > known_count);
     }
 
-    fn judged(&mut self, run: RunId, report: &Report, time: Duration) {
-        self.warnings.merge(&Warnings::of(report));
+    fn record_report(&mut self, run: RunId, report: &Report, time: Duration) {
+        self.warnings.merge(&Warnings::from_report(report));
         // The first cause represents the run. `never-succeeded` comes last, because it may be a
         // side effect of the faults in a run that is invalid for another reason.
-        let Some(reason) = reasons(report).min_by_key(|reason| *reason == NEVER_SUCCEEDED) else {
+        let Some(reason) = cause_keys(report).min_by_key(|reason| *reason == NEVER_SUCCEEDED)
+        else {
             if report.exit_status != 0 {
                 let first = || (0, report.headline.clone());
                 self.undecided.get_or_insert_with(first).0 += 1;
             }
             return;
         };
-        match self.findings.iter_mut().find(|one| one.reason == reason) {
-            Some(known) => {
-                known.runs += 1;
-                // Which run ends first is luck; which one is shown is not.
-                if run < known.run {
-                    (known.run, known.report) = (run, report.clone());
+        match self
+            .findings
+            .iter_mut()
+            .find(|finding| finding.reason == reason)
+        {
+            Some(finding) => {
+                finding.runs += 1;
+                // Completion order depends on scheduling, so report the earliest run by id.
+                if run < finding.run {
+                    (finding.run, finding.report) = (run, report.clone());
                 }
             }
             None => self.findings.push(Finding {
@@ -205,18 +212,23 @@ impl Hunt {
         }
     }
 
-    /// The chance that one more run shows an order of events or a cause that none did so far: about the
-    /// share of runs that are alone with one (Good and Turing). Without any, it is less than three in so
-    /// many runs; the second value is false then.
+    /// Estimates the probability that one more run shows a new order of events or a new cause.
+    ///
+    /// Uses the Good-Turing estimator: the fraction of runs that are the only run to show some
+    /// order or cause. If there is no such run, returns the upper bound `3 / runs` (the rule of
+    /// three). The flag is `true` for an estimate and `false` for an upper bound.
     #[must_use]
-    pub fn chance_of_more(&self) -> (f64, bool) {
-        let once = self.findings.iter().filter(|finding| finding.runs == 1);
+    pub fn discovery_probability(&self) -> (f64, bool) {
+        let singletons = self.findings.iter().filter(|finding| finding.runs == 1);
         let orders = self.orders.values().flatten().copied();
-        let alone: BTreeSet<RunId> = once.map(|finding| finding.run).chain(orders).collect();
-        let of_all = |runs: usize| (runs as f64 / self.runs.max(1) as f64).min(1.0);
-        match alone.len() {
-            0 => (of_all(3), false),
-            alone => (of_all(alone), true),
+        let unique_runs: BTreeSet<RunId> = singletons
+            .map(|finding| finding.run)
+            .chain(orders)
+            .collect();
+        let fraction = |runs: usize| (runs as f64 / self.runs.max(1) as f64).min(1.0);
+        match unique_runs.len() {
+            0 => (fraction(3), false),
+            count => (fraction(count), true),
         }
     }
 }
@@ -226,14 +238,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_chance_of_something_new_is_the_share_of_runs_that_are_alone_with_an_order() {
+    fn discovery_probability_counts_unique_runs() {
         let mut hunt = Hunt::default();
         let run = |scenario| RunId { seed: 0, scenario };
         for (index, orders) in [[1, 2], [1, 2], [3, 4], [1, 2]].into_iter().enumerate() {
-            hunt.saw(run(index), &orders.into());
+            hunt.record_orders(run(index), &orders.into());
         }
-        assert_eq!((hunt.novel, hunt.chance_of_more()), (2, (0.25, true)));
-        hunt.saw(run(4), &[3, 4].into());
-        assert_eq!((hunt.novel, hunt.chance_of_more()), (2, (0.6, false)));
+        assert_eq!(
+            (hunt.novel, hunt.discovery_probability()),
+            (2, (0.25, true))
+        );
+        hunt.record_orders(run(4), &[3, 4].into());
+        assert_eq!(
+            (hunt.novel, hunt.discovery_probability()),
+            (2, (0.6, false))
+        );
     }
 }

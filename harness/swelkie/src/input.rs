@@ -64,7 +64,7 @@ impl InputFile {
     /// Returns the contents.
     ///
     /// # Errors
-    /// Fails if the file could not be read or is not UTF-8.
+    /// Returns an error if the file could not be read or is not UTF-8.
     pub fn text(&self) -> Result<&str, &io::Error> {
         let read = || match self.path == *STDIN {
             true => io::read_to_string(io::stdin()),
@@ -78,7 +78,7 @@ impl InputFile {
 pub(crate) struct StoredInput<'a> {
     /// The option that names the input, without dashes.
     pub option: &'static str,
-    /// `<store>/inputs/<digest of the contents>/<name>`, so the runs of a sweep share one copy.
+    /// The path `<store>/inputs/<digest>/<name>`. Runs with identical inputs share one copy.
     pub path: PathBuf,
     text: &'a str,
 }

@@ -1,7 +1,7 @@
-//! Labels of elements, from what the user asked for to what the workload is told.
+//! Resolves the label options into the labels that a workload assigns to values.
 //!
-//! The organisation is given in one place. A built-in node that has one brings it along,
-//! and flags that contradict it are refused; for other nodes the flags say it.
+//! The hierarchy has a single source. A built-in node may define its own, in which case conflicting
+//! flags are rejected. For other nodes, the flags define it.
 
 use std::fmt;
 
@@ -9,38 +9,31 @@ use swelkie_nodes::strategies::hierarchy::leader;
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{NodeId, Sensitivity};
 use swelkie_workloads::labels::Labels;
-use swelkie_workloads::registry::spreads;
+use swelkie_workloads::registry::propagates;
 
 use crate::options::{LabelChoice, Target, UsageError};
 
 impl LabelChoice {
-    /// What the workload is told; none if elements get no labels.
+    /// Returns the labels for the workload, or `None` if values are not labeled.
     ///
     /// # Errors
-    /// If the workload has no elements, or nothing speaks of an organisation that was
-    /// given, or it contradicts the node's or itself.
+    /// Returns an error if the workload does not disseminate values, or if the hierarchy is
+    /// unused, invalid, or different from the built-in node's.
     pub fn resolve(
         &self,
         workload: &str,
         target: &Target,
         members: &[NodeId],
     ) -> Result<Option<Labels>, UsageError> {
-        let shaped = self.team_size.is_some() || self.branching.is_some();
-        if self.sensitivities.is_empty() && shaped {
-            return Err(UsageError(
-                "--team-size and --branching say who is in which team and department, and \
-                 nothing speaks of them: add --sensitivities team,department,everyone"
-                    .to_owned(),
-            ));
+        let has_shape = self.team_size.is_some() || self.branching.is_some();
+        if self.sensitivities.is_empty() && has_shape {
+            return Err(UsageError::HierarchyWithoutSensitivities);
         }
         if self.priorities.is_empty() && self.sensitivities.is_empty() {
             return Ok(None);
         }
-        if !spreads(workload) {
-            return Err(UsageError(format!(
-                "--priorities and --sensitivities label what `broadcast` and `g-set` spread; \
-                 `{workload}` spreads nothing"
-            )));
+        if !propagates(workload) {
+            return Err(UsageError::LabelsUnsupported(workload.to_owned()));
         }
         Ok(Some(Labels {
             priorities: self.priorities.clone(),
@@ -51,31 +44,32 @@ impl LabelChoice {
     }
 
     fn shape(&self, target: &Target) -> Result<HierarchyShape, UsageError> {
-        let own = match target {
-            Target::Builtin(spec) => leader::shape_of(spec),
+        let builtin_shape = match target {
+            Target::Builtin(spec) => leader::shape_from_spec(spec),
             Target::Binary(_) => None,
         };
-        let base = own.unwrap_or_default();
+        let base = builtin_shape.unwrap_or_default();
         let team = self.team_size.unwrap_or(base.team);
         let branching = self.branching.unwrap_or(base.branching);
-        let shape =
-            HierarchyShape::new(team, branching).map_err(|why| format!("--branching: {why}"))?;
-        if own.is_some_and(|own| own != shape) {
-            return Err(UsageError(format!(
-                "--team-size and --branching ask for teams of {team} and {branching} teams in a \
-                 department, {target} for teams of {} and {}; say it once, in the node's spec: \
-                 --builtin leader:team={team},branching={branching}",
-                base.team, base.branching
-            )));
+        let shape = HierarchyShape::new(team, branching)
+            .map_err(|error| UsageError::invalid("--branching", error))?;
+        if builtin_shape.is_some() && base != shape {
+            return Err(UsageError::HierarchyMismatch {
+                team,
+                branching,
+                node: target.to_string(),
+                node_shape: base,
+            });
         }
         Ok(shape)
     }
 }
 
-/// `priority bulk, urgent; sensitivity team, everyone, in teams of 3, 3 in a department`
-pub struct Shown<'a>(pub &'a Labels);
+/// Formats labels for a summary, such as
+/// `priority bulk, urgent; sensitivity team, everyone (3 nodes per team, 3 teams per department)`.
+pub struct DisplayLabels<'a>(pub &'a Labels);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for DisplayLabels<'_> {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let Labels {
             priorities,
@@ -85,14 +79,17 @@ impl fmt::Display for Shown<'_> {
         } = self.0;
         let mut parts = Vec::new();
         if !priorities.is_empty() {
-            let words: Vec<_> = priorities.iter().map(|priority| priority.word()).collect();
-            parts.push(format!("priority {}", words.join(", ")));
+            let names: Vec<_> = priorities
+                .iter()
+                .map(|priority| priority.as_str())
+                .collect();
+            parts.push(format!("priority {}", names.join(", ")));
         }
         if !sensitivities.is_empty() {
-            let words: Vec<_> = sensitivities.iter().map(Sensitivity::to_string).collect();
+            let names: Vec<_> = sensitivities.iter().map(Sensitivity::to_string).collect();
             parts.push(format!(
-                "sensitivity {}, in teams of {}, {} in a department",
-                words.join(", "),
+                "sensitivity {} ({} nodes per team, {} teams per department)",
+                names.join(", "),
                 shape.team,
                 shape.branching
             ));
@@ -115,56 +112,70 @@ mod tests {
         }
     }
 
-    fn resolve(choice: &LabelChoice, workload: &str, spec: &str) -> Result<String, String> {
-        let target = Target::Builtin(spec.to_owned());
-        let resolved = choice.resolve(workload, &target, &["n0".into()]);
-        let shown = resolved.map(|labels| labels.map(|labels| Shown(&labels).to_string()));
-        shown
-            .map(Option::unwrap_or_default)
-            .map_err(|error| error.0)
+    fn resolve(
+        choice: &LabelChoice,
+        workload: &str,
+        spec: &str,
+    ) -> Result<Option<Labels>, UsageError> {
+        choice.resolve(workload, &Target::Builtin(spec.to_owned()), &["n0".into()])
     }
 
     #[test]
-    fn nothing_is_labelled_unless_asked_for() {
+    fn values_are_unlabeled_by_default() {
+        let labels = resolve(&LabelChoice::default(), "echo", "echo");
+        assert!(matches!(labels, Ok(None)));
+    }
+
+    #[test]
+    fn labels_are_summarized() {
+        let labels = resolve(&choice(), "broadcast", "flood").unwrap().unwrap();
         assert_eq!(
-            resolve(&LabelChoice::default(), "echo", "echo"),
-            Ok(String::new())
+            DisplayLabels(&labels).to_string(),
+            "priority urgent; sensitivity team, 3 (3 nodes per team, 3 teams per department)"
         );
     }
 
     #[test]
-    fn the_organisation_is_the_nodes_own_or_the_flags_and_never_both() {
-        let shown = |shape: &str| format!("priority urgent; sensitivity team, 3, in {shape}");
-        let threes = "teams of 3, 3 in a department";
-        assert_eq!(resolve(&choice(), "broadcast", "flood"), Ok(shown(threes)));
-        let own = resolve(&choice(), "g-set", "leader:team=5");
-        assert_eq!(own, Ok(shown("teams of 5, 3 in a department")));
+    fn hierarchy_comes_from_node_or_flags() {
+        let shape = |choice: &LabelChoice, workload, spec| {
+            let shape = resolve(choice, workload, spec).unwrap().unwrap().shape;
+            (shape.team, shape.branching)
+        };
+        assert_eq!(shape(&choice(), "broadcast", "flood"), (3, 3));
+        assert_eq!(shape(&choice(), "g-set", "leader:team=5"), (5, 3));
         let flags = LabelChoice {
             team_size: Some(5),
             ..choice()
         };
-        let of_flags = resolve(&flags, "broadcast", "flood");
-        assert_eq!(of_flags, Ok(shown("teams of 5, 3 in a department")));
-        assert_eq!(resolve(&flags, "broadcast", "leader:team=5"), of_flags);
-        let error = resolve(&flags, "broadcast", "leader").unwrap_err();
-        assert!(error.contains("say it once"), "{error}");
+        assert_eq!(shape(&flags, "broadcast", "flood"), (5, 3));
+        assert_eq!(shape(&flags, "broadcast", "leader:team=5"), (5, 3));
+        assert!(matches!(
+            resolve(&flags, "broadcast", "leader"),
+            Err(UsageError::HierarchyMismatch { .. })
+        ));
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused() {
-        let error = resolve(&choice(), "echo", "echo").unwrap_err();
-        assert!(error.contains("`echo` spreads nothing"), "{error}");
-        let shaped = LabelChoice {
+    fn invalid_label_options_are_rejected() {
+        assert!(matches!(
+            resolve(&choice(), "echo", "echo"),
+            Err(UsageError::LabelsUnsupported(workload)) if workload == "echo"
+        ));
+        let unused_hierarchy = LabelChoice {
             branching: Some(1),
             ..LabelChoice::default()
         };
-        let error = resolve(&shaped, "broadcast", "flood").unwrap_err();
-        assert!(error.contains("add --sensitivities"), "{error}");
-        let endless = LabelChoice {
+        assert!(matches!(
+            resolve(&unused_hierarchy, "broadcast", "flood"),
+            Err(UsageError::HierarchyWithoutSensitivities)
+        ));
+        let unary_tree = LabelChoice {
             branching: Some(1),
             ..choice()
         };
-        let error = resolve(&endless, "broadcast", "flood").unwrap_err();
-        assert!(error.contains("branching=1"), "{error}");
+        assert!(matches!(
+            resolve(&unary_tree, "broadcast", "flood"),
+            Err(UsageError::InvalidValue { option, .. }) if option == "--branching"
+        ));
     }
 }

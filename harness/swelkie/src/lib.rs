@@ -1,30 +1,29 @@
-//! Swelkie: test any stdio node binary under an unfriendly network.
+//! A test harness for distributed systems whose nodes speak Maelstrom's protocol on stdio.
 //!
-//! This is the library behind the `swelkie` program: the same run, from a test of
-//! your own crate. [`Options`](options::Options) say what to run; `run` starts the
-//! nodes, plays clients and network, judges, and returns a [`Report`](report::Report).
-//! A promise that a node broke is in the report; an error is what was asked for
-//! wrongly, or a failure of the harness.
+//! This is the library behind the `swelkie` command. Use it to run the same tests from Rust.
+//! [`Options`] describe a run. [`Options::run`] starts the nodes, generates client operations,
+//! injects faults, checks the history, and returns a [`Report`](report::Report). Anomalies are
+//! part of the report. An error means that the options are invalid or that the harness failed.
 //!
 //! # Real processes
 //!
 //! ```no_run
 //! # fn my_node_survives_partitions() {
-//! // In an integration test: env!("CARGO_BIN_EXE_my-node")
+// In an integration test, the path is `env!("CARGO_BIN_EXE_my-node")`.
 //! let mut options = swelkie::Options::binary("broadcast", "./my-node");
 //! options.nemesis = vec!["partition".to_owned()];
 //! options.run().unwrap().assert_valid();
 //! # }
 //! ```
 //!
-//! Nodes and a supervisor that outlives nobody are child processes. Built-in nodes
-//! and the supervisor are this very program started again: a function that runs
-//! before `main` turns it into one of them, so a test needs no second binary.
+//! The nodes and a supervisor, which cleans up after them, run as child processes. The supervisor
+//! and built-in nodes re-execute the current binary, where a hook takes over before `main`. A test
+//! therefore needs no separate `swelkie` binary.
 //!
 //! # Simulation
 //!
-//! Built-in nodes also run in this process and in virtual time, a minute in
-//! milliseconds; a seed gives the same bytes every time.
+//! Built-in nodes can also run in-process in virtual time. A one-minute run then takes
+//! milliseconds, and is deterministic for a given seed.
 //!
 //! ```
 //! use swelkie::options::{Options, Target};
@@ -34,41 +33,42 @@
 //! options.no_store = true;
 //! let report = options.run()?;
 //! report.assert_valid();
-//! let per_operation = report.figures.get("net.servers.msgs-per-op").expect("counted");
+//! let per_operation = report.metrics.get("net.servers.msgs-per-op").unwrap();
 //! assert!(per_operation.as_f64() < 4.0);
 //!
-//! // It tells its neighbours once: a partition is too much for it.
+// `flood` never retries, so it loses values in a partition.
 //! options.nemesis = vec!["partition".to_owned()];
 //! let report = options.run()?;
 //! assert_eq!(report.anomalies[0].kind, "lost");
 //! # Ok::<(), swelkie::run::RunError>(())
 //! ```
 //!
-//! # How a run goes
+//! # Architecture
 //!
 //! ```text
 //!   options ─► plan ─► engine ◄─► driver: live | sim     engine: clients, network, faults,
-//!                        │                               services; no clock, no IO
+//!                        │                               services; no clock, no I/O
 //!                        ├─► journal ─► history.jsonl, messages.jsonl
-//!                        └─► outcome ─► judge ─► report ─► results.json, summary
+//!                        └─► outcome ─► check ─► report ─► results.json, summary
 //! ```
 //!
-//! [`options`] is what a user asks for, [`plan`] what that comes to, [`run`] carries it out;
-//! [`suite`] plays many runs. The crates beside
-//! this one hold the rest, each knowing only those before it:
+//! [`options`] holds the configuration of a run, [`plan`] resolves and validates it, and [`run`]
+//! executes the plan. [`suite`] executes many runs. The remaining parts are separate crates, each
+//! of which depends only on those above it:
 //!
-//! | crate | holds |
+//! | crate | contents |
 //! |---|---|
-//! | [`network`](swelkie_network) | the virtual network, faults and their schedules |
-//! | [`engine`](swelkie_engine) | the pure state machine of a run |
-//! | [`record`](swelkie_store) | a run's files, its verdict and report |
-//! | [`drivers`](swelkie_drivers) | child processes by the clock, or virtual time |
-//! | [`views`](swelkie_report) | how a run looks |
-//! | [`lab`](swelkie_lab) | experiments over thousands of simulated clusters; knows nothing after `network` |
+//! | [`swelkie_network`] | the virtual network, faults and fault schedules |
+//! | [`swelkie_engine`] | the sans-I/O state machine of a run |
+//! | [`swelkie_store`] | the files, verdict and report of a run |
+//! | [`swelkie_drivers`] | the live and simulation drivers |
+//! | [`swelkie_report`] | terminal summaries, HTML reports and CI output |
+//! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network |
 
-// Here and not in the program, which is compiled only when all else is done.
+// The CLI is part of the library because a binary starts to compile only after all libraries.
 #[doc(hidden)]
 pub mod cli;
+mod error;
 pub mod hunt;
 mod input;
 mod labels;
@@ -81,14 +81,14 @@ pub mod shrink;
 pub mod suite;
 #[cfg(test)]
 mod tests;
-mod waits;
+mod timeouts;
 
 pub use input::InputFile;
 pub use options::Options;
 pub use swelkie_report::summary;
 pub use swelkie_store::report;
 
-/// The guide's example compiles.
+/// Compiles the example in the guide as a doctest.
 #[cfg(doctest)]
-#[doc = include_str!("../../guide/suites.md")]
+#[doc = include_str!("../../guide/ci.md")]
 struct Guide;

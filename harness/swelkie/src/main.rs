@@ -1,19 +1,19 @@
-//! The program: `swelkie test`, `swelkie replay`, `swelkie node`, …
+//! The `swelkie` binary.
 
 use std::panic;
 use std::process::ExitCode;
 
 use swelkie::cli;
 
-/// A panic is our failure, and has its exit status.
+/// Runs the command line. A panic exits with the status of an internal error.
 fn main() -> ExitCode {
-    cli::heed_interrupts();
+    cli::restore_default_sigint();
     let arguments = std::env::args_os().collect();
     panic::catch_unwind(|| cli::main(arguments)).unwrap_or_else(|_| {
         eprintln!(
-            "This is a bug in Swelkie, not in your node: please report the lines above. \
-             What the run recorded until then is in the store's `latest`."
+            "note: this is a bug in Swelkie, not in your node; please report the output above. \
+             The partial records of the run are in `latest` in the store."
         );
-        ExitCode::from(cli::FAILURE)
+        ExitCode::from(cli::EXIT_INTERNAL)
     })
 }

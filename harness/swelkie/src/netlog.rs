@@ -1,24 +1,24 @@
-//! `--log-net-send` and `--log-net-recv`: messages as lines for people.
+//! Formats messages for `--log-net-send` and `--log-net-recv`.
 //!
-//! Made from the journal's own lines, so that what is shown is what is recorded.
+//! The output is derived from the journal, so it always matches what is recorded.
 
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_store::journal::{Event, InFlight, Lines, SentMessage};
 
-/// Bodies longer than this are cut on the screen.
-const SHOWN: usize = 1000;
+/// The length at which bodies and destinations are truncated.
+const MAX_LENGTH: usize = 1000;
 
-/// Shows messages as they are sent and received.
+/// A log of the messages that are sent and received.
 pub struct NetLog {
     send: bool,
     recv: bool,
-    /// As they will be shown.
+    /// The formatted text of each message in flight.
     in_flight: InFlight<String>,
 }
 
 impl NetLog {
-    /// Shows what is asked for.
+    /// Creates a log of sends, receipts, both or neither.
     #[must_use]
     pub fn new(send: bool, recv: bool) -> NetLog {
         NetLog {
@@ -28,47 +28,53 @@ impl NetLog {
         }
     }
 
-    /// Whether there is anything to do.
+    /// Returns `true` if sends or receipts are logged.
     #[must_use]
-    pub fn is_on(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.send || self.recv
     }
 
-    /// Reads whole lines of the journal; `show` gets the time and a line each.
-    pub fn read(&mut self, journal: &[u8], show: &mut dyn FnMut(Time, &str)) {
+    /// Reads complete journal lines, and calls `emit` with the time and text of each log line.
+    pub fn read(&mut self, journal: &[u8], emit: &mut dyn FnMut(Time, &str)) {
         let mut lines = Lines::new(journal);
-        while let Some(line) = lines.read().expect("memory can be read") {
-            let record = line.record().expect("the journal writes records");
-            let mut show = |text: &str| show(Time(record.at), text);
+        while let Some(line) = lines.read().expect("reading from memory cannot fail") {
+            let record = line
+                .record()
+                .expect("the journal contains only valid records");
+            let mut emit = |text: &str| emit(Time(record.time), text);
             match &record.event {
                 Event::Send(message) => {
-                    let text = shown(record.id, message);
+                    let text = format_message(record.id, message);
                     if self.send {
-                        show(&format!("send {text}"));
+                        emit(&format!("send {text}"));
                     }
                     if self.recv {
                         self.in_flight.send(record.id, text);
                     }
                 }
                 Event::Deliver(message) if self.recv => {
-                    let known = self.in_flight.follow(&record).cloned();
-                    let said = || message.as_ref().map(|message| shown(record.id, message));
-                    if let Some(text) = known.or_else(said) {
-                        show(&format!("recv {text}"));
+                    let sent = self.in_flight.update(&record).cloned();
+                    let from_record = || {
+                        message
+                            .as_ref()
+                            .map(|message| format_message(record.id, message))
+                    };
+                    if let Some(text) = sent.or_else(from_record) {
+                        emit(&format!("recv {text}"));
                     }
                 }
-                Event::Omit(what) => show(&format!("from here on {what}")),
+                Event::Omit(omission) => emit(&format!("from now on, {omission}")),
                 _ => {
-                    self.in_flight.follow(&record);
+                    self.in_flight.update(&record);
                 }
             }
         }
     }
 }
 
-fn shown(id: u64, message: &SentMessage) -> String {
-    let dest = excerpt(message.dest.as_bytes(), SHOWN);
-    let body = excerpt(message.body.unwrap_or(b"(body left out)"), SHOWN);
+fn format_message(id: u64, message: &SentMessage) -> String {
+    let dest = excerpt(message.dest.as_bytes(), MAX_LENGTH);
+    let body = excerpt(message.body.unwrap_or(b"(body omitted)"), MAX_LENGTH);
     format!("{} -> {dest} #{id} {body}", message.src)
 }
 
@@ -77,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_shown_when_it_is_sent_and_each_time_it_is_received() {
+    fn logs_the_send_and_every_delivery() {
         let journal = concat!(
             r#"{"time":1,"event":"send","id":7,"src":"n0","dest":"n1","body":{"a":"\u001b"}}"#,
             "\n",
@@ -88,14 +94,14 @@ mod tests {
             r#"{"time":3,"event":"deliver","id":7}"#,
             "\n"
         );
-        let mut shown = Vec::new();
+        let mut lines = Vec::new();
         let mut log = NetLog::new(true, true);
         log.read(journal.as_bytes(), &mut |time, line| {
-            shown.push((time.nanos(), line.to_owned()))
+            lines.push((time.nanos(), line.to_owned()))
         });
         let body = r#"n0 -> n1 #7 {"a":"\u001b"}"#;
         assert_eq!(
-            shown,
+            lines,
             [
                 (1, format!("send {body}")),
                 (2, format!("recv {body}")),

@@ -1,6 +1,6 @@
-//! What a user asks for: the options of a run, as the command line and the
-//! library API fill them in. Nothing is looked up or read yet; see
-//! [`Plan`](crate::plan::Plan) for that.
+//! The options of a run, as set by the command line or through the library API.
+//!
+//! Options are not validated, and no files are read, until [`Options::plan`] is called.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -13,125 +13,126 @@ use swelkie_engine::{EngineOptions, Rate, Recovery};
 use swelkie_network::{Latency, node_names};
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 use swelkie_workloads::topology::Shape;
-use swelkie_workloads::{KeyRange, registry};
+use swelkie_workloads::{KeyConfig, registry};
 
 use crate::input::InputFile;
 
+pub use crate::error::UsageError;
 pub use swelkie_drivers::trace::TraceFormat;
 
 /// The options of a run.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The workload's name.
+    /// The name of the workload, such as `broadcast`.
     pub workload: String,
-    /// What is tested.
+    /// The node under test.
     pub target: Target,
-    /// In-process nodes in virtual time instead of processes.
+    /// `true` to simulate the run in virtual time, `false` to run it live.
     pub sim: bool,
-    /// The nodes' names.
+    /// The names of the nodes.
     pub nodes: Vec<String>,
     /// The file that `nodes` was read from, if any. The run stores a copy.
     pub nodes_file: Option<InputFile>,
-    /// How long operations are invoked.
+    /// The period during which operations are invoked.
     pub time_limit: Duration,
-    /// How often, over all clients.
+    /// The rate of operations over all clients.
     pub rate: Rate,
-    /// How many clients there are; none for as many as the workload wants.
+    /// The number of clients, or `None` for the workload's default.
     pub concurrency: Option<Concurrency>,
     /// Latency between nodes, and between nodes and services.
     pub latency: Latency,
     /// Latency of links with a client at either end.
     pub client_latency: Latency,
-    /// Who is whose neighbour.
+    /// The neighbor graph sent in `topology` messages.
     pub topology: TopologyChoice,
-    /// How urgent elements are and how far they may travel.
+    /// The priorities and sensitivities assigned to values.
     pub labels: LabelChoice,
-    /// The kinds of random faults; empty for none.
+    /// The kinds of random faults to inject. Empty for none.
     pub nemesis: Vec<String>,
-    /// Mean interval between their beginnings and ends.
+    /// Mean time between the starts and ends of random faults.
     pub nemesis_interval: Duration,
-    /// A schedule file.
+    /// A fault schedule in TOML.
     pub faults: Option<InputFile>,
-    /// What the engine takes as it is: limits, and what a kill takes away.
+    /// Options passed unchanged to the engine: limits, and whether a kill wipes the node's data.
     pub engine: EngineOptions,
-    /// Where every random choice comes from.
+    /// The seed of every random choice.
     pub seed: Seed,
-    /// How long a node may take to answer `init` and `topology`; ten times the latency at
-    /// least.
+    /// The timeout for `init` and `topology`. Raised to at least ten times the latency.
     pub init_timeout: Duration,
-    /// How long a client waits; none for 5 s (`lin-kv`: 1 s), or ten times the latency.
+    /// The timeout for client requests. `None` means 5 s (1 s for `lin-kv`) or ten times the
+    /// latency, whichever is longer.
     pub rpc_timeout: Option<Duration>,
-    /// How the run waits for recovery; ten times the latency at least.
+    /// The recovery phase. Its timeout is raised to at least ten times the latency.
     pub recovery: Recovery,
-    /// How long the nodes must go on agreeing before the run ends, up to the bound of
-    /// recovery; none for 2 s, and for all the time to the bound in a simulation.
+    /// The time for which the nodes must keep agreeing before the run ends, capped by the recovery
+    /// timeout. `None` means 2 s in a live run, and the entire recovery phase in a simulation.
     pub agreement: Option<Duration>,
-    /// Keep the system calls of programs in virtual time.
-    pub calls: bool,
-    /// Stop threads of programs at random moments, to find races; in virtual time alone.
+    /// `true` to log the system calls of simulated programs.
+    pub log_syscalls: bool,
+    /// `true` to preempt the threads of simulated programs at random, to find races.
     pub explore: bool,
-    /// The share of operations that must succeed.
+    /// The fraction of operations that must succeed.
     pub availability: Option<Availability>,
-    /// Conditions on figures: `net.servers.msgs-per-op < 20`.
+    /// Assertions on metrics, such as `net.servers.msgs-per-op < 20`.
     pub assertions: Vec<String>,
-    /// Every offence of a node makes the run invalid.
+    /// `true` if any protocol violation makes the run invalid.
     pub strict: bool,
-    /// Reads may show an element twice.
+    /// `true` if a read may contain a value twice.
     pub allow_duplicates: bool,
-    /// Which keys `kafka` and transactions write to.
-    pub keys: KeyRange,
-    /// How transactions are made and judged.
+    /// The keys that `kafka` and the transactional workloads write to.
+    pub keys: KeyConfig,
+    /// The length of transactions, and the consistency models to check.
     pub transactions: registry::TransactionOptions,
-    /// Every write of `lin-kv` has a value of its own.
+    /// `true` to give every `lin-kv` write a unique value.
     pub unique_values: bool,
-    /// Where runs are kept.
+    /// The directory in which runs are stored.
     pub store: PathBuf,
-    /// Write nothing to disk at all.
+    /// `true` to write nothing to disk.
     pub no_store: bool,
-    /// Draw `report.html`, the page of the run, when it is over.
+    /// `true` to write `report.html` when the run ends.
     pub report: bool,
-    /// Whose records stay on disk when the run is over.
+    /// The retention policy for the run's records.
     pub keep: Keep,
-    /// Record messages.
+    /// `true` to record messages in `messages.jsonl`.
     pub journal_messages: bool,
-    /// Past this many bytes of messages bodies are left out of the journal, past twice as many
-    /// messages that bring nobody anything new.
+    /// The journal size in bytes beyond which message bodies are omitted. Beyond twice this size,
+    /// redundant messages are omitted too.
     pub journal_limit: u64,
-    /// More bytes queued than this end the run as an overload.
+    /// The number of queued bytes beyond which the run ends as overloaded.
     pub queue_limit: u64,
-    /// The longest line a node may write, in bytes.
+    /// The maximum length of a line written by a node, in bytes.
     pub line_limit: usize,
-    /// Copy nodes' stderr to ours.
+    /// `true` to copy the nodes' stderr to the stderr of this process.
     pub log_stderr: bool,
-    /// Print every message a node sends.
+    /// `true` to print every message that is sent.
     pub log_net_send: bool,
-    /// Print every message a node receives.
+    /// `true` to print every message that is delivered.
     pub log_net_recv: bool,
-    /// Record where the time of built-in nodes goes.
+    /// The format in which to profile built-in nodes, or `None` for no profile.
     pub trace: Option<TraceFormat>,
-    /// The command that runs this again, for reports; empty in the library.
+    /// The command that reproduces the run, shown in reports. Empty by default.
     pub command: String,
 }
 
-/// Which runs keep their records: history, messages, what nodes wrote, what is drawn of
-/// them. `results.json` and `faults.toml` stay in any case, so that a run is listed and
-/// can be repeated.
+/// The retention policy for a run's records: history, messages, node logs and HTML report.
 ///
-/// A simulation that may lose its records is held in memory until it is over (up to
-/// [`store::HELD`](swelkie_store::store::HELD) bytes), so that nothing is written to be deleted.
+/// `results.json` and `faults.toml` are always kept, so that the run can be listed and reproduced.
+///
+/// A simulation whose records may be discarded buffers them in memory, up to a limit, to avoid
+/// writing files only to delete them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Keep {
-    /// Every run does.
+    /// Keep the records of every run.
     #[default]
     All,
-    /// Those that are not valid.
+    /// Keep the records of runs that are not valid.
     Failed,
-    /// None.
+    /// Keep no records.
     None,
 }
 
 impl Keep {
-    /// Whether a run that ends with this status keeps its records.
+    /// Returns `true` if a run with this exit status keeps its records.
     #[must_use]
     pub fn keeps(self, exit_status: u8) -> bool {
         match self {
@@ -142,75 +143,63 @@ impl Keep {
     }
 }
 
-/// What is tested.
+/// The node under test.
 #[derive(Clone, Debug)]
 pub enum Target {
-    /// Processes.
+    /// An external program, run as one process per node.
     Binary(Binary),
-    /// A built-in node: `flood`, `flood-retry:retry=100ms`.
+    /// The spec of a built-in node, such as `flood` or `flood-retry:retry=100ms`.
     Builtin(String),
 }
 
-/// How node processes are started.
+/// The command and environment of node processes.
 #[derive(Clone, Debug, Default)]
 pub struct Binary {
-    /// The program, as the user names it.
+    /// The program, as given by the user: a path, or a name to look up in `PATH`.
     pub program: PathBuf,
-    /// Other programs for some nodes, by node name.
+    /// Per-node overrides of `program`, keyed by node name.
     pub programs: BTreeMap<String, PathBuf>,
-    /// Arguments.
+    /// Arguments passed to the program.
     pub args: Vec<OsString>,
     /// Variables added to the environment.
     pub env: Vec<(OsString, OsString)>,
-    /// Working directory; none for the node's own data directory.
+    /// The working directory, or `None` for each node's data directory.
     pub cwd: Option<PathBuf>,
-    /// Whether each node gets a HOME of its own.
+    /// `true` to give each node its own `HOME`.
     pub home: bool,
-    /// A command the node's command is appended to: `strace -f`.
+    /// A command that prefixes the node's command, such as `strace -f`.
     pub wrap: Vec<OsString>,
 }
 
-/// How many clients there are.
+/// The number of clients.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Concurrency {
-    /// This many in all.
+    /// A total number of clients.
     Clients(usize),
-    /// This many times the number of nodes.
+    /// A number of clients per node.
     PerNode(usize),
 }
 
-/// Who is whose neighbour.
+/// The source of the neighbor graph.
 #[derive(Clone, Debug)]
 pub enum TopologyChoice {
-    /// A shape by name.
+    /// A generated shape, such as a grid.
     Shape(Shape),
     /// A JSON file: `{"n0": ["n1"], …}`.
     File(InputFile),
 }
 
-/// The labels that elements get.
+/// The priorities and sensitivities to assign to values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LabelChoice {
-    /// What priorities are drawn from; empty for none.
+    /// The priorities to draw from. Empty for none.
     pub priorities: Vec<Priority>,
-    /// What sensitivities are drawn from; empty for none.
+    /// The sensitivities to draw from. Empty for none.
     pub sensitivities: Vec<Sensitivity>,
-    /// How many members a team has; none for the node's own idea, or the default.
+    /// The number of members per team, or `None` for the built-in node's value or the default.
     pub team_size: Option<u32>,
-    /// How many teams make a department, and so on.
+    /// The number of teams per department, and so on upward. `None` is as for `team_size`.
     pub branching: Option<u32>,
-}
-
-/// What the user wrote is wrong; the text says what, where, what was expected and
-/// what to do. Exit status 254.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct UsageError(pub String);
-
-impl From<String> for UsageError {
-    fn from(text: String) -> UsageError {
-        UsageError(text)
-    }
 }
 
 impl fmt::Display for Target {
@@ -244,7 +233,7 @@ impl Options {
     /// The number of nodes in [`Options::new`].
     pub const DEFAULT_NODE_COUNT: usize = 5;
 
-    /// A run of this program as every node, with the defaults of [`Options::new`].
+    /// Creates options that run `program` on every node, with the defaults of [`Options::new`].
     #[must_use]
     pub fn binary(workload: &str, program: impl Into<PathBuf>) -> Options {
         let program = program.into();
@@ -255,10 +244,11 @@ impl Options {
         Options::new(workload, Target::Binary(node))
     }
 
-    /// The defaults, also of the command line: five nodes called n0 to n4, a minute at 5
-    /// operations a second on a clean and instant network, one client per node, a grid.
+    /// Creates options with the same defaults as the command line.
     ///
-    /// The seed is 0; the command line draws one instead.
+    /// The defaults are five nodes named `n0` to `n4` in a grid, one client per node, and five
+    /// operations per second for one minute, without faults or latency. The seed is 0, whereas the
+    /// command line picks a random seed.
     #[must_use]
     pub fn new(workload: &str, target: Target) -> Options {
         Options {
@@ -282,17 +272,17 @@ impl Options {
             init_timeout: Duration::from_secs(10),
             rpc_timeout: None,
             recovery: Recovery {
-                bound: Duration::from_secs(10),
+                timeout: Duration::from_secs(10),
                 fixed: false,
             },
             agreement: None,
             availability: None,
             assertions: Vec::new(),
-            calls: false,
+            log_syscalls: false,
             explore: false,
             strict: false,
             allow_duplicates: false,
-            keys: KeyRange::default(),
+            keys: KeyConfig::default(),
             transactions: registry::TransactionOptions::default(),
             unique_values: false,
             store: PathBuf::from("store"),
@@ -313,16 +303,19 @@ impl Options {
 }
 
 impl Options {
-    /// The conditions on figures as this run can judge them: only one that waits for recovery
-    /// to the end counts the messages of all that time.
+    /// Returns the assertions as they are evaluated for this run.
+    ///
+    /// Only a run that waits for the entire recovery phase counts the messages of that phase. In
+    /// other runs, per-operation `net.servers` metrics are replaced by `net.until-recovery`.
     #[must_use]
-    pub fn conditions(&self) -> Vec<String> {
+    pub fn effective_assertions(&self) -> Vec<String> {
         let workload = registry::build(&self.workload, &registry::Options::default());
-        let waits = workload.is_ok_and(|workload| workload.final_invocation(0, 0).is_some());
-        let waited_out = self.recovery.fixed || (self.sim && self.agreement.is_none());
-        let sooner = waits && !waited_out;
-        let mut conditions = self.assertions.clone();
-        for text in conditions.iter_mut().filter(|_| sooner) {
+        let has_final_reads =
+            workload.is_ok_and(|workload| workload.final_invocation(0, 0).is_some());
+        let waits_for_timeout = self.recovery.fixed || (self.sim && self.agreement.is_none());
+        let may_end_early = has_final_reads && !waits_for_timeout;
+        let mut assertions = self.assertions.clone();
+        for text in assertions.iter_mut().filter(|_| may_end_early) {
             for name in ["msgs-per-op", "bytes-per-op"] {
                 *text = text.replace(
                     &format!("net.servers.{name}"),
@@ -330,19 +323,19 @@ impl Options {
                 );
             }
         }
-        conditions
+        assertions
     }
 
-    /// What is judged instead of what was asked for.
-    pub(crate) fn other_conditions(&self) -> Vec<String> {
-        let judged = self.conditions();
-        let pairs = self.assertions.iter().zip(&judged);
-        let other = pairs.filter(|(asked, judged)| asked != judged);
-        let story = |(asked, judged)| {
+    /// Returns a warning for each assertion that [`Options::effective_assertions`] rewrites.
+    pub(crate) fn assertion_warnings(&self) -> Vec<String> {
+        let effective = self.effective_assertions();
+        let pairs = self.assertions.iter().zip(&effective);
+        let rewritten = pairs.filter(|(given, effective)| given != effective);
+        let warning = |(given, effective)| {
             format!(
-                "--assert '{asked}' is judged as '{judged}': Maelstrom counts messages for all its wait for recovery, and this run ends when the nodes agree; --recovery-fixed waits, too"
+                "--assert '{given}' is evaluated as '{effective}': Maelstrom counts messages for the entire recovery phase, but this run ends when the nodes agree; pass --recovery-fixed to wait as Maelstrom does"
             )
         };
-        other.map(story).collect()
+        rewritten.map(warning).collect()
     }
 }

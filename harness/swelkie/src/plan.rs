@@ -1,5 +1,6 @@
-//! From options to a plan: names resolved, files read, faults drawn. What is
-//! wrong is found here, before any node starts.
+//! Turns options into a plan: resolves names, reads input files and draws random faults.
+//!
+//! Invalid options are detected here, before any node starts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,51 +16,50 @@ use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
 use swelkie_network::faults::{self, Participants};
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::diagnostic::Diagnostic;
-use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Body, NodeId};
-use swelkie_store::catalogue;
-use swelkie_store::judge::Demands;
+use swelkie_store::check::Requirements;
+use swelkie_store::metric_catalog;
 use swelkie_store::report::{CheckerOptions, PlanSummary};
 use swelkie_workloads::topology::Topology;
 use swelkie_workloads::{Workload, registry as workloads};
 
 use crate::labels;
 use crate::options::{Binary, Concurrency, Options, Target, TopologyChoice, UsageError};
-use crate::waits::Waits;
+use crate::timeouts::Timeouts;
 
-/// More clients than this are a mistake.
-const MOST_CLIENTS: usize = 1_000_000;
+/// The maximum number of clients. A larger number is almost certainly a typo.
+const MAX_CLIENTS: usize = 1_000_000;
 
-/// A run that can begin.
+/// A validated run, ready to be executed with [`Plan::run`].
 pub struct Plan {
-    /// What was asked for.
+    /// The options that the plan was built from.
     pub options: Options,
-    /// What that comes to, for people.
+    /// The resolved parameters, as shown in reports.
     pub summary: PlanSummary,
-    /// The schedule with every target and time resolved, as a file that runs it again.
+    /// The fault schedule as TOML, with every target and time resolved.
     pub schedule_toml: String,
     /// The topology, for workloads that have one.
     pub topology: Option<Topology>,
-    /// What the user should know though it is not wrong.
+    /// Warnings about options that are valid but probably unintended.
     pub warnings: Vec<String>,
     pub(crate) config: Config,
-    pub(crate) demands: Demands,
+    pub(crate) requirements: Requirements,
     pub(crate) nodes: Nodes,
-    pub(crate) resolution: faults::Plan,
+    pub(crate) fault_plan: faults::Plan,
     pub(crate) cluster: Participants,
     pub(crate) header: String,
 }
 
-/// How the nodes come to life.
+/// The way in which nodes are instantiated.
 pub(crate) enum Nodes {
-    /// As processes, one command per node.
+    /// One process per node.
     Processes(Vec<NodeSettings>),
-    /// In this process, from this spec.
+    /// In-process instances of the built-in node with this spec.
     InProcess(String),
 }
 
-/// What is built before a configuration can be.
-struct Parts {
+/// The components from which the engine's [`Config`] is built.
+struct Components {
     nodes: Vec<NodeId>,
     workload: Box<dyn Workload>,
     topology: Option<Body>,
@@ -67,23 +67,25 @@ struct Parts {
 }
 
 impl Options {
-    /// Resolves everything.
+    /// Validates the options and resolves them into a plan.
     ///
     /// # Errors
-    /// If anything the user wrote is wrong.
+    /// Returns an error if an option is invalid, options conflict, or an input file or program
+    /// cannot be found.
     pub fn plan(&self) -> Result<Plan, UsageError> {
         self.check_numbers()?;
         self.check_trace()?;
         if self.explore && !(self.sim && matches!(self.target, Target::Binary(_))) {
-            return Err(UsageError("--explore stops the threads of programs in virtual time: it goes with --sim and --bin".to_owned()));
+            return Err(UsageError::ExploreRequiresSimulatedProgram);
         }
         let names = self.node_ids()?;
         let options = self.workload_options(&names)?;
         let labels = options.labels.as_ref();
-        let labels = labels.map(|labels| labels::Shown(labels).to_string());
-        let workload = workloads::build(&self.workload, &options).map_err(|err| err.to_string())?;
+        let labels = labels.map(|labels| labels::DisplayLabels(labels).to_string());
+        let workload =
+            workloads::build(&self.workload, &options).map_err(UsageError::unresolved)?;
         let assertions = self.parse_assertions(&*workload)?;
-        let nodes = self.nodes_from(&names)?;
+        let nodes = self.resolve_nodes(&names)?;
         let topology = if workload.uses_topology() {
             Some(self.topology(&names)?)
         } else {
@@ -98,19 +100,18 @@ impl Options {
                 .collect(),
             time_limit: self.time_limit,
         };
-        let mut resolution = self.faults(&cluster)?;
-        let mut faults = resolution.schedule.faults.iter();
-        if let Some(fault) = faults.find(|fault| fault.action.is_virtual())
+        let mut fault_plan = self.faults(&cluster)?;
+        let mut faults = fault_plan.schedule.faults.iter();
+        if let Some(fault) = faults.find(|fault| fault.action.requires_simulation())
             && !(self.sim && matches!(self.target, Target::Binary(_)))
         {
-            return Err(UsageError(format!(
-                "the fault {} is for programs in virtual time: it goes with --sim and --bin",
-                fault.name
-            )));
+            return Err(UsageError::FaultRequiresSimulatedProgram(
+                fault.name.clone(),
+            ));
         }
-        // What the file leaves open is as the options say; the schedule that is
-        // written has both.
-        let network = &mut resolution.network;
+        // The options supply any latency that the schedule file does not set, so that the stored
+        // schedule is complete.
+        let network = &mut fault_plan.network;
         network.latency.get_or_insert(self.latency);
         network.client_latency.get_or_insert(self.client_latency);
         let header = format!(
@@ -120,34 +121,34 @@ impl Options {
             self.seed.0
         );
         let schedule_toml = faults::to_toml(
-            &resolution.schedule,
-            &resolution.network,
+            &fault_plan.schedule,
+            &fault_plan.network,
             &cluster,
             &header,
             |_| None,
         );
-        let parts = Parts {
+        let parts = Components {
             topology: topology.as_ref().map(|topology| topology.body(&names)),
             nodes: names,
             workload,
             services,
         };
-        let waits = Waits::of(
+        let timeouts = Timeouts::new(
             self,
             &*parts.workload,
-            &resolution.network,
+            &fault_plan.network,
             topology.as_ref(),
         )?;
-        let hasty = waits.warning.clone();
-        let config = self.config(parts, &resolution, waits);
-        let warnings = resolution.warnings.iter().map(Diagnostic::to_line);
+        let timeout_warning = timeouts.warning.clone();
+        let config = self.config(parts, &fault_plan, timeouts);
+        let warnings = fault_plan.warnings.iter().map(Diagnostic::to_line);
         let warnings = warnings
-            .chain(hasty)
-            .chain(self.other_conditions())
+            .chain(timeout_warning)
+            .chain(self.assertion_warnings())
             .collect();
         Ok(Plan {
-            summary: self.summary(&config, &resolution, labels),
-            demands: Demands {
+            summary: self.summary(&config, &fault_plan, labels),
+            requirements: Requirements {
                 availability: self.availability,
                 assertions,
                 strict: self.strict,
@@ -159,7 +160,7 @@ impl Options {
             topology,
             config,
             nodes,
-            resolution,
+            fault_plan,
             cluster,
             header,
         })
@@ -179,11 +180,12 @@ impl Options {
         })
     }
 
-    /// What the engine is told.
-    fn config(&self, parts: Parts, resolution: &faults::Plan, waits: Waits) -> Config {
-        let network = &resolution.network;
-        let standing = network.standing.iter();
-        let standing = standing.map(|standing| (standing.links.clone(), standing.fault.clone()));
+    /// Builds the engine's configuration.
+    fn config(&self, parts: Components, fault_plan: &faults::Plan, timeouts: Timeouts) -> Config {
+        let network = &fault_plan.network;
+        let permanent = network.permanent.iter();
+        let permanent =
+            permanent.map(|permanent| (permanent.links.clone(), permanent.fault.clone()));
         let agreement = self.agreement(&*parts.workload);
         let logs_net = self.log_net_send || self.log_net_recv;
         Config {
@@ -195,16 +197,16 @@ impl Options {
             seed: self.seed,
             time_limit: self.time_limit,
             rate: self.rate,
-            init_timeout: waits.init,
-            rpc_timeout: waits.reply,
-            recovery: waits.recovery,
+            init_timeout: timeouts.init,
+            rpc_timeout: timeouts.rpc,
+            recovery: timeouts.recovery,
             agreement,
             network: NetworkConfig {
                 latency: network.latency.unwrap_or(self.latency),
                 client_latency: network.client_latency.unwrap_or(self.client_latency),
-                always: standing.collect(),
+                permanent_faults: permanent.collect(),
             },
-            schedule: resolution.schedule.clone(),
+            schedule: fault_plan.schedule.clone(),
             options: self.engine,
             journal: JournalConfig {
                 messages: (self.journal_messages && !self.no_store) || logs_net,
@@ -214,24 +216,25 @@ impl Options {
         }
     }
 
-    /// How long the nodes must go on agreeing. Virtual time costs little: there all is seen,
-    /// and counted, that the reference waits for.
+    /// Returns how long the nodes must keep agreeing.
+    ///
+    /// Virtual time is cheap, so a simulation observes the entire recovery phase, as Maelstrom
+    /// does.
     fn agreement(&self, workload: &dyn Workload) -> Duration {
-        let falls = workload.may_fall_out_of_agreement();
-        let usual = match self.sim {
-            true if falls || workload.spreads() => Duration::MAX,
-            false if falls => Duration::from_secs(2),
-            // What was read once says it all.
+        let may_diverge = workload.may_diverge_after_recovery();
+        let default = match self.sim {
+            true if may_diverge || workload.propagates() => Duration::MAX,
+            false if may_diverge => Duration::from_secs(2),
+            // The nodes cannot diverge again, so a single round of reads suffices.
             _ => Duration::ZERO,
         };
-        self.agreement.unwrap_or(usual)
+        self.agreement.unwrap_or(default)
     }
 
-    /// What the run comes to, for people.
     fn summary(
         &self,
         config: &Config,
-        resolution: &faults::Plan,
+        fault_plan: &faults::Plan,
         labels: Option<String>,
     ) -> PlanSummary {
         PlanSummary {
@@ -259,87 +262,75 @@ impl Options {
             latency: config.network.latency.to_string(),
             topology: config.topology.as_ref().map(|_| self.topology.to_string()),
             labels,
-            faults: resolution.schedule.faults.len(),
+            faults: fault_plan.schedule.faults.len(),
         }
     }
 
     fn clients(&self) -> usize {
         let workload = workloads::build(&self.workload, &workloads::Options::default());
-        let usual = || Concurrency::PerNode(workload.map_or(1, |one| one.clients_per_node()));
-        match self.concurrency.unwrap_or_else(usual) {
+        let default =
+            || Concurrency::PerNode(workload.map_or(1, |workload| workload.clients_per_node()));
+        match self.concurrency.unwrap_or_else(default) {
             Concurrency::Clients(count) => count,
-            Concurrency::PerNode(each) => each.saturating_mul(self.nodes.len().max(1)),
+            Concurrency::PerNode(per_node) => per_node.saturating_mul(self.nodes.len().max(1)),
         }
     }
 
     fn check_numbers(&self) -> Result<(), UsageError> {
-        let refuse = |text: &str| Err(UsageError(text.to_owned()));
         match self.rate {
             Rate::PerSecond(rate) if !(rate >= 0.0 && rate.is_finite()) => {
-                return refuse("--rate wants operations per second, or `max`");
+                return Err(UsageError::InvalidRate);
             }
-            Rate::Max if self.sim => {
-                return refuse(
-                    "--rate max does not go with --sim: virtual time stands still while clients are free; name a number, such as --rate 10000",
-                );
-            }
-            // In virtual time every operation takes place, however long that takes.
+            Rate::Max if self.sim => return Err(UsageError::MaxRateInSimulation),
+            // A simulation invokes every operation, however long that takes in wall time.
             Rate::PerSecond(rate)
                 if self.sim
-                    && rate * self.time_limit.as_secs_f64()
-                        > self.engine.most_operations as f64 =>
+                    && rate * self.time_limit.as_secs_f64() > self.engine.max_operations as f64 =>
             {
-                return Err(UsageError(format!(
-                    "--rate {rate} for {} comes to {:.0} operations, and a run keeps all of them in memory: {} at most; take a lower --rate or a shorter --time-limit",
-                    exact_duration(self.time_limit),
-                    rate * self.time_limit.as_secs_f64(),
-                    self.engine.most_operations
-                )));
+                return Err(UsageError::TooManyOperations {
+                    rate,
+                    time_limit: self.time_limit,
+                    max: self.engine.max_operations,
+                });
             }
             _ => {}
         }
         match self.clients() {
-            0 => refuse(
-                "--concurrency wants at least one client: a number, or `2n` for two per node",
-            ),
-            1..=MOST_CLIENTS => Ok(()),
-            more => Err(UsageError(format!(
-                "--concurrency comes to {more} clients for {} nodes; {MOST_CLIENTS} are the most",
-                self.nodes.len()
-            ))),
+            0 => Err(UsageError::NoClients),
+            1..=MAX_CLIENTS => Ok(()),
+            clients => Err(UsageError::TooManyClients {
+                clients,
+                nodes: self.nodes.len(),
+                max: MAX_CLIENTS,
+            }),
         }
     }
 
-    /// Only built-in nodes know their spans, and only time that passes can be measured.
+    /// Rejects `--trace` unless built-in nodes run live and the run is stored.
     fn check_trace(&self) -> Result<(), UsageError> {
         let Some(format) = self.trace else {
             return Ok(());
         };
-        let why = if matches!(self.target, Target::Binary(_)) {
-            "does not go with --bin: it shows the spans that built-in nodes have in them; to see inside a program of your own start it under a profiler: --wrap 'perf record -g'"
+        if matches!(self.target, Target::Binary(_)) {
+            Err(UsageError::TraceWithProgram(format))
         } else if self.sim {
-            "does not go with --sim: in virtual time nothing takes any time; leave out --sim"
+            Err(UsageError::TraceInSimulation(format))
         } else if self.no_store {
-            "does not go with --no-store: it is written to the run's directory; leave out --no-store"
+            Err(UsageError::TraceWithoutStore(format))
         } else {
-            return Ok(());
-        };
-        Err(UsageError(format!("--trace {format} {why}")))
+            Ok(())
+        }
     }
 
     fn node_ids(&self) -> Result<Vec<NodeId>, UsageError> {
         if self.nodes.is_empty() {
-            return Err(UsageError(
-                "there must be at least one node: --node-count 1".to_owned(),
-            ));
+            return Err(UsageError::NoNodes);
         }
         let mut seen = BTreeSet::new();
         for name in &self.nodes {
             check_node_name(name)?;
             if !seen.insert(name) {
-                return Err(UsageError(format!(
-                    "--nodes names {name} twice; every node needs a name of its own"
-                )));
+                return Err(UsageError::DuplicateNodeName(name.clone()));
             }
         }
         Ok(self
@@ -349,20 +340,17 @@ impl Options {
             .collect())
     }
 
-    fn nodes_from(&self, names: &[NodeId]) -> Result<Nodes, UsageError> {
+    fn resolve_nodes(&self, names: &[NodeId]) -> Result<Nodes, UsageError> {
         match &self.target {
             Target::Builtin(spec) => {
-                let entry = nodes::resolve(spec).map_err(|err| err.to_string())?;
+                let entry = nodes::resolve(spec).map_err(UsageError::unresolved)?;
                 if self.sim && entry.process_only {
-                    return Err(UsageError(format!(
-                        "--sim does not go with --builtin {}: its nodes share a real file under a real lock, and a simulation has neither; leave out --sim",
-                        entry.name
-                    )));
+                    return Err(UsageError::ProcessOnlyNode(entry.name));
                 }
                 if self.sim {
                     return Ok(Nodes::InProcess(spec.clone()));
                 }
-                let command = builtin::command(spec).map_err(|err| err.to_string())?;
+                let command = builtin::command(spec).map_err(UsageError::unresolved)?;
                 let settings = |name: &NodeId| NodeSettings {
                     name: name.clone(),
                     command: command.clone(),
@@ -375,15 +363,15 @@ impl Options {
                     let name = name.clone();
                     Ok(NodeSettings { name, command })
                 });
-                let stranger = binary
+                let unknown_node = binary
                     .programs
                     .keys()
                     .find(|name| !self.nodes.contains(name));
-                match stranger {
-                    Some(name) => Err(UsageError(format!(
-                        "--bin {name}=…: there is no node {name}; the nodes are {}",
-                        self.nodes.join(", ")
-                    ))),
+                match unknown_node {
+                    Some(name) => Err(UsageError::UnknownNode {
+                        name: name.clone(),
+                        nodes: self.nodes.clone(),
+                    }),
                     None => Ok(Nodes::Processes(
                         settings.collect::<Result<_, UsageError>>()?,
                     )),
@@ -398,107 +386,106 @@ impl Options {
                 let mut rng = self.seed.fork("topology");
                 shape
                     .build(names.len(), &mut rng)
-                    .map_err(|err| UsageError(format!("--topology: {err}")))
+                    .map_err(|error| UsageError::invalid("--topology", error))
             }
             TopologyChoice::File(file) => {
-                let shown = file.path().display();
+                let option = format!("--topology {}", file.path().display());
                 let text = file
                     .text()
-                    .map_err(|err| format!("--topology {shown}: {err}"))?;
-                Topology::from_lists(text, names)
-                    .map_err(|err| UsageError(format!("--topology {shown}: {err}")))
+                    .map_err(|error| UsageError::invalid(&option, error.to_string()))?;
+                Topology::from_json(text, names).map_err(|error| UsageError::invalid(option, error))
             }
         }
     }
 
     fn faults(&self, cluster: &Participants) -> Result<faults::Plan, UsageError> {
-        let mut file = faults::File::empty();
-        let mut empty = None;
+        let mut file = faults::ScheduleSpec::empty();
+        let mut empty_warning = None;
         if let Some(input) = &self.faults {
             let name = input.path().display().to_string();
-            let text = input
-                .text()
-                .map_err(|err| format!("--faults {name}: {err}"))?;
-            file = faults::parse(&name, text).map_err(|err| err.to_string())?;
-            empty = file
+            let text = input.text().map_err(|error| {
+                UsageError::invalid(format!("--faults {name}"), error.to_string())
+            })?;
+            file = faults::parse(&name, text).map_err(UsageError::unresolved)?;
+            empty_warning = file
                 .is_empty()
                 .then(|| format!("--faults {name}: the schedule is empty and injects no faults"));
         }
         file.add_nemesis(&self.nemesis.join(","), self.nemesis_interval)
-            .map_err(|err| err.to_string())?;
-        file.set_operation_gap(self.rate.longest_gap());
+            .map_err(UsageError::unresolved)?;
+        file.set_operation_gap(self.rate.max_interval());
         let mut plan = faults::resolve(&file, cluster, self.seed.child("faults"))
-            .map_err(|err| err.to_string())?;
-        plan.warnings.extend(empty.map(Diagnostic::warning));
+            .map_err(UsageError::unresolved)?;
+        plan.warnings.extend(empty_warning.map(Diagnostic::warning));
         Ok(plan)
     }
 
     fn parse_assertions(&self, workload: &dyn Workload) -> Result<Vec<Assertion>, UsageError> {
-        let catalogue = catalogue(workload);
+        let catalog = metric_catalog(workload);
         let parse = |text: &String| {
-            let assertion: Assertion = text.parse().map_err(|err| format!("--assert: {err}"))?;
+            let assertion: Assertion = text
+                .parse()
+                .map_err(|error| UsageError::invalid("--assert", error))?;
             assertion
-                .verify(&catalogue)
-                .map_err(|err| format!("--assert: {err}"))?;
+                .verify(&catalog)
+                .map_err(|error| UsageError::invalid("--assert", error))?;
             Ok(assertion)
         };
-        let parsed: Result<_, String> = self.conditions().iter().map(parse).collect();
-        Ok(parsed?)
+        self.effective_assertions().iter().map(parse).collect()
     }
 }
 
-/// Names become parts of file names, JSON and TOML, and must not look like a
-/// client's or a service's.
+/// Checks that `name` is safe in file names, JSON and TOML, and cannot be confused with the name
+/// of a client or a service.
 fn check_node_name(name: &str) -> Result<(), UsageError> {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
-    let client = name
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
+    let is_client = name
         .strip_prefix('c')
         .is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()));
-    let service = services::all().iter().any(|service| service.name() == name);
-    let why = if name.is_empty()
+    let is_service = services::all()
+        .iter()
+        .any(|is_service| is_service.name() == name);
+    let reason = if name.is_empty()
         || name.len() > 64
-        || !name.bytes().all(plain)
+        || !name.bytes().all(is_allowed)
         || name.starts_with('.')
     {
-        "a node's name has 1 to 64 letters, digits, `-`, `_` and `.`, and does not begin with a dot"
-    } else if client {
-        "c and a number names a client"
+        "expected 1 to 64 letters, digits, `-`, `_` or `.`, not starting with a dot"
+    } else if is_client {
+        "`c` followed by a number is reserved for clients"
     } else if matches!(name, "nodes" | "services" | "clients") {
-        "schedules use that word for all of a kind"
-    } else if service {
-        "that is the name of a service"
+        "this word is reserved in fault schedules"
+    } else if is_service {
+        "a service has this name"
     } else {
         return Ok(());
     };
-    let shown = swelkie_protocol::text::excerpt(name.as_bytes(), 70);
-    Err(UsageError(format!(
-        "`{shown}` cannot be a node's name: {why}; n0, n1, … are usual"
-    )))
+    let name = swelkie_protocol::text::excerpt(name.as_bytes(), 70);
+    Err(UsageError::InvalidNodeName { name, reason })
 }
 
 impl Binary {
-    /// What a node's process is started with.
+    /// Resolves the command that starts the node named `node`.
     ///
     /// # Errors
-    /// If there is no such program, or the system cannot start it.
+    /// Returns an error if the program or its wrapper does not exist or is not executable.
     pub fn command(&self, node: &str) -> Result<NodeCommand, UsageError> {
-        let here = std::env::current_dir()
-            .map_err(|err| UsageError(format!("the current directory: {err}")))?;
+        let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
         let path = std::env::var_os("PATH");
         let program = self.programs.get(node).unwrap_or(&self.program).as_os_str();
-        let usage = |flag: &'static str| move |err| UsageError(format!("{flag}: {err}"));
+        let invalid = |flag: &'static str| move |error| UsageError::invalid(flag, error);
         let (program, wrap) = match self.wrap.split_first() {
             None => {
-                let program = resolve_program(program, &here, path.as_deref());
-                (program.map_err(usage("--bin"))?, Vec::new())
+                let program = resolve_program(program, &current_dir, path.as_deref());
+                (program.map_err(invalid("--bin"))?, Vec::new())
             }
             Some((wrapper, rest)) => {
-                let wrapper =
-                    resolve_program(wrapper, &here, path.as_deref()).map_err(usage("--wrap"))?;
+                let wrapper = resolve_program(wrapper, &current_dir, path.as_deref())
+                    .map_err(invalid("--wrap"))?;
                 let wrapper = std::iter::once(wrapper.into_os_string());
-                let program = resolve_wrapped(program, &here, path.as_deref());
+                let program = resolve_wrapped(program, &current_dir, path.as_deref());
                 (
-                    program.map_err(usage("--bin"))?,
+                    program.map_err(invalid("--bin"))?,
                     wrapper.chain(rest.iter().cloned()).collect(),
                 )
             }
@@ -506,7 +493,7 @@ impl Binary {
         Ok(NodeCommand {
             program,
             args: (self.args.iter())
-                .map(|argument| resolve_argument(argument, &here))
+                .map(|argument| resolve_argument(argument, &current_dir))
                 .collect(),
             env: self.env.clone(),
             cwd: self.cwd.clone(),

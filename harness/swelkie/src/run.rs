@@ -1,15 +1,14 @@
-//! Carries out a plan: driver, journal, verdict, report.
+//! Executes a plan: drives the engine, stores the journal, and builds the report.
 //!
 //! ```text
 //!   plan ─► engine ◄─► driver (live | sim)
 //!             │ journal, at least every 100 ms ─► store
 //!             ▼
-//!          outcome ─► judge ─► report ─► results.json
+//!          outcome ─► check ─► report ─► results.json
 //! ```
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fmt;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
@@ -21,7 +20,7 @@ use swelkie_drivers::programs::{Hooks, NodeSettings, ProgramSettings, resolve_ar
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::traced;
-use swelkie_engine::{Ended, Engine, FaultRecord, FinishedRun, Input, Progress, services};
+use swelkie_engine::{EndReason, Engine, FaultRecord, FinishedRun, Input, Progress, services};
 use swelkie_network::faults::to_toml;
 use swelkie_nodes::registry;
 use swelkie_protocol::text::{excerpt, short};
@@ -29,198 +28,212 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_report::render;
 use swelkie_store::archive::Archive;
-use swelkie_store::causes::requests::Requests;
-use swelkie_store::judge::{self, Copies, JournalFacts, judge};
-use swelkie_store::propagation::{Follow, Propagation, Question};
-use swelkie_store::report::{Report, RunInfo, Traced, VirtualTime};
+use swelkie_store::causes::requests::RequestAnalysis;
+use swelkie_store::check::{self, JournalAnalysis, StormStats, check_run};
+use swelkie_store::propagation::{Propagation, Query, Selection};
+use swelkie_store::report::{MergedTrace, Report, RunInfo, VirtualTime};
 use swelkie_store::store::{RunPath, Store};
 
 use crate::netlog::NetLog;
 use crate::options::{Keep, Options, Target, UsageError};
 use crate::plan::{Nodes, Plan};
 
-/// Watches a run; called at least every 100 ms while it goes.
+/// An observer of a run, called at least every 100 ms while the run is in progress.
 pub trait Watcher {
-    /// How the run stands.
+    /// Receives the current progress of the run.
     fn progress(&mut self, progress: &Progress) {
         let _ = progress;
     }
 
-    /// A signal number if the run is to end now, as if that signal had interrupted it:
-    /// its results are written, no node survives. For a caller whose time is up.
+    /// Returns a signal number to end the run early, for example when a time budget expires.
+    ///
+    /// The run ends as if that signal had interrupted it: its results are written and all nodes
+    /// are killed.
     fn stop(&mut self) -> Option<i32> {
         None
     }
 
-    /// The next whole lines of `messages.jsonl`, whether they are kept or not.
+    /// Receives the next complete lines of `messages.jsonl`, even if the file is not kept.
     fn messages(&mut self, lines: &[u8]) {
         let _ = lines;
     }
 
-    /// A line for people: a message sent or received (`--log-net-…`), a line a node
-    /// wrote to stderr (`--log-stderr`). The text is already made safe to show.
+    /// Receives a log line: a sent or delivered message (`--log-net-send`, `--log-net-recv`), or a
+    /// line from a node's stderr (`--log-stderr`). The text is already escaped for display.
     fn line(&mut self, now: Time, line: &str) {
         let _ = (now, line);
     }
 }
 
-/// Watches nothing.
+/// A watcher that ignores everything.
 impl Watcher for () {}
 
-/// Why there is no report.
-#[derive(Debug)]
+/// An error that prevented a run from producing a report.
+#[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// What the user wrote is wrong. Exit status 254.
-    Usage(UsageError),
-    /// We failed: the disk is full, processes cannot be made. Exit status 255.
+    /// The options are invalid. The exit status is 254.
+    #[error(transparent)]
+    Usage(#[from] UsageError),
+    /// The harness failed, for example because the disk is full. The exit status is 255.
+    #[error("swelkie failed: {0}")]
     Failed(io::Error),
 }
 
-impl fmt::Display for RunError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        match self {
-            RunError::Usage(err) => err.fmt(f),
-            RunError::Failed(err) => write!(f, "swelkie failed: {err}"),
-        }
-    }
-}
-
-impl std::error::Error for RunError {}
-
 impl From<io::Error> for RunError {
-    fn from(err: io::Error) -> RunError {
-        RunError::Failed(err)
+    fn from(error: io::Error) -> RunError {
+        RunError::Failed(error)
     }
 }
 
 impl Options {
-    /// Plans and runs.
+    /// Plans and executes a run.
     ///
     /// # Errors
-    /// If what was asked for is wrong, or the harness fails. A broken promise is no
-    /// error: it is in the report.
+    /// Returns an error if the options are invalid or the harness fails. Anomalies are not errors:
+    /// they are part of the report.
     pub fn run(&self) -> Result<Report, RunError> {
-        self.plan().map_err(RunError::Usage)?.run(&mut ())
+        self.plan()?.run(&mut ())
     }
 }
 
 impl Plan {
-    /// Runs to the end, whatever the nodes do.
+    /// Executes the run and returns its report, regardless of how the nodes behave.
     ///
     /// # Errors
-    /// If the harness itself fails; what was recorded until then is on disk.
+    /// Returns an error if the harness itself fails. Records written until then remain on disk.
     #[expect(
         clippy::disallowed_methods,
-        reason = "a run is where the clock is read"
+        reason = "records the start time and wall time"
     )]
     pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
-        let (started, clock) = (SystemTime::now(), Instant::now());
+        let (start_time, start) = (SystemTime::now(), Instant::now());
         let options = self.options;
-        let place = RunPath {
+        let run_path = RunPath {
             root: options.store.clone(),
             workload: options.workload.clone(),
-            name: RunPath::name(started, options.seed.0),
+            name: RunPath::name(start_time, options.seed.0),
         };
         let store = match options.keep {
-            _ if options.no_store => Store::none(),
-            // Nodes in this process need no directory meanwhile.
+            _ if options.no_store => Store::disabled(),
+            // In-process nodes need no directory while they run.
             Keep::Failed | Keep::None if matches!(self.nodes, Nodes::InProcess(_)) => {
-                Store::held(place)
+                Store::buffered(run_path)
             }
-            _ => Store::create(&place)?,
+            _ => Store::create(&run_path)?,
         };
         options.stored_inputs().try_for_each(|input| input.save())?;
         store.write_faults(&self.schedule_toml)?;
         let run = RunInfo {
             command: options.command.clone(),
-            started: humantime::format_rfc3339_seconds(started).to_string(),
+            started: humantime::format_rfc3339_seconds(start_time).to_string(),
             directory: store.directory().map(ToOwned::to_owned),
             swelkie: env!("CARGO_PKG_VERSION").to_owned(),
             host: host(),
             ..RunInfo::default()
         };
-        let begun = Report::begun(self.summary, run);
-        store.write_results(&begun)?;
+        let initial = Report::in_progress(self.summary, run);
+        store.write_results(&initial)?;
         let mut recorder = Recorder::new(store, watcher, &options);
         let mut engine = Engine::new(self.config);
-        let driven = match self.nodes {
+        let driver_report = match self.nodes {
             Nodes::InProcess(spec) => simulate(&mut engine, &options, &spec, &mut recorder)
                 .map(|()| DriverReport::default()),
             Nodes::Processes(nodes) => {
-                let mut faults = self.resolution.schedule.faults.iter();
-                let power_fails = faults.any(|fault| fault.action.cuts_power());
-                live(&mut engine, &options, nodes, power_fails, &mut recorder)
+                let mut faults = self.fault_plan.schedule.faults.iter();
+                let has_power_faults = faults.any(|fault| fault.action.is_power_failure());
+                run_processes(
+                    &mut engine,
+                    &options,
+                    nodes,
+                    has_power_faults,
+                    &mut recorder,
+                )
             }
         };
-        let (mut store, torn) = recorder.finish(&mut engine);
-        let driven = driven?;
+        let (mut store, store_warning) = recorder.finish(&mut engine);
+        let driver_report = driver_report?;
         let outcome = engine.into_outcome();
-        let (traced, untraced) = put_together(driven.trace, &outcome, &store);
-        let mut judgement = judge(&outcome, &self.demands, |verdict| JournalFacts {
-            panics: driven.panics,
-            ..spread(&outcome, verdict, &options, &store)
+        let (traced, trace_warnings) = merge_traces(driver_report.trace, &outcome, &store);
+        let mut checked = check_run(&outcome, &self.requirements, |verdict| JournalAnalysis {
+            panics: driver_report.panics,
+            ..analyze_journal(&outcome, verdict, &options, &store)
         });
-        for anomaly in &mut judgement.verdict.anomalies {
-            if anomaly.kind == judge::SIMULATOR_LIMIT
-                && let Some(command) = live_command(&begun.run.command)
+        for anomaly in &mut checked.verdict.anomalies {
+            if anomaly.kind == check::SIMULATOR_LIMIT
+                && let Some(command) = live_command(&initial.run.command)
             {
                 anomaly.text += &format!("\nhelp: run the test live:\n$ {command}");
             }
         }
-        let kept = options.keep.keeps(judgement.exit_status);
-        store.settle(kept)?;
-        let happened = |fault: usize| describe(&outcome.faults[fault]);
-        let (schedule, network) = (&self.resolution.schedule, &self.resolution.network);
-        let faults = to_toml(schedule, network, &self.cluster, &self.header, happened);
-        // The verdict stands, whatever the disk takes of it.
-        let unwritten = store.write_faults(&faults).err().map(|err| err.to_string());
-        let missing = [
-            cut_short(&outcome, &options),
-            elsewhere(&outcome, &options),
-            torn,
-            unwritten,
+        let kept = options.keep.keeps(checked.exit_status);
+        store.finish(kept)?;
+        let describe_fault = |fault: usize| describe(&outcome.faults[fault]);
+        let (schedule, network) = (&self.fault_plan.schedule, &self.fault_plan.network);
+        let faults = to_toml(
+            schedule,
+            network,
+            &self.cluster,
+            &self.header,
+            describe_fault,
+        );
+        // A write error becomes a warning, because it does not affect the verdict.
+        let write_warning = store
+            .write_faults(&faults)
+            .err()
+            .map(|error| error.to_string());
+        let run_warnings = [
+            operation_limit_warning(&outcome, &options),
+            relative_path_warning(&outcome, &options),
+            store_warning,
+            write_warning,
         ];
-        let missing = missing
+        let run_warnings = run_warnings
             .into_iter()
             .flatten()
-            .chain(driven.warnings)
+            .chain(driver_report.warnings)
             .collect();
         let mut report = Report {
-            validity: judgement.verdict.validity,
-            headline: judgement.headline,
-            exit_status: judgement.exit_status,
-            anomalies: judgement.verdict.anomalies,
-            causes: judgement.causes,
-            carried: judgement.carried,
-            offences: judgement.offences,
-            warnings: [self.warnings, judgement.warnings, untraced, missing].concat(),
-            figures: judgement.verdict.figures,
+            validity: checked.verdict.validity,
+            headline: checked.headline,
+            exit_status: checked.exit_status,
+            anomalies: checked.verdict.anomalies,
+            causes: checked.causes,
+            propagation: checked.propagation,
+            violations: checked.violations,
+            warnings: [
+                self.warnings,
+                checked.warnings,
+                trace_warnings,
+                run_warnings,
+            ]
+            .concat(),
+            metrics: checked.verdict.metrics,
             faults: outcome.faults.clone(),
             milestones: outcome.milestones,
-            links: judge::links(&outcome),
+            links: check::links(&outcome),
             run: RunInfo {
-                wall_s: clock.elapsed().as_secs_f64(),
+                wall_s: start.elapsed().as_secs_f64(),
                 report: (store.directory().filter(|_| options.report && kept))
                     .map(|directory| directory.join(render::REPORT)),
                 directory: store.directory().map(ToOwned::to_owned),
-                dropped: !kept && store.directory().is_some(),
+                records_discarded: !kept && store.directory().is_some(),
                 trace: traced,
-                virtual_time: driven.time,
-                ..begun.run
+                virtual_time: driver_report.time,
+                ..initial.run
             },
-            ..begun
+            ..initial
         };
-        if let Err(err) = store.write_results(&report) {
-            report.warnings.push(err.to_string());
+        if let Err(error) = store.write_results(&report) {
+            report.warnings.push(error.to_string());
         }
-        // What has no records is not drawn.
+        // The HTML report needs the run's records.
         if let Some(directory) = store.directory().filter(|_| kept) {
             let archive = Archive::new(directory.to_owned(), report.clone());
-            report.run.not_drawn = render::after_run(&archive, options.report);
-            if !report.run.not_drawn.is_empty() {
-                report.run.report = report.run.report.filter(|page| page.is_file());
-                if let Err(err) = store.write_results(&report) {
-                    report.warnings.push(err.to_string());
+            report.run.render_errors = render::after_run(&archive, options.report);
+            if !report.run.render_errors.is_empty() {
+                report.run.report = report.run.report.filter(|path| path.is_file());
+                if let Err(error) = store.write_results(&report) {
+                    report.warnings.push(error.to_string());
                 }
             }
         }
@@ -253,51 +266,52 @@ fn live_command(command: &str) -> Option<String> {
     shlex::try_join(live.iter().map(String::as_str)).ok()
 }
 
-/// Says so if there were as many operations as a run may have before its time was over.
-fn cut_short(outcome: &FinishedRun, options: &Options) -> Option<String> {
+/// Returns a warning if the run reached the operation limit before its time limit.
+fn operation_limit_warning(outcome: &FinishedRun, options: &Options) -> Option<String> {
     let milestones = &outcome.milestones;
-    let lasted = milestones.limit - milestones.zero?;
-    (lasted < options.time_limit).then(|| {
+    let duration = milestones.limit - milestones.zero?;
+    (duration < options.time_limit).then(|| {
         format!(
-            "no more operations were invoked after {}: the run keeps all of them in memory, {} at most",
-            exact_duration(lasted),
-            options.engine.most_operations
+            "no operations were invoked after {}: a run holds at most {} operations in memory",
+            exact_duration(duration),
+            options.engine.max_operations
         )
     })
 }
 
-/// Says so if a node could not start, and was told of something that is here and not where it runs.
-fn elsewhere(outcome: &FinishedRun, options: &Options) -> Option<String> {
+/// Returns a warning if a node failed to start and has an argument that names a file relative to
+/// the current directory, which is not the node's working directory.
+fn relative_path_warning(outcome: &FinishedRun, options: &Options) -> Option<String> {
     let Target::Binary(node) = &options.target else {
         return None;
     };
-    let failed = matches!(outcome.ended, Ended::StartFailed { .. }) && node.cwd.is_none();
-    let is_here = |argument: &&OsString| {
+    let failed = matches!(outcome.end_reason, EndReason::StartFailed { .. }) && node.cwd.is_none();
+    let is_local_file = |argument: &&OsString| {
         let path = Path::new(argument);
         path.is_relative()
             && path.exists()
             && resolve_argument(argument, Path::new("")) == **argument
     };
-    let argument = node.args.iter().find(is_here).filter(|_| failed)?;
+    let argument = node.args.iter().find(is_local_file).filter(|_| failed)?;
     Some(format!(
-        "`{}` is here, but nodes run in directories of their own: write its full path, or --cwd .",
+        "`{}` is in the current directory, but each node runs in its own data directory; use an absolute path, or pass --cwd .",
         short(argument.as_bytes())
     ))
 }
 
-/// What became of the nodes' traces, or a warning why nothing did: the verdict stands
-/// without them.
-fn put_together(
+/// Merges the nodes' traces. A failure is returned as a warning, because it does not affect the
+/// verdict.
+fn merge_traces(
     trace: Option<Trace>,
     outcome: &FinishedRun,
     store: &Store,
-) -> (Option<Traced>, Vec<String>) {
+) -> (Option<MergedTrace>, Vec<String>) {
     let (Some(trace), Some(directory)) = (trace, store.directory()) else {
         return (None, Vec::new());
     };
     match trace.finish(&outcome.nodes, directory) {
         Ok(traced) => (Some(traced), Vec::new()),
-        Err(error) => (None, vec![format!("there is no trace: {error}")]),
+        Err(error) => (None, vec![format!("cannot produce the trace: {error}")]),
     }
 }
 
@@ -310,28 +324,28 @@ fn simulate(
 ) -> io::Result<()> {
     let names = options.nodes.iter().map(|name| NodeId::from(name.as_str()));
     let names: Vec<NodeId> = names.collect();
-    let mut make = |_node: usize| registry::build(spec).expect("the plan has built it once");
+    let mut make_node = |_node: usize| registry::build(spec).expect("planning validated the spec");
     let limits = Limits {
         queue_bytes: options.queue_limit,
         ..Limits::default()
     };
-    let simulation = Simulation::new(engine, &mut make, options.seed, &names, limits);
+    let simulation = Simulation::new(engine, &mut make_node, options.seed, &names, limits);
     simulation.run(&mut |engine, now| {
-        if !recorder.tick_rarely(engine, now) {
+        if !recorder.tick_if_due(engine, now) {
             return;
         }
-        // Without room for its records there is no point in going on: its seed repeats it.
-        if recorder.store.torn().is_some() {
+        // Stop if the records cannot be written. The run can be reproduced from its seed.
+        if recorder.store.write_error().is_some() {
             engine.handle(now, Input::Interrupt { signal: 0 });
         }
     });
-    match recorder.store.torn() {
-        Some(err) => Err(io::Error::new(err.kind(), err.to_string())),
+    match recorder.store.write_error() {
+        Some(error) => Err(io::Error::new(error.kind(), error.to_string())),
         None => Ok(()),
     }
 }
 
-/// What a driver knows of a run, and the engine does not.
+/// Results of a run that are known to the driver but not to the engine.
 #[derive(Default)]
 struct DriverReport {
     trace: Option<Trace>,
@@ -341,16 +355,16 @@ struct DriverReport {
 }
 
 /// Runs the nodes as processes.
-fn live(
+fn run_processes(
     engine: &mut Engine,
     options: &Options,
     nodes: Vec<NodeSettings>,
-    power_fails: bool,
+    has_power_faults: bool,
     recorder: &mut Recorder,
 ) -> io::Result<DriverReport> {
     let (directory, scratch) = match recorder.store.directory() {
         Some(directory) => (directory.to_owned(), None),
-        // Nodes need a place to work in even if nothing is to be kept.
+        // Nodes need a working directory even if the run is not stored.
         None => {
             let scratch = tempfile::Builder::new().prefix("swelkie-").tempdir()?;
             (scratch.path().to_owned(), Some(scratch))
@@ -359,14 +373,14 @@ fn live(
     let names: Vec<String> = options.nodes.clone();
     let trace = options
         .trace
-        .map(|format| Trace::begin(format, &directory))
+        .map(|format| Trace::start(format, &directory))
         .transpose()?;
     let settings = ProgramSettings {
         temporary: scratch.is_some(),
         trace: trace.clone(),
         explore: options.explore,
-        calls: options.calls,
-        power_fails,
+        log_syscalls: options.log_syscalls,
+        power_failures: has_power_faults,
         line_limit: options.line_limit,
         queue_limit: options.queue_limit,
         ..ProgramSettings::new(nodes, directory, options.seed)
@@ -376,9 +390,9 @@ fn live(
     };
     let hooks = Hooks {
         tick: &mut |engine: &mut Engine, now| {
-            // Virtual time makes many steps in a moment.
+            // A simulation ticks far more often than the wall clock requires.
             if options.sim {
-                recorder.tick_rarely(engine, now);
+                recorder.tick_if_due(engine, now);
             } else {
                 recorder.tick(engine, now);
             }
@@ -400,29 +414,29 @@ fn live(
         trace,
         time: None,
         panics: report.panics,
-        warnings: report.unlogged.into_iter().collect(),
+        warnings: report.log_error.into_iter().collect(),
     })
 }
 
-/// What the journal of messages says of elements and where they went.
-fn spread(
+/// Analyzes the message journal for storms, unanswered requests and the propagation of values.
+fn analyze_journal(
     outcome: &FinishedRun,
     verdict: &Verdict,
     options: &Options,
     store: &Store,
-) -> JournalFacts {
-    /// A journal of this size is read in half a second.
-    const LIMIT: u64 = 256 << 20;
-    if store.torn().is_some() {
-        return JournalFacts::default();
+) -> JournalAnalysis {
+    /// The maximum journal size in bytes. Reading this much takes about half a second.
+    const MAX_JOURNAL_SIZE: u64 = 256 << 20;
+    if store.write_error().is_some() {
+        return JournalAnalysis::default();
     }
-    let mut spread = JournalFacts {
-        storm: storm(outcome, store),
-        ..JournalFacts::default()
+    let mut analysis = JournalAnalysis {
+        storm: storm_copies(outcome, store),
+        ..JournalAnalysis::default()
     };
-    let told = outcome.milestones.zero.is_some() && options.journal_messages;
-    if !told || options.no_store {
-        return spread;
+    let has_journal = outcome.milestones.zero.is_some() && options.journal_messages;
+    if !has_journal || options.no_store {
+        return analysis;
     }
     let services: Vec<&str> = services::all()
         .iter()
@@ -431,50 +445,47 @@ fn spread(
     let names: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
     let is_node = |name: &str| names.contains(name);
     let is_service = |name: &str| services.contains(&name);
-    let requests = Requests::read(verdict, &is_node, &is_service, || store.messages());
-    // What cannot be read is said below, or explains nothing.
-    spread.requests = requests.unwrap_or_default();
-    if !outcome.workload.spreads() {
-        return spread;
+    let requests = RequestAnalysis::read(verdict, &is_node, &is_service, || store.messages());
+    // Requests only help to explain anomalies, so a read error is not reported here.
+    analysis.requests = requests.unwrap_or_default();
+    if !outcome.workload.propagates() {
+        return analysis;
     }
-    let question = Question {
+    let query = Query {
         history: &outcome.history,
         services: &services,
         builtin: matches!(options.target, Target::Builtin(_)),
-        follow: Follow::Astray(verdict),
-        limit: LIMIT,
+        selection: Selection::Missing(verdict),
+        limit: MAX_JOURNAL_SIZE,
     };
-    match Propagation::read(&question, &|| store.messages()) {
-        Ok(propagation) => spread.propagation = Some(propagation),
-        Err(err) => {
-            let text = format!("how messages spread is not known: messages.jsonl: {err}");
-            spread.warnings.push(text);
+    match Propagation::read(&query, &|| store.messages()) {
+        Ok(propagation) => analysis.propagation = Some(propagation),
+        Err(error) => {
+            let text = format!("cannot analyze propagation: messages.jsonl: {error}");
+            analysis.warnings.push(text);
         }
     }
-    spread
+    analysis
 }
 
-/// What the journal of messages says of a storm.
-fn storm(outcome: &FinishedRun, store: &Store) -> Option<Copies> {
-    let Ended::Storm(sighting) = &outcome.ended else {
+/// Counts the copies of the offending message if the run ended in a message storm.
+fn storm_copies(outcome: &FinishedRun, store: &Store) -> Option<StormStats> {
+    let EndReason::Storm(storm) = &outcome.end_reason else {
         return None;
     };
     let journal = store.messages().ok()?;
     let names: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
-    let copies = Copies::read(journal, &sighting.body, &|name| names.contains(name)).ok()?;
+    let copies = StormStats::read(journal, &storm.body, &|name| names.contains(name)).ok()?;
     (copies.total > 0).then_some(copies)
 }
 
-/// What came of a fault, as a comment in `faults.toml`.
+/// Describes the effect of a fault, for a comment in `faults.toml`.
 fn describe(fault: &FaultRecord) -> Option<String> {
-    let Some(began) = fault.began else {
-        return Some("did not begin: the run ended before".to_owned());
+    let Some(start) = fault.start else {
+        return Some("not started: the run ended first".to_owned());
     };
-    let what = if fault.on_links { "messages" } else { "nodes" };
-    let mut text = format!(
-        "began at {began} of the run, touched {} {what}",
-        fault.touched
-    );
+    let unit = if fault.on_links { "messages" } else { "nodes" };
+    let mut text = format!("started at {start}, affected {} {unit}", fault.affected);
     for note in &fault.notes {
         text.push_str("; ");
         text.push_str(note);
@@ -491,46 +502,54 @@ fn host() -> String {
     )
 }
 
-/// Empties the journal into the store and tells the watcher, at least every 100 ms.
+/// Flushes the journal to the store and notifies the watcher, at least every 100 ms.
 struct Recorder<'a> {
     store: Store,
     watcher: &'a mut dyn Watcher,
     netlog: NetLog,
-    last: Instant,
-    /// Since when the store is torn.
-    torn: Option<Time>,
+    last_update: Instant,
+    /// The time of the store's first write error.
+    write_failed_at: Option<Time>,
 }
 
 impl<'a> Recorder<'a> {
     const INTERVAL: Duration = Duration::from_millis(100);
 
-    #[expect(clippy::disallowed_methods, reason = "paces the disk and the screen")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "rate-limits flushes and progress updates"
+    )]
     fn new(store: Store, watcher: &'a mut dyn Watcher, options: &Options) -> Recorder<'a> {
         Recorder {
             store,
             watcher,
             netlog: NetLog::new(options.log_net_send, options.log_net_recv),
-            last: Instant::now(),
-            torn: None,
+            last_update: Instant::now(),
+            write_failed_at: None,
         }
     }
 
-    /// For a driver that ticks by events, which may take a microsecond or, with thousands
-    /// of nodes, ten thousand. Says whether something was done.
-    fn tick_rarely(&mut self, engine: &mut Engine, now: Time) -> bool {
-        let due = engine.journal().is_full() || self.last.elapsed() >= Self::INTERVAL;
+    /// Calls `tick` if the journal is full or the interval has elapsed. Returns `true` if it did.
+    ///
+    /// Simulations call this per event, and an event takes between 1 µs and, with thousands of
+    /// nodes, 10 ms.
+    fn tick_if_due(&mut self, engine: &mut Engine, now: Time) -> bool {
+        let due = engine.journal().should_flush() || self.last_update.elapsed() >= Self::INTERVAL;
         if due {
             self.tick(engine, now);
         }
         due
     }
 
-    #[expect(clippy::disallowed_methods, reason = "paces the disk and the screen")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "rate-limits flushes and progress updates"
+    )]
     fn tick(&mut self, engine: &mut Engine, now: Time) {
         self.flush(engine, now);
-        if self.last.elapsed() >= Self::INTERVAL {
+        if self.last_update.elapsed() >= Self::INTERVAL {
             self.watcher.progress(&engine.progress(now));
-            self.last = Instant::now();
+            self.last_update = Instant::now();
             if let Some(signal) = self.watcher.stop().filter(|_| !engine.is_finished()) {
                 engine.handle(now, Input::Interrupt { signal });
             }
@@ -543,21 +562,21 @@ impl<'a> Recorder<'a> {
         } = self;
         self.store.flush(now, engine.journal(), &mut |messages| {
             watcher.messages(messages);
-            if netlog.is_on() {
+            if netlog.is_enabled() {
                 netlog.read(messages, &mut |time, line| watcher.line(time, line));
             }
         });
-        if self.store.torn().is_some() {
-            self.torn.get_or_insert(now);
+        if self.store.write_error().is_some() {
+            self.write_failed_at.get_or_insert(now);
         }
     }
 
-    /// The store, and what it lacks.
+    /// Flushes the journal. Returns the store, and a warning if its records are incomplete.
     fn finish(mut self, engine: &mut Engine) -> (Store, Option<String>) {
-        self.flush(engine, engine.ended_at());
-        let lacks = self.store.torn().zip(self.torn).map(|(err, since)| {
-            format!("the records of this run end at {since}, the verdict is about all of it: {err}")
+        self.flush(engine, engine.end_time());
+        let warning = self.store.write_error().zip(self.write_failed_at).map(|(error, time)| {
+            format!("the stored records end at {time}, but the verdict covers the entire run: {error}")
         });
-        (self.store, lacks)
+        (self.store, warning)
     }
 }

@@ -1,16 +1,17 @@
-//! Makes a failing run small: fewer faults, nodes and operations, shorter and without latency,
-//! as long as it fails in the same way.
+//! Minimizes a failing run while it keeps failing with the same cause.
+//!
+//! Shrinking reduces faults, nodes, operations, duration and latency:
 //!
 //! ```text
-//!   run ─► smaller ones, the smallest first ─► one that fails likewise ─┐
-//!    ▲                                                                  │
-//!    └──────────────────────── until none does ─────────────────────────┘
+//!   run ─► candidates, smallest first ─► first that fails with the same cause ─┐
+//!    ▲                                                                         │
+//!    └────────────────────────── until none fails ─────────────────────────────┘
 //! ```
 //!
-//! In virtual time a run is tried with some other seeds as well, since fewer operations are
-//! others; a live one is tried again, since it may fail only now and then.
+//! A simulated candidate is also tried with other seeds, because a smaller run draws different
+//! operations. A live candidate is retried, because it may fail only intermittently.
 
-mod smaller;
+mod reduce;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -25,84 +26,84 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_store::report::Report;
 
 use crate::input::InputFile;
-use crate::options::{Keep, Options, UsageError};
+use crate::options::{Keep, Options};
 use crate::plan::Plan;
 use crate::run::{RunError, Watcher};
 use crate::suite::lock;
 
-/// How often a smaller run is tried before it counts as one that does not fail.
-const TRIES: u64 = 3;
+/// The number of attempts after which a candidate counts as not failing.
+const ATTEMPTS: u64 = 3;
 
-/// A run that fails, or one that is tried: all that can be made smaller of it.
+/// The inputs of a run that shrinking can reduce.
 #[derive(Clone)]
 pub struct Setup {
-    /// Its options but for faults.
+    /// The options of the run. Its resolved faults are stored separately.
     pub options: Options,
     faults: faults::Plan,
     cluster: Participants,
 }
 
-/// A setup that fails.
+/// A setup that fails, with the report of its run.
 #[derive(Clone)]
-pub struct Failing {
-    /// What is run.
+pub struct FailingRun {
+    /// The inputs of the run.
     pub setup: Setup,
-    /// How it ended.
+    /// The report of the run.
     pub report: Report,
 }
 
-/// How a search goes on.
+/// Resource limits for shrinking.
 #[derive(Clone, Copy)]
 pub struct ShrinkLimits<'a> {
-    /// How many simulations at once.
+    /// The number of simulations to run in parallel.
     pub jobs: usize,
-    /// How long it may take.
+    /// The wall-time limit.
     pub budget: Duration,
-    /// Whether somebody wants it to end; asked at least every 100 ms.
+    /// A callback that returns `true` to cancel. Polled at least every 100 ms.
     pub stop: &'a (dyn Fn() -> bool + Sync),
 }
 
-/// A search for the smallest run that fails in one way.
+/// A search for the smallest run that fails with a given cause.
 pub struct Shrinker<'a> {
     limits: ShrinkLimits<'a>,
     start: Instant,
-    /// What it comes down to in each of them.
+    /// The key of the cause that every candidate must show.
     reason: String,
     runs: AtomicU64,
-    /// The simulations that did not fail in this way.
-    harmless: Mutex<BTreeSet<String>>,
+    /// The cache keys of the candidates that did not fail with this cause.
+    passing: Mutex<BTreeSet<String>>,
 }
 
 impl Setup {
-    /// What a plan comes to, with nothing left to chance.
+    /// Creates a setup from a plan, whose random faults are already resolved.
     #[must_use]
-    pub fn of(plan: &Plan) -> Setup {
+    pub fn from_plan(plan: &Plan) -> Setup {
         Setup {
             options: plan.options.clone(),
-            faults: plan.resolution.clone(),
+            faults: plan.fault_plan.clone(),
             cluster: plan.cluster.clone(),
         }
     }
 
-    /// Whether anything goes wrong in it, or takes time.
+    /// Returns `true` if the setup has any faults or latency.
     #[must_use]
     pub fn needs_schedule(&self) -> bool {
         let network = &self.faults.network;
         let mut latencies = network.latency.iter().chain(&network.client_latency);
         !self.faults.schedule.faults.is_empty()
-            || !network.standing.is_empty()
+            || !network.permanent.is_empty()
             || latencies.any(|latency| !latency.mean.is_zero())
     }
 
-    /// Its faults and latency as a file for `--faults`.
+    /// Returns the faults and latency as a file for `--faults`, with `header` as its comment.
     #[must_use]
     pub fn schedule(&self, header: &str) -> String {
         let (schedule, network) = (&self.faults.schedule, &self.faults.network);
         to_toml(schedule, network, &self.cluster, header, |_| None)
     }
 
-    /// All that makes it different from others.
-    fn name(&self) -> String {
+    /// Returns a string that identifies this setup among the candidates.
+    fn cache_key(&self) -> String {
         let Options {
             nodes,
             time_limit,
@@ -115,21 +116,21 @@ impl Setup {
     }
 }
 
-/// `7 faults, 5 nodes, 200 operations`
-impl fmt::Display for Failing {
+/// Formats the size of the run, such as `7 faults, 5 nodes, 200 operations`.
+impl fmt::Display for FailingRun {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let faults = &self.setup.faults.schedule.faults;
-        let operations = self.report.figures.get("ops.count");
+        let operations = self.report.metrics.get("ops.count");
         let operations = operations.map_or(0, |count| count.as_f64() as u64);
         match faults.as_slice() {
-            [] => f.write_str("no fault")?,
-            [one] => {
-                f.write_str(&one.summary)?;
-                if let Some(lasts) = one.lasts {
-                    write!(f, " for {}", exact_duration(lasts))?;
+            [] => f.write_str("no faults")?,
+            [fault] => {
+                f.write_str(&fault.summary)?;
+                if let Some(duration) = fault.duration {
+                    write!(f, " for {}", exact_duration(duration))?;
                 }
             }
-            several => write!(f, "{} faults", several.len())?,
+            faults => write!(f, "{} faults", faults.len())?,
         }
         let nodes = self.setup.options.nodes.len() as u64;
         write!(
@@ -141,14 +142,15 @@ impl fmt::Display for Failing {
     }
 }
 
-/// What made a run fail, first things first: keys that all runs share which fail alike.
-pub fn reasons(report: &Report) -> impl Iterator<Item = &str> {
+/// Returns the keys of the causes of an invalid run, most important first. Runs that fail in the
+/// same way have the same keys.
+pub fn cause_keys(report: &Report) -> impl Iterator<Item = &str> {
     let causes = report.causes.iter().filter(|_| report.exit_status == 1);
     causes.map(|cause| &*cause.key)
 }
 
 impl<'a> Shrinker<'a> {
-    /// A search for runs that fail for this reason.
+    /// Creates a search for runs that fail with the cause `reason`, and starts its clock.
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn new(reason: &str, limits: ShrinkLimits<'a>) -> Shrinker<'a> {
@@ -157,116 +159,124 @@ impl<'a> Shrinker<'a> {
             start: Instant::now(),
             reason: reason.to_owned(),
             runs: AtomicU64::new(0),
-            harmless: Mutex::default(),
+            passing: Mutex::default(),
         }
     }
 
-    /// Runs it once more, in virtual time if it fails there, too.
+    /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
+    ///
+    /// Returns `None` if no attempt fails with the same cause.
     ///
     /// # Errors
-    /// If it cannot be run, or does not fail for this reason any more.
-    pub fn again(&self, setup: &Setup) -> Result<Failing, RunError> {
+    /// Returns an error if the setup cannot be run.
+    pub fn reproduce(&self, setup: &Setup) -> Result<Option<FailingRun>, RunError> {
         let mut setup = setup.clone();
         let sim = std::mem::replace(&mut setup.options.sim, true);
-        if !sim && let Some(failing) = self.first(vec![setup.clone()]) {
-            return Ok(failing);
+        if !sim && let Some(failing) = self.first_failing(vec![setup.clone()]) {
+            return Ok(Some(failing));
         }
         setup.options.sim = sim;
-        // What cannot be run says why.
+        // `first_failing` discards errors, so run once directly to report them.
         self.run(&setup)?;
-        self.first(vec![setup]).ok_or_else(|| {
-            let (reason, runs) = (&self.reason, self.runs());
-            RunError::Usage(UsageError(format!(
-                "it does not fail with {reason} again: {runs} runs did not; `swelkie doctor audit` says whether the program does something else each time"
-            )))
-        })
+        Ok(self.first_failing(vec![setup]))
     }
 
-    /// What all runs have in common that it looks for.
+    /// Returns the key of the cause that every candidate must show.
     #[must_use]
     pub fn reason(&self) -> &str {
         &self.reason
     }
 
-    /// How many runs there were.
+    /// Returns the number of runs executed so far.
     #[must_use]
     pub fn runs(&self) -> u64 {
         self.runs.load(Ordering::Relaxed)
     }
 
-    /// Whether there is time for more.
-    fn is_over(&self) -> bool {
+    /// Returns `true` if the search was canceled or its budget is exhausted.
+    fn should_stop(&self) -> bool {
         (self.limits.stop)() || self.start.elapsed() >= self.limits.budget
     }
 
-    /// Makes it smaller until that does not work any more, or time is up. `told` hears of each
-    /// step.
-    pub fn shrink(&self, mut failing: Failing, told: &mut dyn FnMut(&Failing)) -> Failing {
+    /// Shrinks `failing` until no reduction fails or the budget is exhausted.
+    ///
+    /// `on_step` is called with each smaller failing run.
+    pub fn shrink(
+        &self,
+        mut failing: FailingRun,
+        on_step: &mut dyn FnMut(&FailingRun),
+    ) -> FailingRun {
         loop {
-            let mut got_smaller = false;
-            for way in smaller::ways(&self.reason) {
-                while let Some(smaller) = self.first(way(&failing)) {
-                    failing = smaller;
-                    got_smaller = true;
-                    told(&failing);
+            let mut made_progress = false;
+            for reduction in reduce::reductions(&self.reason) {
+                while let Some(reduced) = self.first_failing(reduction(&failing)) {
+                    failing = reduced;
+                    made_progress = true;
+                    on_step(&failing);
                 }
             }
-            if !got_smaller {
+            if !made_progress {
                 return failing;
             }
         }
     }
 
-    /// The first of these that fails in the same way.
-    fn first(&self, setups: Vec<Setup>) -> Option<Failing> {
-        let tries = (0..TRIES).flat_map(|turn| setups.iter().map(move |setup| (setup, turn)));
-        let fails = |(setup, turn): (&Setup, u64)| {
-            if self.is_over() {
+    /// Returns the first of `setups` that fails with the same cause.
+    fn first_failing(&self, setups: Vec<Setup>) -> Option<FailingRun> {
+        let attempts =
+            (0..ATTEMPTS).flat_map(|attempt| setups.iter().map(move |setup| (setup, attempt)));
+        let fails = |(setup, attempt): (&Setup, u64)| {
+            if self.should_stop() {
                 return None;
             }
             let mut setup = setup.clone();
             let seed = &mut setup.options.seed.0;
-            *seed = seed.wrapping_add(if setup.options.sim { turn } else { 0 });
-            let is_known = || lock(&self.harmless).contains(&setup.name());
+            *seed = seed.wrapping_add(if setup.options.sim { attempt } else { 0 });
+            let is_known = || lock(&self.passing).contains(&setup.cache_key());
             if setup.options.sim && is_known() {
                 return None;
             }
-            // What cannot be run, because a node is gone that somebody names, is not smaller.
+            // A candidate may be invalid, for example if an option names a removed node. Skip it.
             let report = self.run(&setup).ok()?;
-            if report.exit_status == 1 && report.causes.iter().any(|cause| cause.is(&self.reason)) {
-                return Some(Failing { setup, report });
+            if report.exit_status == 1
+                && report
+                    .causes
+                    .iter()
+                    .any(|cause| cause.matches(&self.reason))
+            {
+                return Some(FailingRun { setup, report });
             }
-            lock(&self.harmless).insert(setup.name());
+            lock(&self.passing).insert(setup.cache_key());
             None
         };
-        let tries: Vec<_> = tries.collect();
+        let attempts: Vec<_> = attempts.collect();
         let jobs = if setups.first()?.options.sim {
             self.limits.jobs
         } else {
             1
         };
         let failed = Mutex::new(BTreeMap::new());
-        in_turn(jobs, &|index| {
-            let failing = tries.get(index).and_then(|&one| fails(one));
+        run_parallel(jobs, &|index| {
+            let failing = attempts.get(index).and_then(|&attempt| fails(attempt));
             let mut failed = lock(&failed);
             failed.extend(failing.map(|failing| (index, failing)));
-            failed.is_empty() && index < tries.len()
+            failed.is_empty() && index < attempts.len()
         });
         lock(&failed).pop_first().map(|(_, failing)| failing)
     }
 
     fn run(&self, setup: &Setup) -> Result<Report, RunError> {
         self.runs.fetch_add(1, Ordering::Relaxed);
-        trial(
+        run_trial(
             setup.options.clone(),
             Some(&setup.schedule("")),
-            &mut Stop(self),
+            &mut StopWatcher(self),
         )
     }
 }
 
-/// Plays a run of which nothing but the report is kept; under this schedule, if there is one.
-pub(crate) fn trial(
+/// Executes a run and keeps only its report. `schedule`, if given, replaces the faults.
+pub(crate) fn run_trial(
     mut options: Options,
     schedule: Option<&str>,
     watcher: &mut dyn Watcher,
@@ -278,11 +288,11 @@ pub(crate) fn trial(
         options.faults = Some(InputFile::from_text("faults.toml", schedule));
         options.nemesis.clear();
     }
-    options.plan().map_err(RunError::Usage)?.run(watcher)
+    options.plan()?.run(watcher)
 }
 
-/// Hands 0, 1, 2, … to so many threads; each goes on as long as `work` says so.
-fn in_turn(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+/// Calls `work` with 0, 1, 2, … on `jobs` threads. A thread stops when `work` returns `false`.
+fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..jobs {
@@ -291,17 +301,17 @@ fn in_turn(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     });
 }
 
-/// Ends a run when nobody waits for it any more.
-struct Stop<'a>(&'a Shrinker<'a>);
+/// A watcher that interrupts a run when the search is over.
+struct StopWatcher<'a>(&'a Shrinker<'a>);
 
-impl Watcher for Stop<'_> {
+impl Watcher for StopWatcher<'_> {
     fn stop(&mut self) -> Option<i32> {
-        self.0.is_over().then_some(libc::SIGTERM)
+        self.0.should_stop().then_some(libc::SIGTERM)
     }
 }
 
-/// How many operations a run invokes, about.
-fn operations(options: &Options) -> f64 {
+/// Returns the approximate number of operations that a run invokes.
+fn expected_operations(options: &Options) -> f64 {
     match options.rate {
         Rate::PerSecond(rate) => rate * options.time_limit.as_secs_f64(),
         Rate::Max => f64::INFINITY,

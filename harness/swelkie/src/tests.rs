@@ -1,4 +1,4 @@
-//! Whole runs in virtual time, with nodes written for the purpose or interrupted at a given moment.
+//! Tests of complete simulated runs, with purpose-built nodes or at chosen interruption times.
 
 mod archive;
 mod interruption;

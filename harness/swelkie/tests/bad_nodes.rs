@@ -25,9 +25,9 @@ fn says(report: &Report, kind: &str) -> String {
         .iter()
         .map(|anomaly| (&*anomaly.kind, &anomaly.text));
     let offences = report
-        .offences
+        .violations
         .iter()
-        .map(|offence| (&*offence.kind, &offence.story));
+        .map(|offence| (&*offence.kind, &offence.description));
     let mut found = anomalies.chain(offences).filter(|(of, _)| *of == kind);
     match found.next() {
         Some((_, text)) => text.clone(),
@@ -108,19 +108,19 @@ fn another_answer_to_init_is_shown() {
     expect(
         "wrong-init",
         Validity::Invalid,
-        "init-refused",
+        "init-rejected",
         &["hello_ok", "init_ok"],
     );
     expect(
         "error-init",
         Validity::Invalid,
-        "init-refused",
+        "init-rejected",
         &["no disk"],
     );
     expect(
         "unrelated-init",
         Validity::Invalid,
-        "init-refused",
+        "init-rejected",
         &["n0 answered init, but without a number in `in_reply_to`"],
     );
     let run = echo("dict-init").with(|options| options.init_timeout = Duration::from_secs(2));
@@ -155,9 +155,9 @@ fn a_blank_line_is_harmless_and_counted() {
 #[test]
 fn half_a_line_before_the_end_is_shown() {
     let report = expect(
-        "half-line",
+        "incomplete-line",
         Validity::Invalid,
-        "half-line",
+        "incomplete-line",
         &["\"src\": \"n0\", \"de"],
     );
     says(&report, "crashed");
@@ -171,7 +171,7 @@ fn a_reply_without_its_newline_is_shown_where_it_is_missed() {
     assert!(text.contains("no newline after them: `{\"src\""), "{text}");
 
     let run = echo("no-newline").with(|options| options.time_limit = Duration::from_secs(2));
-    let text = says(&run.report(), "half-line");
+    let text = says(&run.report(), "incomplete-line");
     assert!(text.contains("no newline after them: `{\"src\""), "{text}");
     let history = String::from_utf8(run.bytes("history.jsonl")).expect("text");
     assert!(history.contains("within 500ms; it wrote "), "{history}");
@@ -229,9 +229,9 @@ fn a_forged_source_is_reported_and_the_message_travels_all_the_same() {
     assert!(says(&report, "forged-src").contains("expected its own name"));
     assert_eq!(
         report
-            .figures
+            .metrics
             .get("net.servers.delivered")
-            .map(swelkie_checkers::Figure::as_f64),
+            .map(swelkie_checkers::Metric::as_f64),
         Some(3.0)
     );
 }
@@ -242,7 +242,7 @@ fn a_second_reply_and_one_to_the_wrong_client_are_counted() {
     expect(
         "wrong-client",
         Validity::Invalid,
-        "unawaited-reply",
+        "unexpected-reply",
         &["c0", "in_reply_to"],
     );
 }
@@ -264,7 +264,7 @@ fn replies_of_the_wrong_type_or_without_their_fields_say_what_was_expected() {
     expect(
         "no-reply-to",
         Validity::Invalid,
-        "unawaited-reply",
+        "unexpected-reply",
         &["in_reply_to"],
     );
     expect(
@@ -288,7 +288,7 @@ fn a_node_that_hangs_or_closes_its_stdout_is_silent_and_invalid() {
     for mode in ["hang", "close-stdout"] {
         let report = patient(mode).report();
         assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-        let text = says(&report, "silent");
+        let text = says(&report, "unresponsive");
         assert!(text.contains("n0 is silent since "), "{text}");
         assert!(text.contains("requests unanswered up to the end"), "{text}");
         if mode == "close-stdout" {
@@ -317,10 +317,10 @@ fn after_a_pause_up_to_the_end_a_node_is_asked_until_it_answers_or_is_known_to_h
     };
     let report = paused("hang");
     assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    assert!(says(&report, "silent").contains("no fault explains it"));
+    assert!(says(&report, "unresponsive").contains("no fault explains it"));
     let report = paused("none");
     assert_ne!(report.validity, Validity::Invalid, "{}", story(&report));
-    let silent = |kind: &str| kind == "silent";
+    let silent = |kind: &str| kind == "unresponsive";
     assert!(!report.anomalies.iter().any(|one| silent(&one.kind)));
 }
 
@@ -332,7 +332,7 @@ fn a_late_reply_in_the_instant_of_the_next_request_does_not_hide_that_a_node_han
         options.sim = true;
         options.time_limit = Duration::from_secs(1);
     });
-    assert!(says(&run.report(), "silent").contains("no fault explains it"));
+    assert!(says(&run.report(), "unresponsive").contains("no fault explains it"));
 }
 
 #[test]
@@ -391,16 +391,16 @@ fn what_maelstrom_would_refuse_is_told_in_a_line_and_counts_in_a_strict_run_alon
     found.sort_unstable();
     let expected = [
         ("n0", "extra-field"),
-        ("n1", "odd-id"),
-        ("n2", "odd-id"),
+        ("n1", "invalid-id"),
+        ("n2", "invalid-id"),
         ("n3", "extra-field"),
-        ("n4", "odd-id"),
+        ("n4", "invalid-id"),
         ("n5", "forged-src"),
         ("n6", "unknown-src"),
     ];
     assert_eq!(found, expected, "{}", story(&report));
     let told = swelkie_report::summary::summary(&report, false);
-    let line = "\nMaelstrom would refuse this: unknown-src, extra-field, odd-id\n";
+    let line = "\nMaelstrom would refuse this: unknown-src, extra-field, invalid-id\n";
     assert!(told.contains(line), "{told}");
 }
 

@@ -11,14 +11,14 @@ use crate::common::{Run, story};
 
 /// Nodes that are broken in one way each, under which faults, and what the records prove.
 const BROKEN: [(&str, &str, &str, &str); 5] = [
-    ("broadcast", "flood", "partition", "lost/not-sent-again"),
+    ("broadcast", "flood", "partition", "lost/not-retried"),
     ("broadcast", "broken-never-gossip", "", "lost/never-sent"),
-    ("broadcast", "broken-drops-every-7th", "", "lost/not-kept"),
+    ("broadcast", "broken-drops-every-7th", "", "lost/not-stored"),
     (
         "broadcast",
         "broken-forgets-on-kill",
         "kill",
-        "lost/forgotten",
+        "lost/lost-on-restart",
     ),
     ("kafka", "broken-kafka-reuses-offsets", "", "overwritten"),
 ];
@@ -29,32 +29,32 @@ const MISTAKES: [(&str, &str, &str, &str, &str); 6] = [
         "unique-ids",
         "duplicate-id",
         "kill",
-        "duplicate-id/begun-anew",
+        "duplicate-id/state-reset",
         "was ended by nemesis-kill-1",
     ),
     (
         "unique-ids",
         "trusted-clock",
         "clock",
-        "duplicate-id/clock-set-back",
+        "duplicate-id/clock-rollback",
         "had its clock set back as nemesis-clock-",
     ),
     (
         "broadcast",
         "keys",
         "",
-        "lost/other-type",
+        "lost/type-mismatch",
         r#"0 was given, reads show "0""#,
     ),
     (
         "broadcast",
         "waits",
         "partition",
-        "no-final-read/waits-for-ever",
+        "no-final-read/blocked-on-reply",
         "asked n",
     ),
     // It has always just asked, and is always answered.
-    ("broadcast", "polls", "", "silent", ""),
+    ("broadcast", "polls", "", "unresponsive", ""),
     (
         "broadcast",
         "crash",
@@ -142,7 +142,7 @@ fn a_sum_that_rests_on_an_old_value_of_seq_kv_is_told_with_that_value() {
     });
     let report = reports.find(|report| report.exit_status != 0);
     let report = report.expect("one in two is wrong");
-    assert_eq!(report.causes[0].key, "wrong-sum/old-value");
+    assert_eq!(report.causes[0].key, "wrong-sum/stale-read");
     let told = &report.causes[0].text;
     assert!(told.contains(". seq-kv gave it "), "{told}");
     adds_up(&report);
@@ -150,7 +150,7 @@ fn a_sum_that_rests_on_an_old_value_of_seq_kv_is_told_with_that_value() {
 
 #[test]
 fn a_wrong_merge_is_told_from_what_a_restart_may_have_lost() {
-    for (nemesis, key) in [("", "wrong-sum/agreed"), ("kill", "wrong-sum")] {
+    for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "planted/counter.py", &["wrong-merge"]).nodes(2);
         let run = run.with(|options| options.time_limit = Duration::from_secs(9));
         let report = under(run, 1, nemesis);
@@ -177,7 +177,7 @@ fn headline_counts_unlisted_anomalies() {
     (run.options.sim, run.options.time_limit) = (true, Duration::from_secs(20));
     let report = run.report();
     let count = report
-        .figures
+        .metrics
         .get("unique-ids.duplicated-count")
         .unwrap()
         .as_f64();

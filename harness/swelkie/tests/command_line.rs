@@ -394,8 +394,8 @@ fn a_rate_of_zero_invokes_only_the_final_reads_and_shows_nothing() {
         let output = swelkie(directory.path(), &run);
         let results: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!(status(&output), 2, "{results:#}");
-        assert_eq!(results["headline"], "nothing-tried");
-        assert_eq!(results["figures"]["ops.count"], reads);
+        assert_eq!(results["headline"], "no-operations");
+        assert_eq!(results["metrics"]["ops.count"], reads);
     }
 }
 

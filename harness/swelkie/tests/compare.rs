@@ -82,7 +82,7 @@ fn a_strategy_that_loses_messages_comes_last_with_the_command_that_repeats_it() 
     let again = text(&again.expect("it starts").stdout);
     let story = out
         .lines()
-        .find_map(|line| line.strip_prefix("first"))
+        .find_map(|line| line.strip_prefix("first failure"))
         .expect(&out);
     let story = story.split(": ").nth(1).expect(story);
     assert!(

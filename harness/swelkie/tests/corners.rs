@@ -46,7 +46,7 @@ fn as_fast_as_it_goes_ends_although_a_node_is_down() {
         });
     let toml = r#"fault = [{ kind = "kill", at = "100ms", targets = ["n0", "n1"] }]"#;
     let report = with_faults(run, toml).report();
-    let failed = report.figures.get("ops.fail").expect("counted").as_f64();
+    let failed = report.metrics.get("ops.fail").expect("counted").as_f64();
     assert!((1.0..5000.0).contains(&failed), "{}", story(&report));
 }
 

@@ -34,7 +34,7 @@ fn short_runs_inject_faults_or_warn() {
                 (options.rate, options.seed.0) = (Rate::PerSecond(rate), seed);
             });
             let report = run.unchecked();
-            assert!(report.faults.iter().any(|fault| fault.touched > 0));
+            assert!(report.faults.iter().any(|fault| fault.affected > 0));
             assert_eq!(report.warnings.len(), warnings, "{}", story(&report));
         }
     }
@@ -47,7 +47,7 @@ const OPTIONS: &str =
 #[test]
 fn every_command_warns_once() {
     let directory = tempfile::tempdir().unwrap();
-    let suite = "[[rung]]\nname = 'a'\nnode-count = 1\nnemesis = 'partition'\nseeds = 3\n";
+    let suite = "[[test]]\nname = 'a'\nnode-count = 1\nnemesis = 'partition'\nseeds = 3\n";
     fs::write(directory.path().join("suite.toml"), suite).unwrap();
     let commands = [
         format!("test {OPTIONS}"),

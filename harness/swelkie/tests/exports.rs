@@ -87,7 +87,7 @@ fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
     let rows = &source.messages.rows;
     let ended = rows
         .iter()
-        .filter(|row| row.fate != MessageOutcome::InFlight)
+        .filter(|row| row.outcome != MessageOutcome::InFlight)
         .count();
     assert_eq!(arrows.len(), ended);
     for (id, end) in &arrows {
@@ -100,15 +100,15 @@ fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
             (&"send".into(), &row.id.into())
         );
         assert_eq!(came["args"]["id"], row.id);
-        assert_eq!(came["args"]["at_ns"], row.ended.unwrap());
-        let category = if row.fate == MessageOutcome::Delivered {
+        assert_eq!(came["args"]["at_ns"], row.completed.unwrap());
+        let category = if row.outcome == MessageOutcome::Delivered {
             "receive"
         } else {
             "drop"
         };
         assert_eq!(came["cat"], category);
         assert_eq!(
-            came["args"].get("why").is_some(),
+            came["args"].get("reason").is_some(),
             category == "drop",
             "{came}"
         );
@@ -195,15 +195,17 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
             .report
             .faults
             .iter()
-            .filter(|fault| fault.began.is_some())
+            .filter(|fault| fault.start.is_some())
             .count()
     );
     // A thread per life: as many as a node was started.
     let mut starts: BTreeMap<String, usize> = BTreeMap::new();
     let messages = &source.messages;
     for row in &messages.rows {
-        if messages.kinds[row.kind as usize] == "init" && row.fate == MessageOutcome::Delivered {
-            *starts.entry(messages.end(row.dest).to_owned()).or_default() += 1;
+        if messages.kinds[row.kind as usize] == "init" && row.outcome == MessageOutcome::Delivered {
+            *starts
+                .entry(messages.endpoint_name(row.dest).to_owned())
+                .or_default() += 1;
         }
     }
     assert!(
@@ -214,7 +216,7 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
         let places: BTreeSet<_> = of("receive").into_iter().map(place).collect();
         let threads = places
             .iter()
-            .filter(|(process, thread)| *process == node && thread.starts_with("life"));
+            .filter(|(process, thread)| *process == node && thread.starts_with("incarnation"));
         assert_eq!(threads.count(), lives, "{node}");
     }
 }
@@ -246,12 +248,15 @@ fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_num
     };
     let rows: Vec<_> = source.rows().collect();
     assert!(!rows.is_empty() && rows.len() < source.messages.rows.len());
-    assert_eq!(of("send"), rows.iter().filter(|row| !row.copy).count());
+    assert_eq!(
+        of("send"),
+        rows.iter().filter(|row| !row.is_duplicate).count()
+    );
     let begins = events.iter().filter(|event| event["ph"] == "s").count();
     assert_eq!(
         begins,
         rows.iter()
-            .filter(|row| row.fate != MessageOutcome::InFlight)
+            .filter(|row| row.outcome != MessageOutcome::InFlight)
             .count()
     );
 }
@@ -294,7 +299,7 @@ fn hostile_elements_and_names_in_the_files_of_a_run_are_text_everywhere() {
     std::fs::write(run.file("results.json"), results.to_string()).unwrap();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
-    assert_eq!(source.operations.unread, 1, "the torn line");
+    assert_eq!(source.operations.malformed_lines, 1, "the torn line");
     let events = trace(&source);
     let process_names = events
         .iter()

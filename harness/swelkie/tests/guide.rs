@@ -279,7 +279,7 @@ fn every_link_and_path_leads_somewhere_and_the_summary_lists_every_page() {
 
 #[test]
 fn the_page_on_faults_has_a_row_for_every_kind() {
-    let page = include_str!("../../guide/faults.md");
+    let page = include_str!("../../guide/fault-injection.md");
     let kinds: String = (page.lines().filter(|line| line.starts_with("| `")))
         .filter_map(|row| row.split('|').nth(1))
         .collect();

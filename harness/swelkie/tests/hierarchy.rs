@@ -104,7 +104,7 @@ fn urgent_is_faster_than_normal_and_normal_than_bulk() {
     assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
     let median = |word: &str| {
         let name = format!("broadcast.stable-latency.{word}.p50");
-        report.figures.get(&name).unwrap().as_f64()
+        report.metrics.get(&name).unwrap().as_f64()
     };
     let [urgent, normal, bulk] = ["urgent", "normal", "bulk"].map(median);
     assert!(

@@ -83,7 +83,7 @@ fn jepsens_edn_is_read_as_json_is_whatever_lines_its_events_take() {
         .collect::<Vec<_>>()
         .join(" ");
     let expected =
-        "phantom: the poll of process 1 at 0.000 s (operation 1) showed message 2 of key 9";
+        "unexpected: the poll of process 1 at 0.000 s (operation 1) showed message 2 of key 9";
     assert!(shown.contains(expected), "{shown}");
 }
 
@@ -140,7 +140,7 @@ fn operations_of_a_process_that_has_no_number_are_not_passed_over() {
 }
 
 /// A correct built-in node for every workload, and some broken ones.
-pub const BUILTINS: [(&str, &str); 18] = [
+pub(crate) const BUILTINS: [(&str, &str); 18] = [
     ("echo", "echo"),
     ("echo", "broken-echo-garbles"),
     ("unique-ids", "unique-ids"),
@@ -162,7 +162,7 @@ pub const BUILTINS: [(&str, &str); 18] = [
 ];
 
 /// Returns a short simulated run with kills.
-pub fn recorded_run(workload: &str, builtin: &str) -> Run {
+pub(crate) fn recorded_run(workload: &str, builtin: &str) -> Run {
     Run::sim(workload, builtin).nodes(3).with(|options| {
         options.time_limit = Duration::from_secs(5);
         options.rate = Rate::PerSecond(40.0);
@@ -176,7 +176,7 @@ fn try_verdict(workload: &str, history: &str) -> Result<Verdict, Error> {
     histories::check(&mut history.as_bytes(), &*workload)
 }
 
-pub fn verdict(workload: &str, history: &str) -> Verdict {
+pub(crate) fn verdict(workload: &str, history: &str) -> Verdict {
     try_verdict(workload, history).unwrap_or_else(|error| panic!("{error}\n{history}"))
 }
 
@@ -342,7 +342,7 @@ fn sets_use_nodes_and_markers_where_present() {
     let cases = [
         ("[1] | nil | #{1}", "", "pooled-reads"),
         ("[1] | []", "lost", "pooled-reads"),
-        ("[1 2]", "phantom", "pooled-reads"),
+        ("[1 2]", "unexpected", "pooled-reads"),
         ("[1] :node a | [] :node a | [1] :node a", "vanished", "pooled-reads"),
         ("[1] :node a; fault | [] :node a | [1] :node a", "", "pooled-reads"),
         ("[] :final? true | [1] :final? true", "lost", "no-nodes"),
@@ -452,7 +452,7 @@ fn warns_if_no_transaction_read_anothers_write() {
         (false, lists, "[[:append 1 1]] | [[:append 1 2] [:r 1 [1 2]]]"),
     ];
     let mut options = Options::default();
-    options.transactions.models = vec![Model::named("read-committed").unwrap()];
+    options.transactions.models = vec![Model::from_name("read-committed").unwrap()];
     for (warns, workload, transactions) in cases {
         let history: String = (transactions.split(" | "))
             .map(|steps| edn(&format!("txn {steps} -> ok {steps}")))
@@ -525,7 +525,7 @@ fn initial_value_is_not_an_operation() {
     let mut cited = verdict.anomalies[0].operations.clone();
     cited.sort_unstable();
     assert_eq!(cited, [0, 1]);
-    assert_eq!(verdict.figures.get("ops.count").unwrap().as_f64(), 2.0);
+    assert_eq!(verdict.metrics.get("ops.count").unwrap().as_f64(), 2.0);
 }
 
 #[test]

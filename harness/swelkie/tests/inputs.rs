@@ -44,7 +44,7 @@ fn piped_inputs_reach_every_run_and_reproduce() {
         let directory = tempfile::tempdir().unwrap();
         let line = format!("swelkie test {FLOOD} {options} --stress-count 2 --json");
         let sweep = json(&run(directory.path(), &line, input));
-        let case = &sweep["rungs"][0]["cases"][1];
+        let case = &sweep["tests"][0]["runs"][1];
         assert_eq!(case["exit_status"], status, "{sweep:#}");
 
         let again = format!("{} --json", case["command"].as_str().unwrap());
@@ -60,7 +60,7 @@ fn piped_inputs_reach_every_run_and_reproduce() {
 #[test]
 fn tests_share_a_piped_schedule() {
     let directory = tempfile::tempdir().unwrap();
-    let suite = "[defaults]\nfaults = '-'\n[[rung]]\nname = 'a'\n[[rung]]\nname = 'b'\n";
+    let suite = "[defaults]\nfaults = '-'\n[[test]]\nname = 'a'\n[[test]]\nname = 'b'\n";
     fs::write(directory.path().join("suite.toml"), suite).unwrap();
     let line = "swelkie suite ./suite.toml -w broadcast --builtin flood --sim --seed 1 --json";
     assert_eq!(
@@ -80,7 +80,7 @@ fn sweep_survives_moving_latest_link() {
     let line =
         format!("swelkie test {FLOOD} --faults store/latest/faults.toml --stress-count 8 --json");
     let sweep = json(&run(directory.path(), &line, ""));
-    for case in sweep["rungs"][0]["cases"].as_array().unwrap() {
+    for case in sweep["tests"][0]["runs"].as_array().unwrap() {
         assert_eq!(case["exit_status"], 1, "{case}");
         assert!(!case["command"].as_str().unwrap().contains("latest"));
     }

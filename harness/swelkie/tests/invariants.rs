@@ -62,7 +62,7 @@ impl Entry {
             FaultKind::Bandwidth => "bandwidth = \"5kB/s\"\n",
             _ => "",
         };
-        text += match (self.kind, self.kind.on_processes(), self.clients) {
+        text += match (self.kind, self.kind.targets_processes(), self.clients) {
             (_, true, _) if self.whole => "targets = \"all\"\n",
             (_, true, _) => "targets = \"one\"\n",
             (FaultKind::OneWay, _, true) => "from = \"nodes\"\nto = \"clients\"\n",
@@ -159,14 +159,14 @@ impl Case {
         // Who asks others before each answer needs several latencies for one.
         let hurried = ["txn", "raft", "lin-kv-proxy"].contains(&self.node) && self.latency_ms > 1;
         let usual = self.schedule.is_empty() && !self.wipe && !hurried;
-        let calm = self.nemesis.is_empty() && entry.promises.everybody;
-        usual && (calm || (entry.promises.kill && entry.promises.loss))
+        let calm = self.nemesis.is_empty() && entry.guarantees.reaches_all;
+        usual && (calm || (entry.guarantees.survives_kill && entry.guarantees.tolerates_loss))
     }
 }
 
 /// Sound nodes with a workload they answer. The load of the benchmarks is left out.
 fn tested() -> Vec<(&'static str, &'static str)> {
-    let sound = registry::entries().filter(|entry| !entry.planted && !entry.process_only);
+    let sound = registry::entries().filter(|entry| !entry.hidden && !entry.process_only);
     sound
         .flat_map(|entry| {
             entry
@@ -220,7 +220,9 @@ fn case() -> impl Strategy<Value = Case> {
                 // Nobody can be cut off from nobody.
                 schedule: schedule
                     .into_iter()
-                    .filter(|entry: &Entry| nodes > 1 || entry.clients || entry.kind.on_processes())
+                    .filter(|entry: &Entry| {
+                        nodes > 1 || entry.clients || entry.kind.targets_processes()
+                    })
                     .collect(),
             }
         },
@@ -230,7 +232,7 @@ fn case() -> impl Strategy<Value = Case> {
 /// What both built-in nodes in virtual time and real processes can have.
 fn kinds() -> Vec<FaultKind> {
     let kinds = FaultKind::ALL.into_iter();
-    kinds.filter(|kind| !kind.is_virtual()).collect()
+    kinds.filter(|kind| !kind.requires_simulation()).collect()
 }
 
 fn entry() -> impl Strategy<Value = Entry> {

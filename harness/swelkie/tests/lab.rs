@@ -49,7 +49,7 @@ fn refused(directory: &Path, arguments: &[&str], expected: &str) {
 
 /// The files of an experiment's results that do not depend on where it was played.
 fn results(directory: &Path) -> [Vec<u8>; 3] {
-    ["cells.jsonl", "figures.csv", "report.html"].map(|name| {
+    ["cells.jsonl", "metrics.csv", "report.html"].map(|name| {
         let path = directory.join(name);
         fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
     })
@@ -60,12 +60,12 @@ fn results(directory: &Path) -> [Vec<u8>; 3] {
 const SMALL: &str = r#"
 title = "Small"
 trials = 300
-[all]
+[defaults]
 nodes = [3, 9, 20]
 [[cells]]
 strategy = "sample:fanout={f}"
 vary = { f = [1, 2, 3] }
-expect = { everybody = "1.0" }
+expect = { reached-all = "1.0" }
 [[cells]]
 strategy = "flood"
 topology = "random-regular(2)"
@@ -166,7 +166,7 @@ fn a_merge_tells_what_is_missing_and_a_part_played_later_completes_it() {
 /// Many cells, each long enough that an interrupt comes before the last one.
 const LONG: &str = r#"
 trials = 600
-all = { strategy = "sample:fanout={f}", nodes = [20, 21, 22, 23, 24, 25, 26, 27, 28, 29], vary = { f = [1, 2, 3, 4, 5] } }
+defaults = { strategy = "sample:fanout={f}", nodes = [20, 21, 22, 23, 24, 25, 26, 27, 28, 29], vary = { f = [1, 2, 3, 4, 5] } }
 "#;
 
 /// Waits until one more cell is finished than are in `before`.
@@ -249,7 +249,7 @@ fn what_cannot_be_played_or_kept_is_answered_in_one_message() {
         ),
         ("horizon = \"100h\"", "expected at most 78h"),
     ] {
-        let text = format!("all = {{ strategy = \"flood\", {condition} }}");
+        let text = format!("defaults = {{ strategy = \"flood\", {condition} }}");
         fs::write(path.join("large.toml"), text).expect("a file");
         refused(path, &["large.toml"], expected);
     }
@@ -293,7 +293,8 @@ fn what_cannot_be_played_or_kept_is_answered_in_one_message() {
 #[test]
 fn every_strategy_can_be_played_in_the_smallest_clusters_and_under_faults() {
     let home = with_small();
-    let strategies = registry::entries().filter(|entry| entry.family.is_some() && !entry.storms);
+    let strategies =
+        registry::entries().filter(|entry| entry.family.is_some() && !entry.causes_storm);
     let names: Vec<&str> = strategies.map(|entry| entry.name).collect();
     let text = format!(
         "trials = 1\nall = {{ strategy = {names:?}, nodes = [1, 4], \
@@ -309,15 +310,15 @@ fn every_strategy_can_be_played_in_the_smallest_clusters_and_under_faults() {
 /// The figures of an experiment, by the strategy's cell and the figure's name.
 fn figures(home: &Path, experiment: &str) -> Vec<BTreeMap<String, String>> {
     fs::write(home.join("some.toml"), experiment).expect("a file");
-    played(home, &["some.toml", "--anew", "-q"]);
-    let file = home.join("store/lab/some/figures.csv");
+    played(home, &["some.toml", "--from-scratch", "-q"]);
+    let file = home.join("store/lab/some/metrics.csv");
     let mut csv = csv::Reader::from_path(file).expect("written");
     csv.deserialize().map(|row| row.expect("a row")).collect()
 }
 
 /// A figure of the only cell.
 fn figure(rows: &[BTreeMap<String, String>], name: &str) -> f64 {
-    let row = rows.iter().find(|row| row["figure"] == name);
+    let row = rows.iter().find(|row| row["metric"] == name);
     row.expect(name)["value"].parse().expect("a number")
 }
 
@@ -356,14 +357,14 @@ fn a_graph_of_ones_own_is_read_as_for_a_test_of_a_node() {
     fs::write(here.join("some.toml"), cell(2)).expect("a file");
     played(here, &["some.toml", "-q"]);
     fs::write(&graph, r#"{"n0": [], "n1": []}"#).expect("a file");
-    let said = played(here, &["some.toml", "--figures", "coverage"]);
-    assert!(said.contains("0.5 [all the same]"), "{said}");
+    let said = played(here, &["some.toml", "--metrics", "coverage"]);
+    assert!(said.contains("0.5 [no variance]"), "{said}");
 }
 
 #[test]
 fn every_condition_is_a_number_in_a_column_whether_it_varies_or_not() {
     let home = tempfile::tempdir().expect("a directory");
-    let experiment = "trials = 2\n[all]\nstrategy = [\"sample:fanout=4\", \"rumor\", \"views\"]\n\
+    let experiment = "trials = 2\n[defaults]\nstrategy = [\"sample:fanout=4\", \"rumor\", \"views\"]\n\
         nodes = 9\nloss = \"5%\"\nlatency = \"10ms exponential\"\nuplink = \"1MB/s\"\npayload = \"1KB\"";
     let rows = figures(home.path(), experiment);
     let of = |strategy: &str| {
@@ -400,7 +401,7 @@ fn an_uplink_lets_messages_out_one_after_the_other_faults_or_not() {
     ] {
         // The middle of a star tells nine others 10 kB each, which take 10 ms and 10 ms more.
         let experiment = format!(
-            "trials = 300\n[all]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 10\n\
+            "trials = 300\n[defaults]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 10\n\
              latency = \"10ms\"\npayload = \"10KB\"\nhorizon = \"2h\"\nfaults = \"{faults}\"\n{uplink}"
         );
         let found = figure(&figures(home.path(), &experiment), "time-100");
@@ -416,7 +417,7 @@ fn a_bandwidth_fault_slows_every_trial_and_not_only_those_that_are_measured_clos
     let home = tempfile::tempdir().expect("a directory");
     let slow = "[[fault]]\nkind = \"bandwidth\"\nbandwidth = \"100kB/s\"\nat = \"0s\"\n";
     fs::write(home.path().join("slow.toml"), slow).expect("a file");
-    let experiment = "trials = 600\n[all]\nstrategy = \"flood\"\nnodes = 2\nlatency = \"10ms\"\n\
+    let experiment = "trials = 600\n[defaults]\nstrategy = \"flood\"\nnodes = 2\nlatency = \"10ms\"\n\
         payload = \"1KB\"\nfaults = \"slow.toml\"";
     let found = figure(&figures(home.path(), experiment), "time-100");
     assert!((20.0..20.5).contains(&found), "{found}");
@@ -427,7 +428,7 @@ fn nothing_spreads_past_immune_hubs_and_nobody_waits_for_them() {
     let home = tempfile::tempdir().expect("a directory");
     let star = |immune: &str| {
         let experiment = format!(
-            "trials = 400\n[all]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 11\n\
+            "trials = 400\n[defaults]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 11\n\
              origin = \"random\"\n{immune}"
         );
         figures(home.path(), &experiment)
@@ -435,7 +436,7 @@ fn nothing_spreads_past_immune_hubs_and_nobody_waits_for_them() {
     assert_eq!(figure(&star(""), "coverage"), 1.0);
     let hubs = star("immune-hubs = \"10%\"");
     assert_eq!(
-        (figure(&hubs, "coverage"), figure(&hubs, "not-taken")),
+        (figure(&hubs, "coverage"), figure(&hubs, "rejected")),
         (0.1, 0.0)
     );
     // Any one of eleven: that is the middle, or all others hear.
@@ -453,13 +454,13 @@ fn a_strategy_that_never_rests_is_refused_unless_something_ends_its_trials() {
         );
         fs::write(here.join("forever.toml"), text).expect("a file");
     };
-    file("quiet");
+    file("quiescent");
     refused(
         here,
         &["forever.toml"],
         "`flood-forever` does not come to rest",
     );
-    file("everybody");
+    file("reached-all");
     played(here, &["forever.toml"]);
 }
 
@@ -467,8 +468,8 @@ fn a_strategy_that_never_rests_is_refused_unless_something_ends_its_trials() {
 fn a_search_is_not_shared_out_to_parts_and_whoever_asks_for_one_is_told() {
     let directory = tempfile::tempdir().expect("a directory");
     let here = directory.path();
-    let search = "[[threshold]]\nseek = \"fanout\"\ntarget = 0.9\n\
-                  of = { strategy = \"sample:fanout={fanout}\", nodes = 3 }\n";
+    let search = "[[threshold]]\nparameter = \"fanout\"\ntarget = 0.9\n\
+                  conditions = { strategy = \"sample:fanout={fanout}\", nodes = 3 }\n";
     fs::write(here.join("search.toml"), search).expect("a file");
     let part = played(here, &["search.toml", "--shard", "1/2"]);
     let told = "search: thresholds are not shared out to parts";
@@ -480,7 +481,7 @@ fn a_target_says_how_exactly_it_agrees_and_in_full_there_are_ten_times_as_many_t
     let home = tempfile::tempdir().expect("a directory");
     // 63/64.
     let experiment = "trials = 700\n\
-        all = { strategy = \"sample:fanout=3\", nodes = 5, expect = { everybody = \".98\" } }";
+        defaults = { strategy = \"sample:fanout=3\", nodes = 5, expect = { reached-all = \".98\" } }";
     fs::write(home.path().join("five.toml"), experiment).expect("a file");
     for (arguments, trials) in [
         (["five.toml", "-j1"], " 700 "),

@@ -109,7 +109,7 @@ fn a_run_that_has_all_the_operations_it_can_hold_ends_before_its_time() {
     let run = Run::sim("echo", "echo").with(|options| {
         options.sim = false;
         options.rate = Rate::Max;
-        options.engine.most_operations = 200;
+        options.engine.max_operations = 200;
         options.time_limit = Duration::from_secs(1000);
     });
     let report = run.report();
@@ -141,18 +141,18 @@ fn a_full_journal_still_tells_first_arrivals_and_what_faults_dropped() {
         part.len(),
         all.len()
     );
-    let drops = |journal: &str| journal.matches("\"why\":\"cut\"").count();
+    let drops = |journal: &str| journal.matches("\"reason\":\"partition\"").count();
     assert_eq!(drops(&part), drops(&all));
     assert!(part.contains("\"what\":\"messages\""));
     // What is left is right.
     let (mut missing, mut different) = (Vec::new(), Vec::new());
-    for (name, figure) in &whole.figures.0 {
-        match report.figures.0.get(name) {
+    for (name, figure) in &whole.metrics.0 {
+        match report.metrics.0.get(name) {
             None => missing.push(name.to_string()),
             Some(other) if other != figure => different.push(name.to_string()),
             Some(_) => {}
         }
     }
-    assert_eq!(missing, ["broadcast.carried.copies"]);
+    assert_eq!(missing, ["broadcast.propagation.redundant-deliveries"]);
     assert_eq!(different, [""; 0]);
 }

@@ -71,18 +71,18 @@ fn lives(run: &Run) -> Vec<serde_json::Value> {
 fn a_gossip_in_python_survives_partitions() {
     let (report, files) = valid(&random(script("broadcast", "gossip.py"), &["partition"]));
     assert!(
-        report.faults.iter().any(|fault| fault.touched > 0),
+        report.faults.iter().any(|fault| fault.affected > 0),
         "{:?}",
         report.faults
     );
-    assert!(files.figure("net.dropped.cut") > 0.0);
+    assert!(files.figure("net.dropped.partition") > 0.0);
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn a_counter_in_javascript_that_only_reads_seq_kv_and_adds_by_cas_is_valid() {
     let (report, _) = valid(&script("g-counter", "counter.js").nodes(3));
-    assert!(report.offences.is_empty(), "{:?}", report.offences);
+    assert!(report.violations.is_empty(), "{:?}", report.violations);
 }
 
 /// A run that ends before anything is sent a second time, and then waits for two seconds.
@@ -91,7 +91,7 @@ fn hasty(workload: &str, program: &str) -> Run {
         options.time_limit = Duration::from_millis(500);
         options.rate = Rate::PerSecond(40.0);
         options.agreement = None;
-        options.recovery.bound = Duration::from_secs(2);
+        options.recovery.timeout = Duration::from_secs(2);
     })
 }
 
@@ -133,7 +133,7 @@ fn a_flood_without_retries_loses_messages_to_a_partition_and_the_evidence_names_
     let schedule = "[[fault]]\nname = \"alone\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
     let run = script("broadcast", "flood.pl")
         .schedule(schedule)
-        .with(|options| options.recovery.bound = Duration::from_millis(500));
+        .with(|options| options.recovery.timeout = Duration::from_millis(500));
     let (report, _) = carry_out(&run);
     let lost = first_lost(&report);
     assert!(lost.text.contains("alone"), "{}", lost.text);
@@ -143,10 +143,10 @@ fn a_flood_without_retries_loses_messages_to_a_partition_and_the_evidence_names_
 fn a_node_that_acknowledges_and_tells_nobody_is_invalid_and_the_evidence_says_who_lacks_what() {
     let run = script("broadcast", "hoarder.py")
         .nodes(3)
-        .with(|options| options.recovery.bound = Duration::from_millis(300));
+        .with(|options| options.recovery.timeout = Duration::from_millis(300));
     let (report, files) = carry_out(&run);
     let lost = first_lost(&report);
-    let element = lost.element.as_deref().expect("the message");
+    let element = lost.value.as_deref().expect("the message");
     let value: serde_json::Value = serde_json::from_str(element).expect("JSON");
     let told = files
         .lines
@@ -178,7 +178,7 @@ fn flood_retry_keeps_its_word_as_real_processes_that_are_killed_cut_off_and_paus
             .faults
             .iter()
             .filter(|fault| fault.name.contains(kind))
-            .map(|fault| fault.touched)
+            .map(|fault| fault.affected)
             .sum::<u64>()
     };
     for kind in ["kill", "partition", "pause"] {
@@ -235,7 +235,7 @@ fn a_wiped_node_finds_nothing_and_what_it_acknowledged_is_lost() {
         .schedule(KILL_ONCE)
         .with(|options| {
             options.engine.wipe = true;
-            options.recovery.bound = Duration::from_millis(300);
+            options.recovery.timeout = Duration::from_millis(300);
         });
     let (report, _) = carry_out(&run);
     let lives = lives(&run);
@@ -352,7 +352,7 @@ fn a_hundred_processes_flood_a_random_regular_graph() {
     });
     let (report, files) = valid(&run);
     assert_eq!(files.nodes.len(), 100);
-    assert!(report.offences.is_empty(), "{:?}", report.offences);
+    assert!(report.violations.is_empty(), "{:?}", report.violations);
     // Each of 100 nodes tells its 4 neighbours, except whom it heard it from.
     let told = files
         .lines
@@ -372,7 +372,7 @@ fn a_valid_run_ends_soon_after_its_time_limit() {
     ];
     for run in runs {
         let (report, _) = valid(&run);
-        assert!(report.offences.is_empty(), "{:?}", report.offences);
+        assert!(report.violations.is_empty(), "{:?}", report.violations);
         let zero = report.milestones.zero.expect("operations began");
         let took = report.milestones.end - zero;
         let limit = run.options.time_limit;
@@ -392,7 +392,7 @@ fn a_node_that_ignores_its_stop_for_ever_does_not_keep_the_run() {
         .with(usual)
         .schedule(schedule);
     let (report, _) = valid(&run);
-    assert_eq!(report.faults[0].touched, 1);
+    assert_eq!(report.faults[0].affected, 1);
 }
 
 #[test]
@@ -415,7 +415,7 @@ fn a_kill_ends_a_node_that_ignores_its_stop() {
         .with(usual)
         .schedule(schedule);
     let (report, files) = valid(&run);
-    let touched: Vec<u64> = report.faults.iter().map(|fault| fault.touched).collect();
+    let touched: Vec<u64> = report.faults.iter().map(|fault| fault.affected).collect();
     assert_eq!(touched, [1, 1], "{:?}", report.faults);
     assert_eq!(files.figure("nodes.restarts"), 1.0);
 }

@@ -42,7 +42,7 @@ fn logs_of_a_program_are_valid_and_each_flaw_is_called_by_its_name() {
         );
         let polls = |ending: &str| {
             report
-                .figures
+                .metrics
                 .get(&format!("ops.poll.{ending}"))
                 .unwrap()
                 .as_f64()
@@ -70,7 +70,7 @@ fn clients_continue_after_failed_assign() {
         let run = run(behavior, false);
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-        let count = |name| report.figures.get(name).unwrap().as_f64();
+        let count = |name| report.metrics.get(name).unwrap().as_f64();
         assert!(count("ops.assign.fail") > 5.0 && count("ops.send.ok") > 300.0);
         let files = run.files();
         let commits = files
@@ -94,7 +94,7 @@ fn uncommitted_offset_is_a_protocol_violation() {
     for behavior in ["reports-seven", "reports-next"] {
         let report = run(behavior, false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-        assert_eq!(report.offences[0].kind, "inconsistent-reply");
+        assert_eq!(report.violations[0].kind, "inconsistent-reply");
         let report = run(behavior, true).report();
         assert_eq!(report.validity, Validity::Invalid);
         assert_eq!(report.anomalies[0].kind, "inconsistent-reply");

@@ -9,7 +9,7 @@ use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
-use swelkie_store::propagation::{DEFAULT_LIMIT, Follow, Propagation, Question};
+use swelkie_store::propagation::{DEFAULT_LIMIT, Propagation, Query, Selection};
 
 use crate::common::Run;
 
@@ -30,8 +30,8 @@ fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
 fn history(run: &Run) -> History {
     let record = |name: &String| NodeRecord {
         name: name.clone(),
-        judged: true,
-        served: 0,
+        checked: true,
+        last_served: 0,
     };
     let mut history = History {
         nodes: run.options.nodes.iter().map(record).collect(),
@@ -44,7 +44,7 @@ fn history(run: &Run) -> History {
             continue;
         }
         let element = history
-            .elements
+            .values
             .intern(&line["value"].to_string())
             .expect("JSON");
         history.operations.push(Operation {
@@ -54,9 +54,9 @@ fn history(run: &Run) -> History {
             incarnation: 0,
             phase: Phase::Main,
             f: "add",
-            input: Value::Element(element),
+            input: Value::Interned(element),
             invoked: line["time"].as_u64().expect("a time"),
-            after: 0,
+            prior_completions: 0,
             completed: None,
             outcome: Outcome::Pending,
             output: Value::Nothing,
@@ -80,11 +80,11 @@ fn a_guess_at_built_in_nodes_finds_what_is_known_exactly_under_any_fault() {
         run.report();
         let history = history(&run);
         let read = |builtin| {
-            let question = Question {
+            let question = Query {
                 history: &history,
                 services: &[],
                 builtin,
-                follow: Follow::All,
+                selection: Selection::All,
                 limit: DEFAULT_LIMIT,
             };
             let journal = || -> io::Result<Box<dyn BufRead>> {
@@ -100,13 +100,13 @@ fn a_guess_at_built_in_nodes_finds_what_is_known_exactly_under_any_fault() {
             exact.warnings()
         );
         let mut carried = 0;
-        for element in 0..history.elements.len() as u32 {
+        for element in 0..history.values.len() as u32 {
             for node in 0..history.nodes.len() {
-                let at = exact.first(element, node);
+                let at = exact.first_arrival(element, node);
                 carried += usize::from(at.is_some());
                 assert_eq!(
                     at,
-                    guess.first(element, node),
+                    guess.first_arrival(element, node),
                     "{spec}, seed {seed}: {element} at n{node}"
                 );
             }

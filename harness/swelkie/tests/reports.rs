@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use swelkie::options::{Binary, Target};
 use swelkie_network::Latency;
-use swelkie_report::page::{Page, PageOptions, page};
+use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::Report;
 
@@ -37,8 +37,8 @@ fn archive(run: &Run) -> Archive {
     Archive::open(&run.options.store.join("latest")).expect("a run")
 }
 
-fn page_of(run: &Run) -> Page {
-    page(&archive(run), &PageOptions::default())
+fn page_of(run: &Run) -> HtmlReport {
+    render(&archive(run), &HtmlOptions::default())
 }
 
 /// The page without its data; the data must be base64 and nothing else.
@@ -85,7 +85,7 @@ fn a_run_of_each_verdict_has_a_page_that_says_it() {
         );
         assert!(html.contains(&format!("<dd id=\"seed\">{}</dd>", report.plan.seed)));
         assert!(html.starts_with("<!DOCTYPE html>") && html.ends_with("</html>"));
-        assert_eq!(report.run.not_drawn, [""; 0]);
+        assert_eq!(report.run.render_errors, [""; 0]);
         let page = report.run.report.expect("it is drawn");
         assert!(page.is_file(), "{}", page.display());
     }
@@ -98,11 +98,11 @@ fn every_piece_of_evidence_that_knows_its_moment_leads_to_it() {
     let html = page_of(&run).html;
     let mut led = 0;
     for anomaly in &report.anomalies {
-        let (Some(at), Some(element)) = (anomaly.at, &anomaly.element) else {
+        let (Some(at), Some(element)) = (anomaly.time, &anomaly.value) else {
             continue;
         };
         let button = format!(
-            "data-time=\"{at}\" data-node=\"{}\" data-element=\"{element}\"",
+            "data-time=\"{at}\" data-node=\"{}\" data-value=\"{element}\"",
             anomaly.node_name.as_deref().unwrap_or_default()
         );
         assert!(html.contains(&button), "{button}");
@@ -147,19 +147,19 @@ fn poison(directory: &Path, element: &str) {
     report.warnings.push(text.clone());
     for anomaly in &mut report.anomalies {
         anomaly.text = format!("{text}\n{text}");
-        anomaly.element = Some(element.to_owned());
+        anomaly.value = Some(element.to_owned());
     }
     for fault in &mut report.faults {
         fault.name = text.clone();
         fault.summary = text.clone();
         fault.notes = vec![text.clone()];
     }
-    report.offences = vec![swelkie_store::report::OffenceReport {
+    report.violations = vec![swelkie_store::report::ViolationReport {
         kind: "not-json".into(),
         node: text.clone(),
         count: 2,
         first_ns: 7,
-        story: format!("{text}\n{text}"),
+        description: format!("{text}\n{text}"),
         stderr_tail: text.clone(),
     }];
     let poisoned = serde_json::to_vec(&report).expect("it serialises");
@@ -189,7 +189,7 @@ fn no_text_can_leave_its_place_and_none_acts_on_the_screen() {
         }
         poison(copy.path(), element);
         let archive = Archive::open(copy.path()).expect("a run");
-        let page = page(&archive, &PageOptions::default());
+        let page = render(&archive, &HtmlOptions::default());
         let html = without_data(&page.html);
         let shown = element.chars().take(40).collect::<String>();
         // The markup is that of the clean page, but for the sections of offences, of
@@ -241,7 +241,7 @@ fn a_page_that_a_node_stands_in_the_way_of_changes_neither_verdict_nor_exit_stat
     let report = run.report();
     assert_eq!(report.exit_status, 0, "{}", crate::common::story(&report));
     assert!(run.file("report.html").is_dir() && report.run.report.is_none());
-    let told = report.run.not_drawn.join(" ");
+    let told = report.run.render_errors.join(" ");
     assert!(
         told.contains("there is no report.html: cannot write"),
         "{told}"
@@ -249,8 +249,8 @@ fn a_page_that_a_node_stands_in_the_way_of_changes_neither_verdict_nor_exit_stat
     // The run's own record says so, and who sees the summary reads it.
     let read = archive(&run).report;
     assert_eq!(
-        (read.exit_status, read.run.not_drawn),
-        (0, report.run.not_drawn.clone())
+        (read.exit_status, read.run.render_errors),
+        (0, report.run.render_errors.clone())
     );
     assert!(swelkie_report::summary::summary(&report, false).contains("there is no report.html"));
 }
@@ -268,8 +268,8 @@ fn writing_a_page_again_and_failing_leaves_nothing_behind() {
     fs::remove_file(directory.join("report.html")).expect("drawn");
     fs::create_dir(directory.join("report.html")).expect("made");
     let archive = Archive::open(&directory).expect("a run");
-    let page = page(&archive, &PageOptions::default());
-    let error = swelkie_report::page::write(&page, &directory.join("report.html"));
+    let page = render(&archive, &HtmlOptions::default());
+    let error = swelkie_report::html::write(&page, &directory.join("report.html"));
     let text = error.expect_err("a directory is in the way").to_string();
     assert!(text.contains("report.html"), "{text}");
     let left: Vec<_> = fs::read_dir(&directory)
@@ -299,7 +299,7 @@ fn a_run_may_go_without_its_page_and_one_without_files_has_none() {
 fn a_run_that_was_killed_half_way_has_a_page_of_what_was_recorded() {
     let run = flood();
     let whole = run.report();
-    let mut begun = Report::begun(whole.plan.clone(), whole.run.clone());
+    let mut begun = Report::in_progress(whole.plan.clone(), whole.run.clone());
     begun.run.report = None;
     let directory = tempfile::tempdir().expect("a temporary directory");
     let json = serde_json::to_vec(&begun).expect("it serialises");
@@ -312,7 +312,7 @@ fn a_run_that_was_killed_half_way_has_a_page_of_what_was_recorded() {
         fs::write(directory.path().join(name), &bytes[..cut]).expect("written");
     }
     let archive = Archive::open(directory.path()).expect("a run");
-    let page = page(&archive, &PageOptions::default());
+    let page = render(&archive, &HtmlOptions::default());
     assert!(page.html.contains("Swelkie was killed"));
     let all = archive.messages(&Window::ALL).expect("read").rows.len();
     assert!(
@@ -380,11 +380,13 @@ fn what_is_missing_or_spoilt_is_said_and_the_rest_is_drawn() {
         }
         spoil(copy.path());
         let archive = Archive::open(copy.path()).expect("a run");
-        let page = page(&archive, &PageOptions::default());
+        let page = render(&archive, &HtmlOptions::default());
         assert!(
-            page.left_out.iter().any(|sentence| sentence.contains(said)),
+            page.omissions
+                .iter()
+                .any(|sentence| sentence.contains(said)),
             "{what}: {:?}",
-            page.left_out
+            page.omissions
         );
         let html = without_data(&page.html);
         assert!(
@@ -399,8 +401,8 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
     let run = flood();
     run.report();
     let archive = archive(&run);
-    let default = PageOptions::default();
-    let said = |options: PageOptions| page(&archive, &options).left_out.join(" ");
+    let default = HtmlOptions::default();
+    let said = |options: HtmlOptions| render(&archive, &options).omissions.join(" ");
     assert_eq!(said(default), "");
     let second = 1_000_000_000;
     let part = Window {
@@ -408,7 +410,7 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
         to: 2 * second,
         limit: usize::MAX,
     };
-    let text = said(PageOptions {
+    let text = said(HtmlOptions {
         window: part,
         ..default
     });
@@ -416,7 +418,7 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
         text.contains("from 1.000 s to 2.000 s") && text.contains("swelkie report"),
         "{text}"
     );
-    let text = said(PageOptions {
+    let text = said(HtmlOptions {
         window: Window::first(10),
         ..default
     });
@@ -426,7 +428,7 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
         text.contains(&suggestion) && text.contains("10 is as many"),
         "{text}"
     );
-    let text = said(PageOptions {
+    let text = said(HtmlOptions {
         body_bytes: 10,
         ..default
     });
@@ -434,7 +436,7 @@ fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() 
         text.contains("bodies") && text.contains(&suggestion),
         "{text}"
     );
-    let text = said(PageOptions {
+    let text = said(HtmlOptions {
         journal_bytes: 10,
         ..default
     });

@@ -363,7 +363,7 @@ fn nothing_that_a_node_wrote_acts_on_a_page() {
     let results = fs::read(run.join("results.json")).expect("read");
     let mut results: serde_json::Value = serde_json::from_slice(&results).expect("JSON");
     assert!(results["anomalies"][0].is_object(), "the run is invalid");
-    for field in ["kind", "text", "element", "node"] {
+    for field in ["kind", "text", "value", "node"] {
         results["anomalies"][0][field] = HOSTILE.into();
     }
     results["headline"] = HOSTILE.into();
@@ -373,13 +373,13 @@ fn nothing_that_a_node_wrote_acts_on_a_page() {
     results["warnings"] = serde_json::json!([HOSTILE]);
     results["faults"][0]["name"] = HOSTILE.into();
     results["faults"][0]["summary"] = HOSTILE.into();
-    results["figures"][HOSTILE] = 1.into();
-    results["offences"] = serde_json::json!([{"kind": HOSTILE, "node": HOSTILE, "count": 1,
-        "first_ns": 1, "story": HOSTILE, "stderr_tail": HOSTILE}]);
+    results["metrics"][HOSTILE] = 1.into();
+    results["violations"] = serde_json::json!([{"kind": HOSTILE, "node": HOSTILE, "count": 1,
+        "first_ns": 1, "description": HOSTILE, "stderr_tail": HOSTILE}]);
     fs::write(run.join("results.json"), results.to_string()).expect("written");
     let lines = format!(
         "{{\"time\":1,\"event\":\"send\",\"id\":1,\"src\":{hostile},\"dest\":{hostile},\"body\":{{\"type\":{hostile},\"x\":{hostile}}}}}\n\
-         {{\"time\":2,\"event\":\"drop\",\"id\":1,\"why\":{hostile},\"fault\":{hostile}}}\n"
+         {{\"time\":2,\"event\":\"drop\",\"id\":1,\"reason\":{hostile},\"fault\":{hostile}}}\n"
     );
     fs::write(run.join("messages.jsonl"), lines).expect("written");
     let mut log = HOSTILE.as_bytes().to_vec();

@@ -115,7 +115,7 @@ fn a_message_that_is_lost_is_followed_to_where_it_stopped() {
     let lost = report["anomalies"].as_array().expect("evidence");
     let mut followed = 0;
     for anomaly in lost.iter().filter(|one| one["kind"] == "lost") {
-        let Some(element) = anomaly["element"].as_str() else {
+        let Some(element) = anomaly["value"].as_str() else {
             continue;
         };
         let page = out(directory, &["show", "--follow-value", element]);
@@ -131,7 +131,7 @@ fn a_message_that_is_lost_is_followed_to_where_it_stopped() {
         );
         let json = out(directory, &["show", "--follow-value", element, "--json"]);
         let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
-        assert_eq!(json["element"], *element);
+        assert_eq!(json["value"], *element);
         followed += 1;
     }
     assert!(followed > 0, "the run lost something");
@@ -147,15 +147,15 @@ fn metrics_are_selected_by_pattern() {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
     simulate(directory, "flood", "3", &[]);
-    let figures = out(directory, &["show", "--figures", "broadcast.*"]);
+    let figures = out(directory, &["show", "--metrics", "broadcast.*"]);
     assert!(
         figures.lines().all(|line| line.starts_with("broadcast.")),
         "{figures}"
     );
-    assert!(out(directory, &["show", "--figures"]).lines().count() > 60);
-    let json = out(directory, &["show", "--figures", "msgs-per-op", "--json"]);
+    assert!(out(directory, &["show", "--metrics"]).lines().count() > 60);
+    let json = out(directory, &["show", "--metrics", "msgs-per-op", "--json"]);
     assert!(json.contains("\"net.servers.msgs-per-op\": "), "{json}");
-    assert!(refused(directory, &["show", "--figures", "tempo"]).contains("`tempo`"));
+    assert!(refused(directory, &["show", "--metrics", "tempo"]).contains("`tempo`"));
 }
 
 #[test]
@@ -263,7 +263,7 @@ fn a_run_that_goes_on_is_told_from_one_whose_harness_was_killed() {
         "{shown}"
     );
     assert!(out(directory, &["show", "--follow-value", "0"]).contains("came to"));
-    assert!(refused(directory, &["show", "--figures"]).contains("not over"));
+    assert!(refused(directory, &["show", "--metrics"]).contains("not over"));
 }
 
 #[test]

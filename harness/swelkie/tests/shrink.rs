@@ -14,7 +14,7 @@ fn a_run_with_many_faults_comes_down_to_one_on_two_nodes() {
     let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let shown = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{shown}");
-    let (_, smallest) = shown.split_once(" → cut n").expect(&shown);
+    let (_, smallest) = shown.split_once(" → partition n").expect(&shown);
     assert!(smallest.contains(", 2 nodes, "), "{shown}");
 
     // The command under it is complete.
@@ -25,7 +25,7 @@ fn a_run_with_many_faults_comes_down_to_one_on_two_nodes() {
     let run = swelkie(place.path(), &again);
     let shown = text(&run.stdout);
     assert!(shown.starts_with("INVALID: lost"), "{shown}");
-    assert!(shown.contains("cut n"), "{shown}");
+    assert!(shown.contains("partition n"), "{shown}");
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_hunt_finds_each_cause_and_the_command_that_repeats_it() {
         links.filter(|report| report.is_file()).count() >= 2,
         "{page}"
     );
-    for reason in ["lost/forgotten", "lost/not-sent-again"] {
+    for reason in ["lost/lost-on-restart", "lost/not-retried"] {
         let (_, found) = shown.split_once(&format!("\n{reason}\n")).expect(&shown);
         let again = found.lines().find_map(|line| line.strip_prefix("again "));
         let page = found.lines().find_map(|line| line.strip_prefix("report "));
@@ -90,7 +90,7 @@ fn a_hunt_in_which_no_run_can_be_judged_does_not_pass() {
     let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let shown = text(&run.stdout);
     assert_eq!(run.status.code(), Some(2), "{shown}");
-    assert!(shown.contains("undecided (nothing-tried)"), "{shown}");
+    assert!(shown.contains("undecided (no-operations)"), "{shown}");
 }
 
 #[test]

@@ -98,10 +98,7 @@ fn flood_loses_messages_under_partitions_and_the_evidence_names_message_node_and
             .iter()
             .find(|anomaly| anomaly.kind == "lost");
         let lost = lost.unwrap_or_else(|| panic!("seed {seed}: {}", story(&report)));
-        assert!(
-            lost.element.is_some() && lost.node_name.is_some(),
-            "{lost:?}"
-        );
+        assert!(lost.value.is_some() && lost.node_name.is_some(), "{lost:?}");
         assert!(
             lost.text.contains("partition"),
             "seed {seed}: {}",
@@ -153,7 +150,7 @@ fn assert_portable(report: &Report) {
 #[test]
 fn every_built_in_node_is_valid_at_its_own_workloads_unless_it_leaves_that_to_chance() {
     let nodes = swelkie_nodes::registry::entries();
-    for entry in nodes.filter(|entry| !entry.planted && !entry.process_only) {
+    for entry in nodes.filter(|entry| !entry.hidden && !entry.process_only) {
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
                 options.rate = Rate::PerSecond(50.0);
@@ -164,7 +161,7 @@ fn every_built_in_node_is_valid_at_its_own_workloads_unless_it_leaves_that_to_ch
             let report = run.report();
             assert_portable(&report);
             assert!(
-                report.validity == Validity::Valid || !entry.promises.everybody,
+                report.validity == Validity::Valid || !entry.guarantees.reaches_all,
                 "{} at {workload}: {}",
                 entry.name,
                 story(&report)
@@ -221,7 +218,7 @@ fn messages_per_operation_are_told_until_recovery_and_for_the_whole_wait_by_thei
         });
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-        let figure = |name: &str| report.figures.get(name).map(|figure| figure.as_f64());
+        let figure = |name: &str| report.metrics.get(name).map(|figure| figure.as_f64());
         ["net.until-recovery.msgs-per-op", "net.servers.msgs-per-op"].map(figure)
     };
     let [until, whole] = figures(|_| {});
@@ -290,7 +287,7 @@ fn a_millisecond_more_latency_than_a_round_takes_changes_no_median_by_much() {
             options.latency = Latency::constant(Duration::from_millis(latency));
             options.journal_messages = false;
         });
-        run.report().figures.0["broadcast.stable-latency.p50"].as_f64()
+        run.report().metrics.0["broadcast.stable-latency.p50"].as_f64()
     };
     for spec in ["shared-with", "full-set"] {
         let [round, more] = [100, 101].map(|latency| median(spec, latency));

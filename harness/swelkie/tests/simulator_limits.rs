@@ -51,7 +51,7 @@ fn output_is_charged_per_line() {
 
 #[test]
 fn endless_line_advances_time() {
-    expect("no-newline", Validity::Invalid, &["silent"]);
+    expect("no-newline", Validity::Invalid, &["unresponsive"]);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn unmodelled_call_is_unknown() {
 
 #[test]
 fn sigstop_lasts_until_sigcont() {
-    expect("stop", Validity::Invalid, &["silent"]);
+    expect("stop", Validity::Invalid, &["unresponsive"]);
     expect("--faults pause.toml stop", Validity::Valid, &[]);
     expect("stop-child", Validity::Valid, &[]);
 }

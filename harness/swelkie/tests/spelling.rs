@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use proptest::prelude::*;
 use proptest::test_runner::TestRng;
 use serde_json::{Value, json};
-use swelkie_checkers::Elements;
+use swelkie_checkers::ValueTable;
 use swelkie_protocol::{Body, Seed};
 use swelkie_workloads::registry::{self, Options, WORKLOADS};
-use swelkie_workloads::{Reply, ReplyFields, Turn};
+use swelkie_workloads::{GeneratorContext, Reply, ReplyFields};
 
 use crate::histories::{BUILTINS, recorded_run, verdict};
 
@@ -107,16 +107,16 @@ fn interpret(
     name: &str,
     payload: &Value,
     mut spell: impl FnMut(&Value) -> String,
-) -> (Vec<swelkie_checkers::Value>, Elements) {
+) -> (Vec<swelkie_checkers::Value>, ValueTable) {
     let mut workload = registry::build(name, &Options::default()).unwrap();
-    let (mut elements, mut rng) = (Elements::default(), Seed(1).rng());
-    let mut turn = Turn {
+    let (mut elements, mut rng) = (ValueTable::default(), Seed(1).rng());
+    let mut turn = GeneratorContext {
         process: 0,
         slot: 0,
         node: 0,
         nodes: 1,
         slots: 1,
-        elements: &mut elements,
+        values: &mut elements,
         rng: &mut rng,
     };
     let mut invocations: Vec<_> = (0..10)
@@ -143,8 +143,8 @@ fn interpret(
         let reply = Reply {
             node: 0,
             invocation,
-            body: &ReplyFields::of(&body),
-            elements: &mut elements,
+            body: &ReplyFields::parse(&body),
+            values: &mut elements,
         };
         outputs.push(workload.interpret(reply).unwrap().value);
     }

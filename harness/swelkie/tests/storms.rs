@@ -6,7 +6,7 @@ use std::time::Duration;
 use swelkie::options::TopologyChoice;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
-use swelkie_engine::storm::LIMIT;
+use swelkie_engine::storm::DEFAULT_LIMIT;
 use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
@@ -22,7 +22,7 @@ fn nodes(script: &str, pace: &str) -> Run {
             options.topology = TopologyChoice::Shape("total".parse().expect("a topology"));
             options.rate = Rate::PerSecond(20.0);
             options.rpc_timeout = Some(Duration::from_secs(1));
-            options.recovery.bound = Duration::from_secs(2);
+            options.recovery.timeout = Duration::from_secs(2);
             options.engine.storm_limit = 500;
         })
 }
@@ -32,7 +32,7 @@ fn storm(report: &Report) -> &str {
     let text = story(report);
     let verdict = (report.validity, report.exit_status);
     assert_eq!(verdict, (Validity::Invalid, 1), "{text}");
-    assert_eq!(report.anomalies[0].kind, "storm", "{text}");
+    assert_eq!(report.anomalies[0].kind, "message-storm", "{text}");
     &report.anomalies[0].text
 }
 
@@ -45,7 +45,7 @@ fn slow_nodes_have_the_same_storms_as_fast_ones() {
             text.contains(r#"copies of `{"type": "broadcast", "message": "#),
             "{text}"
         );
-        assert!(report.anomalies[0].element.is_some(), "{text}");
+        assert!(report.anomalies[0].value.is_some(), "{text}");
     }
 }
 
@@ -67,7 +67,7 @@ fn virtual_time_has_the_same_storms_in_every_run_and_slows_down_what_goes_round_
             options.seed = Seed(1);
             options.rate = Rate::PerSecond(5.0);
             options.time_limit = Duration::from_secs(5);
-            options.engine.storm_limit = LIMIT;
+            options.engine.storm_limit = DEFAULT_LIMIT;
         })
     };
     let runs = [0, 1].map(|_| {
@@ -114,13 +114,13 @@ fn under_a_limit_out_of_reach_every_operation_is_answered_or_times_out_and_the_r
         options.time_limit = Duration::from_secs(2);
         options.rate = Rate::PerSecond(20.0);
         options.rpc_timeout = Some(Duration::from_millis(500));
-        options.recovery.bound = Duration::from_millis(500);
+        options.recovery.timeout = Duration::from_millis(500);
         options.journal_messages = false;
     });
     let report = run.report();
     let count = |name: &str| {
         report
-            .figures
+            .metrics
             .get(name)
             .map_or(0.0, |figure| figure.as_f64())
     };
@@ -128,7 +128,7 @@ fn under_a_limit_out_of_reach_every_operation_is_answered_or_times_out_and_the_r
     assert_eq!(count("ops.pending"), 0.0, "{}", story(&report));
     assert_ne!(
         report.anomalies.first().map(|anomaly| &*anomaly.kind),
-        Some("storm")
+        Some("message-storm")
     );
     assert!(
         report

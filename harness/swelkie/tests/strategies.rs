@@ -11,7 +11,7 @@ use swelkie::options::{Target, TopologyChoice};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
-use swelkie_nodes::registry::{self, NodeEntry, Promises};
+use swelkie_nodes::registry::{self, Guarantees, NodeEntry};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
@@ -23,13 +23,13 @@ struct Trouble {
     name: &'static str,
     schedule: &'static str,
     /// Whether a strategy with these promises survives it.
-    promised: fn(Promises) -> bool,
+    promised: fn(Guarantees) -> bool,
 }
 
 const CALM: Trouble = Trouble {
     name: "nothing but latency",
     schedule: "",
-    promised: |promises| promises.everybody,
+    promised: |promises| promises.reaches_all,
 };
 
 const LOSS: Trouble = Trouble {
@@ -47,7 +47,7 @@ const LOSS: Trouble = Trouble {
         at = "3s"
         for = "2s"
     "#,
-    promised: |promises| promises.loss,
+    promised: |promises| promises.tolerates_loss,
 };
 
 /// All at once, so that nobody sends anything to a node that is down.
@@ -60,7 +60,7 @@ const KILL_AT_REST: Trouble = Trouble {
         for = "10ms"
         targets = "all"
     "#,
-    promised: |promises| promises.everybody && promises.kill,
+    promised: |promises| promises.reaches_all && promises.survives_kill,
 };
 
 const KILL: Trouble = Trouble {
@@ -78,7 +78,7 @@ const KILL: Trouble = Trouble {
         for = "1s"
         targets = "minority"
     "#,
-    promised: |promises| promises.loss && promises.kill,
+    promised: |promises| promises.tolerates_loss && promises.survives_kill,
 };
 
 /// Seeds of each cluster; `SWELKIE_SEEDS` asks for more of them.
@@ -96,7 +96,8 @@ const CLUSTERS: [(&str, usize); 4] = [("grid", 9), ("line", 5), ("tree3", 13), (
 const JOURNALED: [&str; 1] = ["line"];
 
 fn strategies() -> impl Iterator<Item = &'static NodeEntry> {
-    registry::entries().filter(|entry| entry.family.is_some() && !entry.planted && !entry.storms)
+    registry::entries()
+        .filter(|entry| entry.family.is_some() && !entry.hidden && !entry.causes_storm)
 }
 
 fn run(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed: u64) -> Report {
@@ -142,7 +143,7 @@ fn command(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed:
 /// What this strategy does wrong under this trouble, if anything. A promise is looked at on
 /// a few seeds; the need of one that is not made on as many as it takes to show.
 fn holds(entry: &NodeEntry, trouble: Trouble) -> Result<(), String> {
-    let promised = (trouble.promised)(entry.promises);
+    let promised = (trouble.promised)(entry.guarantees);
     let seeds = if promised { seeds() } else { 1..LUCKY };
     for seed in seeds {
         for cluster in CLUSTERS {
@@ -205,7 +206,7 @@ fn live(entry: &NodeEntry) -> Result<(), String> {
         options.rate = Rate::PerSecond(40.0);
         options.time_limit = Duration::from_secs(1);
         options.latency = Latency::constant(Duration::from_millis(1));
-        options.recovery.bound = Duration::from_secs(5);
+        options.recovery.timeout = Duration::from_secs(5);
     });
     let report = run.report();
     // What is left to chance may be lost; nothing else may go wrong.
@@ -213,7 +214,7 @@ fn live(entry: &NodeEntry) -> Result<(), String> {
     let only_lost = report.anomalies.iter().all(|anomaly| lost(&anomaly.kind));
     match report.validity {
         Validity::Valid => Ok(()),
-        Validity::Invalid if !entry.promises.everybody && only_lost => Ok(()),
+        Validity::Invalid if !entry.guarantees.reaches_all && only_lost => Ok(()),
         _ => Err(format!("{}: {}", entry.name, story(&report))),
     }
 }
@@ -251,7 +252,7 @@ fn messages(name: &str, shape: LatencyShape, seed: u64) -> f64 {
         };
         options.journal_messages = false;
     });
-    let figures = run.report().figures;
+    let figures = run.report().metrics;
     figures.get("net.servers.msgs").expect("a figure").as_f64()
 }
 

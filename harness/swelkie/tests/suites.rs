@@ -52,9 +52,9 @@ fn same(mut value: Value) -> String {
 
 /// `seed outcome` of every case of a rung.
 fn outcomes(suite: &Value, rung: &str) -> Vec<String> {
-    let rungs = suite["rungs"].as_array().expect("rungs");
+    let rungs = suite["tests"].as_array().expect("rungs");
     let rung = rungs.iter().find(|one| one["name"] == rung).expect(rung);
-    let cases = rung["cases"].as_array().expect("cases");
+    let cases = rung["runs"].as_array().expect("cases");
     let line = |case: &Value| format!("{} {}", case["seed"], case["outcome"].as_str().unwrap());
     cases.iter().map(line).collect()
 }
@@ -69,13 +69,13 @@ sim = true
 time-limit = "5s"
 nemesis-interval = "1s"
 
-[[rung]]
+[[test]]
 name = "calm"
-[[rung]]
+[[test]]
 name = "kills"
 nemesis = ["kill", "partition"]
 seeds = "1..=12"
-[[rung]]
+[[test]]
 name = "too much for flood"
 builtin = "flood"
 nemesis = "partition"
@@ -153,19 +153,19 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
         node-count = 3
         recovery = "5s"
         seeds = [3]
-        [[rung]]
+        [[test]]
         name = "calm"
         repeat = 2
-        [[rung]]
+        [[test]]
         name = "split"
         needs = "calm"
         faults = "split.toml"
-        [[rung]]
+        [[test]]
         name = "it only floods"
         bin = "tests/nodes/flood.py"
         faults = "split.toml"
         expect = { validity = "invalid", kind = "lost" }
-        [[rung]]
+        [[test]]
         name = "arguments and environment"
         bin = "python3"
         args = ["-u", "-c", "exit(3)"]
@@ -188,7 +188,7 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
     let told = json(&out);
     assert_eq!(outcomes(&told, "calm"), ["3 passed", "3 passed"]);
     assert_eq!(outcomes(&told, "it only floods"), ["3 passed"]);
-    let command = &told["rungs"][1]["cases"][0]["command"];
+    let command = &told["tests"][1]["runs"][0]["command"];
     let command = command.as_str().expect("a command");
     assert!(
         command.contains("--bin ci/tests/nodes/gossip.py"),
@@ -238,7 +238,7 @@ fn a_live_run_is_ended_when_the_budget_is_used_up_and_what_is_left_is_skipped() 
         time-limit = "60s"
         node-count = 2
         seeds = [1, 2]
-        [[rung]]
+        [[test]]
         name = "long"
         "#,
         nodes_directory().display()
@@ -248,7 +248,11 @@ fn a_live_run_is_ended_when_the_budget_is_used_up_and_what_is_left_is_skipped() 
     assert_eq!(status, 2, "{out}{err}");
     let told = json(&out);
     assert_eq!(outcomes(&told, "long"), ["1 skipped", "2 skipped"]);
-    let story = |at: usize| told["rungs"][0]["cases"][at]["story"].as_str().unwrap();
+    let story = |at: usize| {
+        told["tests"][0]["runs"][at]["description"]
+            .as_str()
+            .unwrap()
+    };
     let why = "the suite's budget of 3s was used up";
     assert!(
         story(0).starts_with(&format!("{why}; the run was ended after ")),
@@ -268,11 +272,11 @@ fn a_suite_that_is_interrupted_says_what_there_is() {
         bin = "{}/gossip.py"
         time-limit = "60s"
         node-count = 2
-        [[rung]]
+        [[test]]
         name = "quick"
         builtin = "flood"
         sim = true
-        [[rung]]
+        [[test]]
         name = "long"
         seeds = [1, 2]
         "#,
@@ -311,7 +315,7 @@ fn a_suite_that_is_interrupted_says_what_there_is() {
         let told = json(&out);
         assert_eq!(outcomes(&told, "quick").len(), 1);
         assert_eq!(outcomes(&told, "long"), ["1 skipped", "2 skipped"]);
-        let story = told["rungs"][1]["cases"][0]["story"].as_str().unwrap();
+        let story = told["tests"][1]["runs"][0]["description"].as_str().unwrap();
         assert!(
             story.starts_with("the suite was interrupted (signal "),
             "{story}"
@@ -329,8 +333,8 @@ fn invalid_suites_get_one_located_error() {
         "node-count = 0",
         "nemesis = [\"partition\", \"kil\"]",
         "sim = \"yes\"",
-        "needs = \"b\"\n[[rung]]\nname = \"b\"",
-        "[[rung]]\nname = \"a\"",
+        "needs = \"b\"\n[[test]]\nname = \"b\"",
+        "[[test]]\nname = \"a\"",
         "seeds = \"9..3\"",
         "seeds = [1, 1]",
         "seeds = [1, \"2\"]",
@@ -344,11 +348,11 @@ fn invalid_suites_get_one_located_error() {
         "expect = { validity = \"valid\", kind = \"lost\" }",
         "expect = \"valdi\"",
     ];
-    let tests = keys.map(|key| format!("[[rung]]\nname = \"a\"\n{key}\n"));
+    let tests = keys.map(|key| format!("[[test]]\nname = \"a\"\n{key}\n"));
     let tables = [
-        "[rung]\nname = \"a\"\n",
-        "[[rungs]]\nname = \"a\"\n",
-        "[[rung]]\n",
+        "[test]\nname = \"a\"\n",
+        "[[tests]]\nname = \"a\"\n",
+        "[[test]]\n",
     ];
     let mut errors = Vec::new();
     for test in tests.iter().map(String::as_str).chain(tables) {
@@ -365,7 +369,7 @@ fn invalid_suites_get_one_located_error() {
 #[test]
 fn schedule_error_names_the_schedule_and_the_test() {
     let directory = suite(
-        "[[rung]]\nname = \"a\"\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nfaults = \"faults.toml\"\n",
+        "[[test]]\nname = \"a\"\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nfaults = \"faults.toml\"\n",
     );
     let schedule = "[[fault]]\nkind = \"kil\"\n";
     std::fs::write(directory.path().join("faults.toml"), schedule).expect("written");
@@ -404,9 +408,9 @@ fn shards_add_up_for_every_command() {
     // A hunt does not list its runs, so each of them counts as the name of its scenario.
     let runs = |results: &Value| {
         let mut runs = Vec::new();
-        for test in results["rungs"].as_array().expect("a list") {
+        for test in results["tests"].as_array().expect("a list") {
             let passed = test["counts"]["passed"].as_u64().expect("a number") as usize;
-            let seeds = (0..passed).map(|index| &test["cases"][index]["seed"]);
+            let seeds = (0..passed).map(|index| &test["runs"][index]["seed"]);
             runs.extend(seeds.map(|seed| format!("{} {seed}", test["name"])));
         }
         runs
@@ -443,7 +447,7 @@ fn empty_shard_does_not_pass() {
         let line = format!("{line} --shard 99/99");
         let (results, _) = run_with_reports(directory.path(), &line);
         assert_eq!(results["exit_status"], 2, "{line}");
-        assert_eq!(results["rungs"], serde_json::json!([]), "{line}");
+        assert_eq!(results["tests"], serde_json::json!([]), "{line}");
         let line = format!("{line} --seed 1 -q");
         let (_, out, _) = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
         assert!(out.starts_with("INCOMPLETE: "), "{line}: {out}");
@@ -528,11 +532,11 @@ fn a_sweep_goes_on_after_a_failure_and_groups_what_failed() {
         "{out}"
     );
     assert_eq!(err.matches("\nfailed  ").count() as u64, failed, "{err}");
-    let share = &told["rungs"][0]["failure_share"];
+    let share = &told["tests"][0]["failure_rate"];
     let number = |name: &str| share[name].as_f64().expect("a number");
     assert!(number("low") < number("estimate") && number("estimate") < number("high"));
     // Each of them is the run of `swelkie test` with its seed.
-    let cases = told["rungs"][0]["cases"].as_array().expect("cases");
+    let cases = told["tests"][0]["runs"].as_array().expect("cases");
     let bad = cases
         .iter()
         .find(|case| case["outcome"] == "failed")
@@ -543,7 +547,7 @@ fn a_sweep_goes_on_after_a_failure_and_groups_what_failed() {
     let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
     let (status, repeated, _) = swelkie(directory.path(), &words);
     assert_eq!(status, 1);
-    let story = bad["story"].as_str().expect("text");
+    let story = bad["description"].as_str().expect("text");
     assert!(
         repeated.starts_with(&format!("INVALID: {story}\n")),
         "{repeated}"

@@ -68,7 +68,7 @@ fn nodes_that_share_a_file_keep_their_promises_however_they_do_it() {
                 "{spec}: {}",
                 story(&report)
             );
-            let messages = report.figures.get("net.servers.msgs").expect("counted");
+            let messages = report.metrics.get("net.servers.msgs").expect("counted");
             assert_eq!(messages.as_f64(), 0.0, "they need no messages");
         }
     }
@@ -81,7 +81,7 @@ fn a_new_run_begins_with_an_empty_file_and_the_path_is_in_the_environment() {
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
         let lines = text(&run, "shared/shared.jsonl").lines().count();
-        let broadcasts = report.figures.get("ops.broadcast.ok").expect("counted");
+        let broadcasts = report.metrics.get("ops.broadcast.ok").expect("counted");
         assert_eq!(lines, broadcasts.as_f64() as usize);
     }
 }
@@ -111,7 +111,9 @@ fn a_flame_graph_names_the_spans_of_all_nodes() {
     }
     assert!(!svg.contains("idle ("));
     let traced = report.run.trace.as_ref().expect("traced");
-    assert!(traced.file.ends_with("flame.svg") && traced.story.contains("of work by 5 nodes"));
+    assert!(
+        traced.file.ends_with("flame.svg") && traced.description.contains("of work by 5 nodes")
+    );
     assert!(swelkie_report::summary::summary(&report, false).contains("flame.svg"));
     for node in 0..5 {
         assert!(text(&run, &format!("trace/n{node}.1.folded")).contains("handle"));

@@ -15,7 +15,7 @@ fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
         options.seed = Seed(1);
         options.rate = Rate::PerSecond(40.0);
         options.rpc_timeout = Some(Duration::from_millis(500));
-        options.recovery.bound = Duration::from_secs(10);
+        options.recovery.timeout = Duration::from_secs(10);
     })
 }
 
@@ -63,7 +63,7 @@ fn node_that_only_sends_on_a_timer_is_silent() {
             expect(
                 &unresponsive(&[mode, pongs]),
                 Validity::Invalid,
-                &["silent"],
+                &["unresponsive"],
             );
         }
     }
@@ -75,9 +75,9 @@ fn traceback_of_a_silent_node_is_quoted() {
         let run = unresponsive(&["panics"]).with(|options| {
             options.sim = sim;
             options.time_limit = Duration::from_secs(2);
-            options.recovery.bound = Duration::from_secs(1);
+            options.recovery.timeout = Duration::from_secs(1);
         });
-        let report = expect(&run, Validity::Invalid, &["silent"]);
+        let report = expect(&run, Validity::Invalid, &["unresponsive"]);
         let text = &report.anomalies[0].text;
         assert!(
             text.contains("ValueError: worker") && !text.contains('\x07'),

@@ -100,7 +100,11 @@ fn programs_see_a_fixed_machine_and_the_run_says_how_far_that_went() {
     assert!(seen == run(1).1 && seen != run(2).1, "{seen}");
     let hidden = seen.contains("model 306c3, rdrand 0");
     assert!(
-        told.contains(if hidden { " exact: " } else { " repeatable: " }),
+        told.contains(if hidden {
+            " exact: "
+        } else {
+            " reproducible on this machine "
+        }),
         "{told}"
     );
 }
@@ -117,7 +121,7 @@ fn a_node_as_a_program_does_what_it_does_built_in_and_the_same_in_a_sweep_on_any
         let runs = runs.map(|run| {
             let report = Archive::open(&run.path()).expect("a run").report;
             let figures = ["ops.ok", "net.servers.msgs", "net.servers.bytes", "broadcast.stable-count"];
-            let figures = figures.map(|name| report.figures.get(name).expect(name).as_f64());
+            let figures = figures.map(|name| report.metrics.get(name).expect(name).as_f64());
             let messages = std::fs::read(run.path().join("messages.jsonl")).expect("messages");
             (report.plan.seed, (figures, messages))
         });
@@ -159,8 +163,8 @@ fn unending(what: &str, kind: &str) -> Vec<u8> {
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn what_a_node_does_without_end_ends_the_run_and_it_is_named() {
     unending("computes", "overload");
-    unending("reads", "silent");
-    let [one, other] = [0, 1].map(|_| unending("writes", "silent"));
+    unending("reads", "unresponsive");
+    let [one, other] = [0, 1].map(|_| unending("writes", "unresponsive"));
     assert!(one == other, "another time it is otherwise");
 }
 
@@ -168,7 +172,7 @@ fn what_a_node_does_without_end_ends_the_run_and_it_is_named() {
 #[ignore = "takes half a minute"]
 fn whatever_else_a_node_does_without_end_ends_the_run_too() {
     for what in ["polls", "logs", "forks"] {
-        unending(what, "silent");
+        unending(what, "unresponsive");
     }
     unending("keeps", "overload");
 }
@@ -224,9 +228,9 @@ fn a_clock_that_is_ahead_ends_what_lasts_by_the_time_of_day_and_is_right_again_a
     let answered = |schedule: &str| {
         let run = simulated("echo", "lease.py", &[]).schedule(schedule);
         run.report()
-            .figures
+            .metrics
             .get("ops.ok")
-            .map_or(0.0, swelkie_checkers::Figure::as_f64)
+            .map_or(0.0, swelkie_checkers::Metric::as_f64)
     };
     let whole = answered("");
     let fault =

@@ -1,20 +1,42 @@
-//! Runs unchanged Linux programs in virtual time: the same seed, the same output, and nobody waits.
+//! Runs unmodified Linux programs deterministically in virtual time, using `ptrace` and seccomp.
 //!
-//! A [`Tracer`] holds the processes of one run's nodes. [`Tracer::run`] lets one node go on at a moment
-//! of the run's time until all its threads wait for something that is not there: input, or a later
-//! time. [`Tracer::next`] says when that is. Whoever drives it lets the clock jump.
+//! A [`Tracer`] owns the processes of all nodes of one run. [`Tracer::run`] runs one node until all
+//! of its threads are blocked on input or on a timeout. [`Tracer::next_wakeup`] returns the time of
+//! the node's earliest timeout, so that the caller can advance the clock without sleeping.
 //!
-//! One thread of a node runs at a time, and only system calls that wait, tell the time or give random
-//! numbers are answered here (`linux/calls.rs`); all else is the kernel's, at full speed.
+//! Only one thread runs at a time. The tracer intercepts the system calls that block, read a clock
+//! or return random bytes (see `linux/calls.rs`). All other system calls run natively. Only x86-64
+//! Linux is supported; on other platforms, [`Tracer::new`] returns an error.
 //!
-//! Contract
-//! - The thread that made a tracer uses it, and waits for no child processes of its own meanwhile. When it
-//!   ends, however it does, the kernel kills all that is traced.
-//! - What a program computes takes no time; looks at the clock and writing take a little.
-//! - [`Tracer::disturbances`] tells what may be otherwise next time.
+//! # Contract
+//! - A tracer must be used on the thread that created it, and that thread must not wait for other
+//!   child processes. When the thread exits for any reason, the kernel kills all tracees.
+//! - Computation takes no virtual time. Reading the clock and writing output take a small amount.
+//! - [`Tracer::nondeterminism`] lists the events that may make the run irreproducible.
+//!
+//! # Examples
+//!
+//! Run a node until it exits or blocks indefinitely:
+//!
+//! ```no_run
+//! use swelkie_tracer::{Halt, Tracee, Tracer};
+//!
+//! fn run(tracee: Tracee) -> std::io::Result<Vec<u8>> {
+//!     let mut tracer = Tracer::new()?;
+//!     let node = tracer.attach(tracee)?;
+//!     let mut now = 0;
+//!     while tracer.run(node, now, now, &mut || true).0 == Halt::Idle {
+//!         match tracer.next_wakeup(node) {
+//!             Some(wakeup) => now = now.max(wakeup),
+//!             None => break,
+//!         }
+//!     }
+//!     Ok(tracer.take_stdout(node))
+//! }
+//! ```
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-#[path = "elsewhere.rs"]
+#[path = "unsupported.rs"]
 mod system;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #[path = "linux/mod.rs"]
@@ -23,67 +45,68 @@ mod system;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
-pub use system::{Tracer, gate};
+pub use system::{Tracer, wait_for_tracer};
 
-/// Fills bytes with the next random numbers.
-pub type Random = Box<dyn FnMut(&mut [u8])>;
+/// A random number generator that fills a buffer with bytes.
+pub type RandomSource = Box<dyn FnMut(&mut [u8])>;
 
-/// A node's first process, which waits at its [`gate`].
-pub struct Start {
-    /// A handle of it.
-    pub process: OwnedFd,
-    /// Our end of its stdin.
+/// The main process of a node, which is blocked before `execve` by [`wait_for_tracer`].
+pub struct Tracee {
+    /// A pidfd for the process.
+    pub pidfd: OwnedFd,
+    /// The write end of the process's stdin. Must be nonblocking.
     pub stdin: OwnedFd,
-    /// Our end of its stdout.
+    /// The read end of the process's stdout. Must be nonblocking.
     pub stdout: OwnedFd,
-    /// Our end of its stderr.
+    /// The read end of the process's stderr. Must be nonblocking.
     pub stderr: OwnedFd,
-    /// When its program begins, in nanoseconds of the run.
-    pub begins: u64,
-    /// Where its random numbers come from.
-    pub random: Random,
-    /// Where the moments come from at which its threads are stopped, if they are, to find races.
-    pub explore: Option<Random>,
-    /// Whether its calls are kept for [`Tracer::take_calls`].
-    pub calls: bool,
-    /// Its directory, if its power may fail.
-    pub disk: Option<PathBuf>,
+    /// The time at which the program starts, in nanoseconds since the start of the run.
+    pub start_ns: u64,
+    /// The source of all random bytes that the program receives.
+    pub random: RandomSource,
+    /// The source of random preemption points, if threads should be preempted to find races.
+    pub explore: Option<RandomSource>,
+    /// `true` to log intercepted system calls for [`Tracer::take_syscall_log`].
+    pub log_syscalls: bool,
+    /// The node's data directory, if power failures should be simulated for it.
+    pub data_dir: Option<PathBuf>,
 }
 
-/// Why a node does not go on.
+/// The reason why [`Tracer::run`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Halt {
-    /// It waits, or has ended.
-    Waits,
-    /// The node has computed for seconds, and nothing outside the loop could end it.
-    Spins,
+    /// The node has exited, or has nothing to do until a later time or more input.
+    Idle,
+    /// The node has computed for seconds in a loop that no external event could end.
+    InfiniteLoop,
     /// A thread keeps running in a loop that another thread, a timer or input could end. The tracer
     /// cannot tell how much virtual time the loop should take.
-    BusyWaits,
+    BusyWait,
     /// A thread keeps blocking in a system call that the tracer does not model.
     Blocked {
         /// The name of the system call, if known.
         call: Option<&'static str>,
     },
-    /// It uses ever more memory.
-    Swells,
-    /// The caller did not want to wait for it.
+    /// A process of the node has exceeded the memory limit of 2 GiB.
+    MemoryLimit,
+    /// The caller's callback returned `false`.
     Interrupted,
 }
 
-/// How a process ended.
+/// The exit status of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// With this status.
+    /// The process exited with this status code.
     Code(i32),
-    /// By this signal.
+    /// The process was killed by this signal.
     Signal(i32),
 }
 
-/// A [disturbance](Tracer::disturbances): the nodes were not started in a process namespace of their own.
-pub const MACHINES_NUMBERS: &str = "programs see the machine's process numbers";
-/// Another one: the system does not let their memory be laid out in the same way each time.
-const RANDOM_ADDRESSES: &str = "programs get other addresses each time";
+/// The [source of nondeterminism](Tracer::nondeterminism) for nodes without their own PID
+/// namespace.
+pub const HOST_PIDS: &str = "programs see the host's PIDs";
+/// The source of nondeterminism for systems on which ASLR cannot be disabled.
+const ASLR_ENABLED: &str = "address space layout randomization cannot be disabled";
 
 /// The number of CPUs that programs see on every host. Runtimes size their thread pools by it.
-pub const PROCESSORS: u32 = 4;
+pub const CPU_COUNT: u32 = 4;

@@ -1,4 +1,5 @@
-//! A program that waits in every way there is sees the same in virtual time as natively.
+//! Checks that a program that uses every kind of blocking call behaves the same traced and
+//! natively.
 
 use std::io::{Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
@@ -6,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
-use swelkie_tracer::{Exit, Halt, MACHINES_NUMBERS, Start, Tracer};
+use swelkie_tracer::{Exit, HOST_PIDS, Halt, Tracee, Tracer};
 
-/// Compiles a program of `tests/programs`.
-fn compile(name: &str, to: &Path) -> PathBuf {
+/// Compiles the program `name` in `tests/programs` into `out_dir`.
+fn compile(name: &str, out_dir: &Path) -> PathBuf {
     let source = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/programs")
         .join(name);
-    let program = to.join(source.file_stem().unwrap());
+    let program = out_dir.join(source.file_stem().unwrap());
     let mut compiler = Command::new("cc");
     compiler
         .args(["-O1", "-w", "-pthread", "-o"])
@@ -21,29 +22,32 @@ fn compile(name: &str, to: &Path) -> PathBuf {
     assert!(
         compiler
             .status()
-            .expect("a C compiler, as Rust needs one")
+            .expect("`cc` is installed, since Rust needs it for linking")
             .success()
     );
     program
 }
 
-/// Starts a program that waits for its tracer.
-fn start(program: &Path) -> Start {
-    let (stdin, ours) = std::io::pipe().unwrap();
-    let (stdout, theirs) = std::io::pipe().unwrap();
-    let (stderr, errors) = std::io::pipe().unwrap();
-    let (mut number, mut teller) = std::io::pipe().unwrap();
+/// Spawns a program that waits for the tracer.
+fn spawn(program: &Path) -> Tracee {
+    let (stdin, stdin_writer) = std::io::pipe().unwrap();
+    let (stdout, stdout_writer) = std::io::pipe().unwrap();
+    let (stderr, stderr_writer) = std::io::pipe().unwrap();
+    let (mut pid_reader, mut pid_writer) = std::io::pipe().unwrap();
     let mut command = Command::new(program);
-    command.stdin(stdin).stdout(theirs).stderr(errors);
-    swelkie_tracer::gate(&mut command, move |_| {
-        teller.write_all(&std::process::id().to_le_bytes())
+    command
+        .stdin(stdin)
+        .stdout(stdout_writer)
+        .stderr(stderr_writer);
+    swelkie_tracer::wait_for_tracer(&mut command, move |_| {
+        pid_writer.write_all(&std::process::id().to_le_bytes())
     });
-    // It returns when the program begins.
+    // `spawn` blocks until `execve`, so it needs its own thread.
     std::thread::spawn(move || drop(command.spawn().unwrap()));
-    let mut process = [0; 4];
-    number.read_exact(&mut process).unwrap();
-    let process = Pid::from_raw(i32::from_le_bytes(process)).unwrap();
-    for pipe in [stdout.as_fd(), stderr.as_fd(), ours.as_fd()] {
+    let mut pid_bytes = [0; 4];
+    pid_reader.read_exact(&mut pid_bytes).unwrap();
+    let pid = Pid::from_raw(i32::from_le_bytes(pid_bytes)).unwrap();
+    for pipe in [stdout.as_fd(), stderr.as_fd(), stdin_writer.as_fd()] {
         rustix::io::ioctl_fionbio(pipe, true).unwrap();
     }
     let mut state = 1_u8;
@@ -53,60 +57,60 @@ fn start(program: &Path) -> Start {
             *byte = state;
         }
     };
-    Start {
-        process: pidfd_open(process, PidfdFlags::empty()).unwrap(),
-        stdin: OwnedFd::from(ours),
+    Tracee {
+        pidfd: pidfd_open(pid, PidfdFlags::empty()).unwrap(),
+        stdin: OwnedFd::from(stdin_writer),
         stdout: stdout.into(),
         stderr: stderr.into(),
-        begins: 0,
+        start_ns: 0,
         random: Box::new(random),
         explore: None,
-        calls: false,
-        disk: None,
+        log_syscalls: false,
+        data_dir: None,
     }
 }
 
-/// What a program writes up to its end, each chunk with the time, and that time.
+/// Traces a program until it exits. Returns its timestamped output chunks and the time of its exit.
 fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
     let mut tracer = Tracer::new().unwrap();
-    let node = tracer.attach(start(program)).unwrap();
-    let (mut now, mut written) = (0, Vec::new());
+    let node = tracer.attach(spawn(program)).unwrap();
+    let (mut now, mut chunks) = (0, Vec::new());
     loop {
-        assert_eq!(tracer.run(node, now, now, &mut || true).0, Halt::Waits);
-        let errors = tracer.take_errors(node);
-        assert!(errors.is_empty(), "{}", String::from_utf8_lossy(&errors));
-        let output = tracer.take_output(node);
+        assert_eq!(tracer.run(node, now, now, &mut || true).0, Halt::Idle);
+        let stderr = tracer.take_stderr(node);
+        assert!(stderr.is_empty(), "{}", String::from_utf8_lossy(&stderr));
+        let output = tracer.take_stdout(node);
         if !output.is_empty() {
-            written.push((now, output));
+            chunks.push((now, output));
         }
-        if let Some(exit) = tracer.exit(node) {
+        if let Some(exit) = tracer.exit_status(node) {
             assert_eq!(exit, Exit::Code(9));
-            let disturbances: Vec<&String> = tracer.disturbances().keys().collect();
-            assert_eq!(disturbances, [MACHINES_NUMBERS]);
-            return (written, now);
+            let sources: Vec<&String> = tracer.nondeterminism().keys().collect();
+            assert_eq!(sources, [HOST_PIDS]);
+            return (chunks, now);
         }
-        now = tracer.next(node).expect("it has not ended").max(now);
+        now = tracer
+            .next_wakeup(node)
+            .expect("a running program has a wakeup")
+            .max(now);
     }
 }
 
 #[test]
-fn a_program_that_waits_in_every_way_sees_what_it_sees_natively_and_the_same_each_time() {
+fn traced_output_is_deterministic_and_matches_native() {
     let directory = tempfile::tempdir().unwrap();
     let program = compile("calls.c", directory.path());
     let native = Command::new(&program).output().unwrap();
-    let (written, end) = trace(&program);
-    let text: Vec<u8> = written
-        .iter()
-        .flat_map(|(_, chunk)| chunk.clone())
-        .collect();
+    let (chunks, end) = trace(&program);
+    let text: Vec<u8> = chunks.iter().flat_map(|(_, chunk)| chunk.clone()).collect();
     assert_eq!(
         String::from_utf8_lossy(&text),
         String::from_utf8_lossy(&native.stdout)
     );
-    // It sleeps for 2 seconds in all, and hardly does anything else.
+    // The program sleeps for 2 seconds in total, and does little else.
     assert!((1_900_000_000..2_700_000_000).contains(&end), "{end}");
     assert!(
-        trace(&program) == (written, end),
-        "another time it is otherwise"
+        trace(&program) == (chunks, end),
+        "the second run differs from the first"
     );
 }

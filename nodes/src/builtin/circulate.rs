@@ -1,28 +1,29 @@
-//! Keeps a number of messages going round for ever: the load of the benchmarks.
+//! A load generator for benchmarks that passes messages around a ring forever.
 //!
-//! - Idea: after `init` the node sends `window` messages to the next member; what it
-//!   gets from a member it passes on to the next one, byte for byte.
-//! - Cost: as many messages as the machine allows. On a network without latency a
-//!   simulation of it never ends by itself.
-//! - Answers `echo` meanwhile, so that a run has something to judge.
-//! - Parameters: `window`, how many messages each node starts with.
+//! After `init`, each node sends `window` messages to the next member. It forwards every message
+//! from a member to the next member unchanged. It also serves `echo` requests, so that a run has
+//! a history to check.
+//!
+//! - Cost: as many messages as the machine can process. With zero latency, a simulation never
+//!   ends by itself.
+//! - Parameters: `window`, the number of messages that each node sends initially.
 
 use swelkie_protocol::{Body, Message, NodeId};
 
 use super::echo::Echo;
 use crate::node::{Context, Node};
 
-/// The circulating node. See the module.
+/// A node that forwards messages around a ring. See the [module documentation](self).
 #[derive(Debug)]
-pub struct Circulate {
+pub(crate) struct Circulate {
     window: usize,
     next: NodeId,
 }
 
 impl Circulate {
-    /// A node that starts with `window` messages.
+    /// Creates a node that initially sends `window` messages.
     #[must_use]
-    pub fn new(window: usize) -> Circulate {
+    pub(crate) fn new(window: usize) -> Circulate {
         Circulate {
             window,
             next: NodeId::default(),
@@ -32,8 +33,8 @@ impl Circulate {
 
 impl Node for Circulate {
     fn init(&mut self, members: &[NodeId], cx: &mut Context) {
-        let own = members.iter().position(|id| id == cx.id()).unwrap_or(0);
-        self.next = members[(own + 1) % members.len()].clone();
+        let index = members.iter().position(|id| id == cx.id()).unwrap_or(0);
+        self.next = members[(index + 1) % members.len()].clone();
         for number in 0..self.window {
             let text = format!(r#"{{"type":"token","message":{number}}}"#);
             cx.send_body(&self.next, Body::from_json(text.into()));
@@ -52,11 +53,11 @@ impl Node for Circulate {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::TestBench;
 
     #[test]
-    fn what_a_member_sends_goes_to_the_next_member_unchanged() {
-        let mut node = Bench::new(Circulate::new(2));
+    fn forwards_to_next_member_unchanged() {
+        let mut node = TestBench::new(Circulate::new(2));
         let token = r#"{"type":"token","message":0}"#;
         assert_eq!(node.receive("n3", token), [format!("n2 {token}")]);
         let echo = node.receive("c1", r#"{"type":"echo","echo":1,"msg_id":1}"#);

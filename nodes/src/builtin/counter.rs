@@ -1,24 +1,26 @@
-//! Counters as CRDTs: one sum of increments and one of decrements per node.
+//! G-Counter and PN-Counter CRDTs (Shapiro et al., 2011).
 //!
 //! ```text
 //!   n1  add 3 ─► {n1: [3, 0]}  ── gossip ──► n2 {n1: [3, 0], n2: [0, 2]}  reads 1
 //!                                            entries merge by maximum
 //! ```
 //!
-//! - Idea: a node adds only to its own entry; entries only grow, so the larger one
-//!   is the newer one and order, repetition and delay do not matter. The value is
-//!   all increments less all decrements. Every change is stored before it is
-//!   acknowledged or shown. An entry belongs to a node *and the store it writes to*
-//!   (its key ends in a random part kept in the store's first record): a node whose
-//!   store was wiped begins a new entry rather than counting below its old one.
-//! - Cost: up to 2·n·(n−1) messages per `gossip` interval in which something was
-//!   added, each with the entries the other may lack; silent when idle. The store
-//!   grows by one line per add and per merge.
-//! - Survives loss, cuts that heal, kills, delay, duplicates, reordering. Does not
-//!   survive a wiped store: what nobody else had is lost, and what others had is
-//!   not told to that node again.
-//! - Parameters: `gossip` (100ms) the interval, up to four times as long for a
-//!   silent node.
+//! The state has one entry per node, with the sum of its increments and that of its decrements. A
+//! node updates only its own entry. Entries only grow, so merging by maximum tolerates reordering,
+//! duplication and delay. Every change is stored before it is acknowledged or read.
+//!
+//! An entry's key is the node's id plus a random suffix, which is saved in the first stored
+//! record. A node whose store was wiped therefore starts a new entry, instead of making updates
+//! that its old entry would mask.
+//!
+//! - Cost: up to 2·n·(n−1) messages per `gossip` interval in which the counter changed, each with
+//!   the entries that the peer may lack. An idle cluster sends nothing. The store grows by one
+//!   line per add and per merge.
+//! - Fault tolerance: tolerates loss, partitions that heal, kills, delay, duplication and
+//!   reordering. It does not tolerate a wiped store: unreplicated updates are lost, and peers do
+//!   not resend replicated ones to that node.
+//! - Parameters: `gossip` (default 100ms), the gossip interval. It backs off to four times that
+//!   for an unresponsive peer.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -32,28 +34,28 @@ use swelkie_protocol::{ErrorCode, Message, NodeId};
 use crate::node::{Context, Node, Timer};
 use crate::requests;
 
-/// Which deltas a counter takes.
+/// The deltas that a counter accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
-    /// Only grows: zero and above.
-    Grow,
-    /// Any.
+pub enum DeltaSign {
+    /// Only non-negative deltas (G-Counter).
+    NonNegative,
+    /// All deltas (PN-Counter).
     Any,
 }
 
-/// All increments and all decrements of one entry.
+/// The sum of the increments and the sum of the decrements of one entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Sums(u64, u64);
 
 type Counts = BTreeMap<String, Sums>;
 
-/// The counter node. See the module.
+/// A replicated counter. See the [module documentation](self).
 #[derive(Debug)]
 pub struct Counter {
-    sign: Sign,
+    sign: DeltaSign,
     gossip: Duration,
     /// The key of this node's own entry.
-    own: String,
+    own_key: String,
     counts: Counts,
     peers: Vec<Peer>,
 }
@@ -61,14 +63,14 @@ pub struct Counter {
 #[derive(Debug)]
 struct Peer {
     id: NodeId,
-    /// The entries it is known to have.
+    /// The entries that the peer is known to have.
     known: Counts,
     timer: Option<Timer>,
-    wait: Duration,
+    retry_delay: Duration,
 }
 
-/// The longest wait for an acknowledgement, in intervals.
-const MAX_BACK_OFF: u32 = 4;
+/// The maximum retry delay, in gossip intervals.
+const MAX_BACKOFF: u32 = 4;
 
 #[derive(Deserialize)]
 struct Request<'a> {
@@ -92,7 +94,7 @@ impl Sums {
         Sums(self.0.max(other.0), self.1.max(other.1))
     }
 
-    fn plus(self, delta: i64) -> Option<Sums> {
+    fn checked_add(self, delta: i64) -> Option<Sums> {
         let size = delta.unsigned_abs();
         let Sums(up, down) = self;
         Some(if delta < 0 {
@@ -103,10 +105,10 @@ impl Sums {
     }
 }
 
-/// Merges `news` into `counts`; the entries that changed.
-fn merge(counts: &mut Counts, news: &Counts) -> Counts {
+/// Merges `updates` into `counts`, and returns the entries that changed.
+fn merge(counts: &mut Counts, updates: &Counts) -> Counts {
     let mut changed = Counts::new();
-    for (key, sums) in news {
+    for (key, sums) in updates {
         let entry = counts.entry(key.clone()).or_default();
         let merged = entry.max(*sums);
         if merged != *entry {
@@ -118,13 +120,13 @@ fn merge(counts: &mut Counts, news: &Counts) -> Counts {
 }
 
 impl Counter {
-    /// Takes deltas of this sign; tells others every `gossip`.
+    /// Creates a counter that accepts deltas of the given sign and gossips every `gossip`.
     #[must_use]
-    pub fn new(sign: Sign, gossip: Duration) -> Counter {
+    pub fn new(sign: DeltaSign, gossip: Duration) -> Counter {
         Counter {
             sign,
             gossip,
-            own: String::new(),
+            own_key: String::new(),
             counts: Counts::new(),
             peers: Vec::new(),
         }
@@ -139,30 +141,28 @@ impl Counter {
     fn add(&mut self, message: &Message, request: &Request, cx: &mut Context) {
         let delta = request
             .delta
-            .filter(|&delta| self.sign == Sign::Any || delta >= 0);
+            .filter(|&delta| self.sign == DeltaSign::Any || delta >= 0);
         let Some(delta) = delta else {
             let expected = match self.sign {
-                Sign::Any => "add wants a field `delta`, an integer",
-                Sign::Grow => {
-                    "add wants a field `delta`, an integer from 0 (this counter only grows)"
-                }
+                DeltaSign::Any => "`delta` must be an integer",
+                DeltaSign::NonNegative => "`delta` must be a non-negative integer",
             };
             return requests::malformed(cx, message, expected);
         };
-        let own = self.counts.entry(self.own.clone()).or_default();
-        let Some(sums) = own.plus(delta) else {
+        let entry = self.counts.entry(self.own_key.clone()).or_default();
+        let Some(sums) = entry.checked_add(delta) else {
             return cx.error(message, ErrorCode::Abort, "the counter would overflow");
         };
-        if sums != *own {
-            *own = sums;
-            cx.store(&Counts::from([(self.own.clone(), sums)]));
-            self.watch(cx);
+        if sums != *entry {
+            *entry = sums;
+            cx.store(&Counts::from([(self.own_key.clone(), sums)]));
+            self.schedule_gossip(cx);
         }
         requests::ok(cx, message, request.msg_id, "add_ok");
     }
 
-    /// Notes what a peer told, hence has.
-    fn hear(&mut self, counts: &Counts, src: &NodeId, cx: &mut Context) {
+    /// Merges the entries that `src` sent, and records that `src` has them.
+    fn merge_from(&mut self, counts: &Counts, src: &NodeId, cx: &mut Context) {
         let changed = merge(&mut self.counts, counts);
         if !changed.is_empty() {
             cx.store(&changed);
@@ -170,22 +170,25 @@ impl Counter {
         if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == *src) {
             merge(&mut peer.known, counts);
         }
-        self.watch(cx);
+        self.schedule_gossip(cx);
     }
 
-    /// Has a timer running for every peer that lacks something.
-    fn watch(&mut self, cx: &mut Context) {
+    /// Sets a gossip timer for every peer that may lack an entry and has no timer yet.
+    fn schedule_gossip(&mut self, cx: &mut Context) {
         for peer in &mut self.peers {
-            if peer.timer.is_none() && peer.lacks(&self.counts).next().is_some() {
-                peer.timer = Some(cx.set_timer(peer.wait));
+            if peer.timer.is_none() && peer.missing_entries(&self.counts).next().is_some() {
+                peer.timer = Some(cx.set_timer(peer.retry_delay));
             }
         }
     }
 }
 
 impl Peer {
-    /// The entries it may not have.
-    fn lacks<'a>(&'a self, counts: &'a Counts) -> impl Iterator<Item = (&'a String, &'a Sums)> {
+    /// Returns the entries that the peer may not have.
+    fn missing_entries<'a>(
+        &'a self,
+        counts: &'a Counts,
+    ) -> impl Iterator<Item = (&'a String, &'a Sums)> {
         let known = |key| self.known.get(key).copied().unwrap_or_default();
         counts
             .iter()
@@ -204,21 +207,25 @@ impl Node for Counter {
         }
         let first = stored.first().and_then(|record| record.keys().next());
         if let Some(key) = first {
-            self.own.clone_from(key);
+            self.own_key.clone_from(key);
         } else {
-            let store = cx.rng().random::<u32>();
-            self.own = format!("{}-{store:08x}", cx.id());
-            cx.store(&Counts::from([(self.own.clone(), Sums::default())]));
+            let suffix = cx.rng().random::<u32>();
+            self.own_key = format!("{}-{suffix:08x}", cx.id());
+            cx.store(&Counts::from([(self.own_key.clone(), Sums::default())]));
         }
-        let me = cx.id().clone();
+        let own_id = cx.id().clone();
         let peer = |id: &NodeId| Peer {
             id: id.clone(),
             known: Counts::new(),
             timer: None,
-            wait: self.gossip,
+            retry_delay: self.gossip,
         };
-        self.peers = members.iter().filter(|id| **id != me).map(peer).collect();
-        self.watch(cx);
+        self.peers = members
+            .iter()
+            .filter(|id| **id != own_id)
+            .map(peer)
+            .collect();
+        self.schedule_gossip(cx);
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
@@ -232,7 +239,7 @@ impl Node for Counter {
                 requests::reply(cx, message, request.msg_id, "read_ok", value);
             }
             "gossip" => {
-                self.hear(&request.counts, &message.src, cx);
+                self.merge_from(&request.counts, &message.src, cx);
                 let counts = &request.counts;
                 cx.send(
                     &message.src,
@@ -244,9 +251,9 @@ impl Node for Counter {
             }
             "gossip_ok" => {
                 if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == message.src) {
-                    peer.wait = self.gossip;
+                    peer.retry_delay = self.gossip;
                 }
-                self.hear(&request.counts, &message.src, cx);
+                self.merge_from(&request.counts, &message.src, cx);
             }
             "topology" => requests::ok(cx, message, request.msg_id, "topology_ok"),
             _ => requests::unknown(cx, message),
@@ -258,44 +265,44 @@ impl Node for Counter {
             return;
         };
         peer.timer = None;
-        let lacking: Counts = peer
-            .lacks(&self.counts)
+        let missing: Counts = peer
+            .missing_entries(&self.counts)
             .map(|(key, sums)| (key.clone(), *sums))
             .collect();
-        if !lacking.is_empty() {
+        if !missing.is_empty() {
             cx.send(
                 &peer.id,
                 &CountsMessage {
                     r#type: "gossip",
-                    counts: &lacking,
+                    counts: &missing,
                 },
             );
-            peer.wait = (peer.wait * 2).min(self.gossip * MAX_BACK_OFF);
+            peer.retry_delay = (peer.retry_delay * 2).min(self.gossip * MAX_BACKOFF);
         }
-        self.watch(cx);
+        self.schedule_gossip(cx);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{Bench, Cluster};
+    use crate::testing::{Cluster, TestBench};
 
     fn node() -> Counter {
-        Counter::new(Sign::Any, Duration::from_millis(100))
+        Counter::new(DeltaSign::Any, Duration::from_millis(100))
     }
 
     #[test]
-    fn an_add_is_stored_before_it_is_acknowledged_and_told_until_acknowledged() {
-        let mut bench = Bench::new(node());
-        let own = String::from_utf8(bench.stored.clone()).unwrap();
-        let key = own
+    fn add_is_stored_then_gossiped_until_acknowledged() {
+        let mut bench = TestBench::new(node());
+        let record = String::from_utf8(bench.stored.clone()).unwrap();
+        let key = record
             .trim_start_matches("{\"")
             .split('"')
             .next()
             .unwrap()
             .to_owned();
-        assert!(key.starts_with("n1-"), "{own}");
+        assert!(key.starts_with("n1-"), "{record}");
         assert_eq!(
             bench.receive("c1", r#"{"type":"add","delta":-3,"msg_id":5}"#),
             [
@@ -303,14 +310,14 @@ mod tests {
                 r#"c1 {"type":"add_ok","in_reply_to":5}"#.to_owned(),
             ]
         );
-        let told = format!(r#"{{"type":"gossip","counts":{{"{key}":[0,3]}}}}"#);
-        assert_eq!(bench.wait(), [format!("n2 {told}")]);
-        assert_eq!(bench.wait(), [format!("n3 {told}")]);
-        bench.receive("n2", &told.replace("gossip", "gossip_ok"));
+        let gossip = format!(r#"{{"type":"gossip","counts":{{"{key}":[0,3]}}}}"#);
+        assert_eq!(bench.wait(), [format!("n2 {gossip}")]);
+        assert_eq!(bench.wait(), [format!("n3 {gossip}")]);
+        bench.receive("n2", &gossip.replace("gossip", "gossip_ok"));
         while bench.now() < Duration::from_secs(2) {
             let sent = bench.wait();
             assert!(
-                sent.is_empty() || sent == [format!("n3 {told}")],
+                sent.is_empty() || sent == [format!("n3 {gossip}")],
                 "{sent:?}"
             );
         }
@@ -321,8 +328,11 @@ mod tests {
     }
 
     #[test]
-    fn deltas_of_the_wrong_kind_are_refused() {
-        let mut grow = Bench::new(Counter::new(Sign::Grow, Duration::from_millis(100)));
+    fn rejects_invalid_deltas() {
+        let mut grow = TestBench::new(Counter::new(
+            DeltaSign::NonNegative,
+            Duration::from_millis(100),
+        ));
         for body in [
             r#"{"type":"add","delta":-1,"msg_id":5}"#,
             r#"{"type":"add","delta":1.5,"msg_id":5}"#,
@@ -338,8 +348,8 @@ mod tests {
     }
 
     #[test]
-    fn a_sum_that_would_overflow_is_aborted_and_counts_nothing() {
-        let mut bench = Bench::new(node());
+    fn overflowing_add_is_aborted() {
+        let mut bench = TestBench::new(node());
         let add = format!(r#"{{"type":"add","delta":{},"msg_id":5}}"#, i64::MAX);
         for _ in 0..2 {
             assert!(bench.receive("c1", &add)[1].contains("add_ok"));
@@ -353,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_converge_under_loss_and_restarts_and_a_wiped_node_still_counts() {
+    fn converges_despite_loss_restarts_and_wipes() {
         for seed in 0..10 {
             let mut cluster = Cluster::new(seed, 5, || Box::new(node()));
             cluster.set_loss(0.5);

@@ -1,9 +1,10 @@
-//! Says what it was told.
+//! A node for the `echo` workload.
 //!
-//! - Idea: `echo_ok` carries the request's `echo`, byte for byte.
-//! - Cost: one reply per request, no message between nodes.
-//! - Survives everything; it keeps no state. A request that is lost stays unanswered.
-//! - Parameters: none.
+//! It copies the request's `echo` field into the `echo_ok` reply byte for byte.
+//!
+//! - Cost: one reply per request, and no messages between nodes.
+//! - Fault tolerance: the node is stateless, so it tolerates all faults. A lost request gets no
+//!   reply.
 
 use std::borrow::Cow;
 
@@ -14,7 +15,7 @@ use swelkie_protocol::{Message, NodeId};
 use crate::node::{Context, Node};
 use crate::requests;
 
-/// The echo node. See the module.
+/// A node that replies to `echo` with the same payload.
 #[derive(Debug, Default)]
 pub struct Echo;
 
@@ -33,13 +34,13 @@ impl Node for Echo {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         let Ok(request) = message.body.parse::<Request>() else {
-            return requests::malformed(cx, message, "expected fields that each stand once");
+            return requests::malformed(cx, message, "duplicate field in request");
         };
         match (&*request.kind, request.echo) {
             ("echo", Some(echo)) => {
                 requests::reply(cx, message, request.msg_id, "echo_ok", ("echo", echo));
             }
-            ("echo", None) => requests::malformed(cx, message, "echo wants a field `echo`"),
+            ("echo", None) => requests::malformed(cx, message, "missing field `echo`"),
             _ => requests::unknown(cx, message),
         }
     }
@@ -48,11 +49,11 @@ impl Node for Echo {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::TestBench;
 
     #[test]
-    fn an_echo_is_the_same_bytes() {
-        let mut node = Bench::new(Echo);
+    fn echoes_payload_byte_for_byte() {
+        let mut node = TestBench::new(Echo);
         for echo in [
             "\"hi\"",
             "null",
@@ -73,10 +74,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_echo_is_refused_to_clients_and_ignored_from_peers_and_in_replies() {
-        let mut node = Bench::new(Echo);
-        let refused = node.receive("c1", r#"{"type":"sing","msg_id":1}"#);
-        assert!(refused[0].contains(r#""code":10"#), "{refused:?}");
+    fn rejects_only_bad_client_requests() {
+        let mut node = TestBench::new(Echo);
+        let rejected = node.receive("c1", r#"{"type":"sing","msg_id":1}"#);
+        assert!(rejected[0].contains(r#""code":10"#), "{rejected:?}");
         let malformed = node.receive("c1", r#"{"type":"echo","msg_id":1}"#);
         assert!(malformed[0].contains(r#""code":12"#), "{malformed:?}");
         assert!(

@@ -1,19 +1,19 @@
-//! Logs kept in the service `lin-kv`, so that every node shows all of them.
+//! A node for the `kafka` workload that stores its logs in the `lin-kv` service.
 //!
 //! ```text
 //!   client         n0                         lin-kv
 //!     │ send 9, c ─►│ read log/9 ─────────────►│ [a, b]
-//!     │             │ cas [a, b] → [a, b, c] ──►│ ok; or somebody was faster: read again
+//!     │             │ cas [a, b] → [a, b, c] ──►│ ok, or a conflict: read again
 //!     │◄─ offset 2 ─┤
 //! ```
 //!
-//! - Idea: a log is one value, so a compare-and-set appends one message at one place or not
-//!   at all. Nothing is kept in the node.
-//! - Cost: two messages to the service per message sent, one per log polled or committed;
-//!   each carries the whole log, so logs should stay short.
-//! - Survives loss, cuts and kills: a client whose answer is lost does not know whether its
-//!   message was stored, and nobody sends it twice.
-//! - Parameters: none.
+//! Each log is a single value, so a compare-and-set appends an entry at exactly one offset or not
+//! at all. The node keeps no log state, so every node serves every log.
+//!
+//! - Cost: two service requests per `send`, and one per log that is polled or committed. Reads and
+//!   appends transfer the entire log, so logs should stay short.
+//! - Fault tolerance: tolerates loss, partitions and kills. If a reply is lost, the `send` is
+//!   indeterminate and is not retried.
 
 use std::collections::BTreeMap;
 
@@ -25,29 +25,29 @@ use swelkie_protocol::{ErrorCode, Message, NodeId};
 use crate::node::{Context, Node};
 use crate::requests;
 
-/// The log node. See the module.
+/// A log node backed by `lin-kv`. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct Kafka {
-    /// Writes without comparing: two nodes may then put their messages at one offset.
-    careless: bool,
-    /// What clients wait for, by number.
+    /// A seeded bug: append with `write` instead of `cas`, so two sends can get the same offset.
+    blind_writes: bool,
+    /// The client requests in progress, by task id.
     tasks: FxHashMap<u64, Task>,
-    last: u64,
-    /// By `msg_id` of a request to the service: the task it is for, and the log.
+    last_task_id: u64,
+    /// The task id and log key of each pending service request, by `msg_id`.
     calls: FxHashMap<u64, (u64, String)>,
 }
 
 #[derive(Debug)]
 struct Task {
     request: Message,
-    asked: Request,
-    /// How many answers of the service are missing.
-    missing: usize,
-    /// What they said so far, by log.
-    found: BTreeMap<String, Value>,
+    operation: Request,
+    /// The number of outstanding service replies.
+    outstanding: usize,
+    /// The results so far, by log key.
+    results: BTreeMap<String, Value>,
 }
 
-/// What a client asks.
+/// A client request.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 enum Request {
@@ -57,7 +57,7 @@ enum Request {
     ListCommittedOffsets { keys: Vec<String> },
 }
 
-/// What the service is asked.
+/// A request to `lin-kv`.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 enum ServiceRequest<'a> {
@@ -76,7 +76,7 @@ enum ServiceRequest<'a> {
     },
 }
 
-/// What a client is answered.
+/// A reply to a client.
 #[derive(Serialize)]
 #[serde(tag = "type")]
 enum ClientReply<'a> {
@@ -92,60 +92,60 @@ enum ClientReply<'a> {
     },
 }
 
-/// What the service answers.
+/// A reply from `lin-kv`.
 #[derive(Deserialize)]
-struct StoreReply {
+struct ServiceReply {
     in_reply_to: u64,
     value: Option<Value>,
     code: Option<u64>,
 }
 
-fn log(key: &str) -> String {
+fn log_key(key: &str) -> String {
     ["log/", key].concat()
 }
 
-fn committed(key: &str) -> String {
+fn committed_key(key: &str) -> String {
     ["committed/", key].concat()
 }
 
 impl Kafka {
-    /// One that overwrites what others appended in the meantime.
+    /// Creates a node with a seeded bug: it overwrites concurrent appends.
     #[must_use]
-    pub fn careless() -> Kafka {
+    pub(crate) fn with_blind_writes() -> Kafka {
         Kafka {
-            careless: true,
+            blind_writes: true,
             ..Kafka::default()
         }
     }
 
-    /// Asks the service something for a task.
+    /// Sends a service request on behalf of a task.
     fn call(&mut self, task: u64, key: &str, body: &ServiceRequest, cx: &mut Context) {
         let call = cx.request(&NodeId::from("lin-kv"), body);
         self.calls.insert(call, (task, key.to_owned()));
     }
 
-    fn read(&mut self, task: u64, key: &str, place: &str, cx: &mut Context) {
-        self.call(task, key, &ServiceRequest::Read { key: place }, cx);
+    fn read(&mut self, task: u64, key: &str, service_key: &str, cx: &mut Context) {
+        self.call(task, key, &ServiceRequest::Read { key: service_key }, cx);
     }
 
-    fn begin(&mut self, request: &Message, asked: Request, cx: &mut Context) {
-        self.last += 1;
-        let task = self.last;
-        let missing = match &asked {
+    fn start_task(&mut self, request: &Message, operation: Request, cx: &mut Context) {
+        self.last_task_id += 1;
+        let task = self.last_task_id;
+        let outstanding = match &operation {
             Request::Send { key, .. } => {
-                self.read(task, key, &log(key), cx);
+                self.read(task, key, &log_key(key), cx);
                 1
             }
             Request::Poll { offsets } => {
                 for key in offsets.keys() {
-                    self.read(task, key, &log(key), cx);
+                    self.read(task, key, &log_key(key), cx);
                 }
                 offsets.len()
             }
             Request::CommitOffsets { offsets } => {
                 for (key, offset) in offsets {
                     let write = ServiceRequest::Write {
-                        key: &committed(key),
+                        key: &committed_key(key),
                         value: (*offset).into(),
                     };
                     self.call(task, key, &write, cx);
@@ -154,100 +154,103 @@ impl Kafka {
             }
             Request::ListCommittedOffsets { keys } => {
                 for key in keys {
-                    self.read(task, key, &committed(key), cx);
+                    self.read(task, key, &committed_key(key), cx);
                 }
                 keys.len()
             }
         };
-        let (request, found) = (request.clone(), BTreeMap::new());
+        let (request, results) = (request.clone(), BTreeMap::new());
         self.tasks.insert(
             task,
             Task {
                 request,
-                asked,
-                missing,
-                found,
+                operation,
+                outstanding,
+                results,
             },
         );
-        self.finish(task, cx);
+        self.finish_if_done(task, cx);
     }
 
-    /// An answer of the service.
-    fn hear(&mut self, reply: StoreReply, cx: &mut Context) {
-        let Some((number, key)) = self.calls.remove(&reply.in_reply_to) else {
+    /// Handles a reply from the service.
+    fn on_service_reply(&mut self, reply: ServiceReply, cx: &mut Context) {
+        let Some((task_id, key)) = self.calls.remove(&reply.in_reply_to) else {
             return;
         };
-        let Some(task) = self.tasks.get_mut(&number) else {
+        let Some(task) = self.tasks.get_mut(&task_id) else {
             return;
         };
-        let place = log(&key);
+        let service_key = log_key(&key);
         match (
-            &task.asked,
+            &task.operation,
             reply.value,
             reply.code.map(ErrorCode::from_code),
         ) {
             (Request::Send { .. }, _, Some(ErrorCode::PreconditionFailed)) => {
-                self.read(number, &key, &place, cx);
+                self.read(task_id, &key, &service_key, cx);
                 return;
             }
-            // What was read is the log as it stands; without it there is none yet.
+            // The reply to the read: the current log, or an error if the log does not exist yet.
             (Request::Send { msg, .. }, value, code) if value.is_some() || code.is_some() => {
                 let before = value.unwrap_or(Value::Null);
                 let mut after = before.as_array().cloned().unwrap_or_default();
-                task.found.insert(key.clone(), after.len().into());
+                task.results.insert(key.clone(), after.len().into());
                 after.push(msg.clone());
-                let change = match self.careless {
+                let change = match self.blind_writes {
                     true => ServiceRequest::Write {
-                        key: &place,
+                        key: &service_key,
                         value: after.into(),
                     },
                     false => ServiceRequest::Cas {
-                        key: &place,
+                        key: &service_key,
                         from: before,
                         to: after.into(),
                         create_if_not_exists: true,
                     },
                 };
-                self.call(number, &key, &change, cx);
+                self.call(task_id, &key, &change, cx);
                 return;
             }
-            (_, Some(value), _) => drop(task.found.insert(key, value)),
+            (_, Some(value), _) => drop(task.results.insert(key, value)),
             _ => {}
         }
-        task.missing -= 1;
-        self.finish(number, cx);
+        task.outstanding -= 1;
+        self.finish_if_done(task_id, cx);
     }
 
-    /// Answers the client when nothing is missing any more.
-    fn finish(&mut self, number: u64, cx: &mut Context) {
-        if self.tasks[&number].missing > 0 {
+    /// Replies to the client if the task has no outstanding service replies.
+    fn finish_if_done(&mut self, task_id: u64, cx: &mut Context) {
+        if self.tasks[&task_id].outstanding > 0 {
             return;
         }
         let Task {
             request,
-            asked,
-            mut found,
+            operation,
+            mut results,
             ..
-        } = self.tasks.remove(&number).expect("just seen");
-        let body = match asked {
+        } = self
+            .tasks
+            .remove(&task_id)
+            .expect("the task was looked up above");
+        let body = match operation {
             Request::Send { key, .. } => ClientReply::Sent {
-                offset: &found[&key],
+                offset: &results[&key],
             },
             Request::Poll { offsets } => {
-                let mut shown = BTreeMap::new();
-                for (key, log) in found {
+                let mut entries = BTreeMap::new();
+                for (key, log) in results {
                     let Value::Array(log) = log else { continue };
                     if log.len() > offsets[&key] {
                         let rest = log.into_iter().enumerate().skip(offsets[&key]);
                         let rest = rest.map(|(offset, msg)| Value::Array(vec![offset.into(), msg]));
-                        shown.insert(key, rest.collect());
+                        entries.insert(key, rest.collect());
                     }
                 }
-                found = shown;
-                ClientReply::Polled { msgs: &found }
+                results = entries;
+                ClientReply::Polled { msgs: &results }
             }
             Request::CommitOffsets { .. } => ClientReply::Committed,
-            Request::ListCommittedOffsets { .. } => ClientReply::Listed { offsets: &found },
+            Request::ListCommittedOffsets { .. } => ClientReply::Listed { offsets: &results },
         };
         cx.reply(&request, &body);
     }
@@ -258,12 +261,12 @@ impl Node for Kafka {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         if message.src.as_str() == "lin-kv"
-            && let Ok(reply) = message.body.parse::<StoreReply>()
+            && let Ok(reply) = message.body.parse::<ServiceReply>()
         {
-            return self.hear(reply, cx);
+            return self.on_service_reply(reply, cx);
         }
         match message.body.parse::<Request>() {
-            Ok(asked) => self.begin(message, asked, cx),
+            Ok(operation) => self.start_task(message, operation, cx),
             Err(_) => requests::unknown(cx, message),
         }
     }

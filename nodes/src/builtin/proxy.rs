@@ -1,15 +1,16 @@
-//! `lin-kv` by asking the service of that name for everything.
+//! A node for the `lin-kv` workload that forwards every request to the `lin-kv` service.
 //!
 //! ```text
 //!   c4 ─ write ─► n1 ─ write ─► lin-kv
 //!   c4 ◄ write_ok ─ n1 ◄ write_ok ┘
 //! ```
 //!
-//! - Idea: the node keeps nothing but who asked what. It tries nothing twice: a write whose answer
-//!   was lost has happened, and to repeat it later would undo what came between.
-//! - Cost: two messages per request.
-//! - Survives kills, cuts between nodes and loss: a client may wait in vain, which is allowed.
-//!   Does not survive duplicates on the way to the service.
+//! The only state is the set of pending requests. The node never retries: a write whose reply was
+//! lost has taken effect, and repeating it could overwrite a later write.
+//!
+//! - Cost: two messages between the node and the service per request.
+//! - Fault tolerance: tolerates kills, partitions between nodes and loss, although clients may
+//!   time out. It does not tolerate duplication of messages to the service.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +20,14 @@ use swelkie_protocol::{Message, NodeId};
 
 use crate::node::{Context, Node};
 
-/// The service that knows.
+/// The id of the backing service.
 const SERVICE: &str = "lin-kv";
 
-/// The proxy node. See the module.
+/// A proxy for the `lin-kv` service. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct Proxy {
-    /// What clients asked, by the `msg_id` with which the service was asked the same.
-    asked: FxHashMap<u64, Message>,
+pub(crate) struct Proxy {
+    /// The pending client requests, by the `msg_id` of the forwarded request.
+    pending: FxHashMap<u64, Message>,
 }
 
 impl Node for Proxy {
@@ -38,13 +39,13 @@ impl Node for Proxy {
         };
         fields.remove("msg_id");
         if message.src.as_str() != SERVICE {
-            let number = cx.request(&SERVICE.into(), &fields);
-            self.asked.insert(number, message.clone());
+            let msg_id = cx.request(&SERVICE.into(), &fields);
+            self.pending.insert(msg_id, message.clone());
             return;
         }
-        let number = fields.remove("in_reply_to");
-        let number = number.and_then(|number| number.get().parse().ok());
-        if let Some(request) = number.and_then(|number: u64| self.asked.remove(&number)) {
+        let msg_id = fields.remove("in_reply_to");
+        let msg_id = msg_id.and_then(|msg_id| msg_id.get().parse().ok());
+        if let Some(request) = msg_id.and_then(|msg_id: u64| self.pending.remove(&msg_id)) {
             cx.reply(&request, &fields);
         }
     }
@@ -53,19 +54,22 @@ impl Node for Proxy {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::TestBench;
 
     #[test]
-    fn a_request_goes_to_the_service_and_its_answer_to_the_client_once() {
-        let mut bench = Bench::new(Proxy::default());
-        let asked = bench.receive("c1", r#"{"type":"read","key":3,"msg_id":7}"#);
+    fn forwards_request_and_relays_reply_once() {
+        let mut bench = TestBench::new(Proxy::default());
+        let forwarded = bench.receive("c1", r#"{"type":"read","key":3,"msg_id":7}"#);
         let start = r#"lin-kv {"key":3,"type":"read","msg_id":"#;
-        let number = asked[0].strip_prefix(start).unwrap().trim_end_matches('}');
-        let answer = format!(r#"{{"type":"read_ok","value":4,"in_reply_to":{number}}}"#);
+        let msg_id = forwarded[0]
+            .strip_prefix(start)
+            .unwrap()
+            .trim_end_matches('}');
+        let reply = format!(r#"{{"type":"read_ok","value":4,"in_reply_to":{msg_id}}}"#);
         assert_eq!(
-            bench.receive("lin-kv", &answer),
+            bench.receive("lin-kv", &reply),
             [r#"c1 {"type":"read_ok","value":4,"in_reply_to":7}"#]
         );
-        assert!(bench.receive("lin-kv", &answer).is_empty());
+        assert!(bench.receive("lin-kv", &reply).is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! A map from keys to values that is read, written, compared and set: what `lin-kv` asks for.
+//! The key-value state machine of the `lin-kv` workload: `read`, `write` and `cas`.
 
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use swelkie_protocol::{Body, ErrorCode};
 use crate::requests::present;
 use crate::values::canonical;
 
-/// Values by key, both as canonical JSON texts: equal values are equal texts.
+/// A map of registers. Keys and values are stored as canonical JSON, so they compare as strings.
 #[derive(Clone, Debug, Default)]
 pub struct Registers(FxHashMap<String, String>);
 
@@ -36,19 +36,19 @@ enum Reply<'a> {
 }
 
 impl Registers {
-    /// Does what a client asks for; the answer lacks its `in_reply_to`.
-    pub fn serve(&mut self, request: &Body) -> Body {
+    /// Applies a request and returns the reply, without `in_reply_to`.
+    pub fn apply(&mut self, request: &Body) -> Body {
         let text = |value: Option<&RawValue>| {
             value.map_or("null".to_owned(), |value| canonical(value.get()))
         };
         let Ok(request) = request.parse::<Request>() else {
-            return refusal(
+            return error_reply(
                 ErrorCode::MalformedRequest,
                 "expected a request with a `type`",
             );
         };
         let Some(key) = request.key.map(|key| canonical(key.get())) else {
-            return refusal(ErrorCode::MalformedRequest, "expected a field `key`");
+            return error_reply(ErrorCode::MalformedRequest, "expected a field `key`");
         };
         let value = self.0.get(&key);
         match (request.kind, value) {
@@ -56,25 +56,27 @@ impl Registers {
                 self.0.insert(key, text(request.value));
                 Body::encode(&Reply::WriteOk)
             }
-            ("read" | "cas", None) => refusal(ErrorCode::KeyDoesNotExist, "there is no such key"),
+            ("read" | "cas", None) => {
+                error_reply(ErrorCode::KeyDoesNotExist, "there is no such key")
+            }
             ("read", Some(value)) => {
                 let value = serde_json::from_str(value).expect("a register holds JSON");
                 Body::encode(&Reply::ReadOk { value })
             }
             ("cas", Some(value)) if *value != text(request.from) => {
-                refusal(ErrorCode::PreconditionFailed, "the value is another one")
+                error_reply(ErrorCode::PreconditionFailed, "unexpected current value")
             }
             ("cas", Some(_)) => {
                 self.0.insert(key, text(request.to));
                 Body::encode(&Reply::CasOk)
             }
-            _ => refusal(ErrorCode::NotSupported, "expected read, write or cas"),
+            _ => error_reply(ErrorCode::NotSupported, "expected read, write or cas"),
         }
     }
 }
 
 /// Returns an error reply without `in_reply_to`.
-pub fn refusal(code: ErrorCode, text: &str) -> Body {
+pub(crate) fn error_reply(code: ErrorCode, text: &str) -> Body {
     let code = code.code();
     Body::encode(&Reply::Error { code, text })
 }
@@ -84,9 +86,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_has_the_value_it_was_given_last_however_that_is_spelled() {
+    fn compares_values_as_canonical_json() {
         let mut registers = Registers::default();
-        for (request, answer) in [
+        for (request, expected) in [
             (r#"{"type":"read","key":1}"#, r#""code":20"#),
             (r#"{"type":"cas","key":1,"from":2,"to":3}"#, r#""code":20"#),
             (
@@ -106,8 +108,11 @@ mod tests {
             (r#"{"type":"read"}"#, r#""code":12"#),
             (r#"{"type":"add","key":1}"#, r#""code":10"#),
         ] {
-            let said = registers.serve(&Body::from_json(request.as_bytes().into()));
-            assert!(format!("{said:?}").contains(answer), "{request}: {said:?}");
+            let reply = registers.apply(&Body::from_json(request.as_bytes().into()));
+            assert!(
+                format!("{reply:?}").contains(expected),
+                "{request}: {reply:?}"
+            );
         }
     }
 }

@@ -1,22 +1,24 @@
-//! Transactions on a database that is one value in `lin-kv`.
+//! A transactional node that stores the whole database as one value, `root`, in `lin-kv`.
 //!
 //! ```text
 //!   client ── txn ──► n1 ── read root ──────► lin-kv
 //!                        ◄─ {"8":[1,2]} ─────
-//!                        runs the transaction on it
-//!                        ── cas root to … ──► lin-kv     refused if another was faster:
-//!          ◄─ txn_ok ──  ◄─ cas_ok ──────────            it reads the root and runs again
+//!                        executes the transaction
+//!                        ── cas root to … ──► lin-kv     on a conflict, the node reads
+//!          ◄─ txn_ok ──  ◄─ cas_ok ──────────            the root again and retries
 //! ```
 //!
-//! - Idea: whoever replaces the root has seen all that was there, so transactions happen one
-//!   after the other, each at the moment of its `cas`. `read-committed` differs in one thing:
-//!   when it runs again, reads keep what they saw at first. They saw what was committed, but
-//!   the writes land on a newer database: updates get lost, and sums do not add up.
-//! - Cost: four messages with `lin-kv` per transaction and two more each time another was
-//!   faster, as large as the database.
-//! - Survives loss between nodes, cuts and kills: nodes hold nothing, and never talk to each
-//!   other.
-//! - Parameters: `isolation` (serializable) or read-committed.
+//! This is optimistic concurrency control. A successful `cas` proves that the transaction saw the
+//! latest state, so transactions are serialized in the order of their `cas` operations.
+//!
+//! Under `read-committed`, a retry keeps the results of the first attempt's reads. Those reads saw
+//! committed data, but the writes apply to a newer state, which allows lost updates and skew.
+//!
+//! - Cost: four messages with `lin-kv` per writing transaction, and more for each conflict. They
+//!   contain the entire database.
+//! - Fault tolerance: tolerates loss between nodes, partitions and kills, because nodes keep no
+//!   data and never message each other.
+//! - Parameters: `isolation`, either `serializable` (the default) or `read-committed`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -29,38 +31,38 @@ use swelkie_protocol::{ErrorCode, Message, NodeId};
 use crate::node::{Context, Node};
 use crate::requests;
 
-/// How transactions are kept apart.
+/// The isolation level that a [`Transactions`] node provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Isolation {
-    /// As if one ran after the other.
+    /// Transactions appear to run one at a time.
     Serializable,
-    /// Reads show what was committed, at some time.
+    /// Reads return committed data, which may be outdated by the time of the commit.
     ReadCommitted,
-    /// Deliberately broken: the root is written, whatever it has become.
+    /// A seeded bug: the root is overwritten without checking for concurrent changes.
     None,
 }
 
-/// The node. See the module.
+/// A transactional node backed by `lin-kv`. See the [module documentation](self).
 #[derive(Debug)]
 pub struct Transactions {
     isolation: Isolation,
-    /// What waits for an answer of the service, by the number of the request.
-    running: FxHashMap<u64, Running>,
+    /// The transactions that are waiting for the service, by the `msg_id` of their request.
+    pending: FxHashMap<u64, PendingTransaction>,
 }
 
-/// A step: name, key, value.
-type Step = (String, Box<RawValue>, Box<RawValue>);
+/// A micro-operation: function, key and value.
+type MicroOp = (String, Box<RawValue>, Box<RawValue>);
 
-/// Values by the text of their keys.
+/// The database, keyed by the JSON text of each key.
 type Database = BTreeMap<String, Box<RawValue>>;
 
 #[derive(Debug)]
-struct Running {
+struct PendingTransaction {
     request: Message,
-    /// With what reads saw, once it has run.
-    steps: Vec<Step>,
-    /// It has run before.
-    again: bool,
+    /// The micro-operations. Execution fills in the results of reads.
+    micro_ops: Vec<MicroOp>,
+    /// `true` once the transaction has been executed at least once.
+    executed: bool,
 }
 
 #[derive(Deserialize)]
@@ -68,8 +70,8 @@ struct TransactionFields<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     in_reply_to: Option<u64>,
-    txn: Option<Vec<Step>>,
-    /// What a read of the root found.
+    txn: Option<Vec<MicroOp>>,
+    /// The root, in the reply to a read.
     #[serde(borrow)]
     value: Option<&'a RawValue>,
 }
@@ -100,41 +102,53 @@ const READ: ServiceRequest = ServiceRequest {
 #[derive(Serialize)]
 struct TransactionResult<'a> {
     r#type: &'static str,
-    txn: &'a [Step],
+    txn: &'a [MicroOp],
 }
 
 impl Transactions {
-    /// With this isolation.
+    /// Creates a node with the given isolation level.
     #[must_use]
     pub fn new(isolation: Isolation) -> Transactions {
         Transactions {
             isolation,
-            running: FxHashMap::default(),
+            pending: FxHashMap::default(),
         }
     }
 
-    fn ask(&mut self, ask: &ServiceRequest, running: Running, cx: &mut Context) {
-        let number = cx.request(&"lin-kv".into(), ask);
-        self.running.insert(number, running);
+    fn send_request(
+        &mut self,
+        request: &ServiceRequest,
+        transaction: PendingTransaction,
+        cx: &mut Context,
+    ) {
+        let msg_id = cx.request(&"lin-kv".into(), request);
+        self.pending.insert(msg_id, transaction);
     }
 
-    /// Runs a transaction on what the root is now.
-    fn run(&mut self, mut running: Running, root: Option<&RawValue>, cx: &mut Context) {
+    /// Executes a transaction on `root`, then commits it if it wrote anything.
+    fn execute(
+        &mut self,
+        mut transaction: PendingTransaction,
+        root: Option<&RawValue>,
+        cx: &mut Context,
+    ) {
         let mut database = match root.map(|root| serde_json::from_str(root.get())) {
             None => Database::new(),
             Some(Ok(database)) => database,
-            Some(Err(_)) => return cx.error(&running.request, ErrorCode::Abort, "no database"),
+            Some(Err(_)) => return cx.error(&transaction.request, ErrorCode::Abort, "no database"),
         };
-        let keeps = running.again && self.isolation == Isolation::ReadCommitted;
+        let keep_reads = transaction.executed && self.isolation == Isolation::ReadCommitted;
         let mut written = FxHashSet::default();
-        for (name, key, value) in &mut running.steps {
+        for (name, key, value) in &mut transaction.micro_ops {
             let key = key.get().to_owned();
-            let held = database.get(&key);
+            let current = database.get(&key);
             match &**name {
-                "r" if keeps && !written.contains(&key) => {}
-                "r" => *value = held.cloned().unwrap_or_else(|| raw("null".to_owned())),
+                "r" if keep_reads && !written.contains(&key) => {}
+                "r" => *value = current.cloned().unwrap_or_else(|| raw("null".to_owned())),
                 "append" => {
-                    let list = held.map_or("[]", |list| list.get()).trim_end_matches(']');
+                    let list = current
+                        .map_or("[]", |list| list.get())
+                        .trim_end_matches(']');
                     let comma = if list == "[" { "" } else { "," };
                     let list = raw(format!("{list}{comma}{}]", value.get()));
                     database.insert(key.clone(), list);
@@ -146,11 +160,11 @@ impl Transactions {
                 }
             }
         }
-        running.again = true;
+        transaction.executed = true;
         if written.is_empty() {
-            return answer(&running, cx);
+            return reply_ok(&transaction, cx);
         }
-        let ask = match self.isolation {
+        let request = match self.isolation {
             Isolation::None => ServiceRequest {
                 r#type: "write",
                 value: Some(&database),
@@ -164,20 +178,20 @@ impl Transactions {
                 ..READ
             },
         };
-        self.ask(&ask, running, cx);
+        self.send_request(&request, transaction, cx);
     }
 }
 
 fn raw(json: String) -> Box<RawValue> {
-    RawValue::from_string(json).expect("joined from JSON")
+    RawValue::from_string(json).expect("the text is assembled from valid JSON")
 }
 
-fn answer(running: &Running, cx: &mut Context) {
-    let done = TransactionResult {
+fn reply_ok(transaction: &PendingTransaction, cx: &mut Context) {
+    let result = TransactionResult {
         r#type: "txn_ok",
-        txn: &running.steps,
+        txn: &transaction.micro_ops,
     };
-    cx.reply(&running.request, &done);
+    cx.reply(&transaction.request, &result);
 }
 
 impl Node for Transactions {
@@ -188,32 +202,32 @@ impl Node for Transactions {
             return requests::malformed(
                 cx,
                 message,
-                "txn wants a list of steps, each a name, a key and a value",
+                "`txn` must be a list of [operation, key, value] triples",
             );
         };
-        if let Some(number) = body.in_reply_to {
-            let Some(running) = self.running.remove(&number) else {
+        if let Some(msg_id) = body.in_reply_to {
+            let Some(transaction) = self.pending.remove(&msg_id) else {
                 return;
             };
             return match &*body.kind {
-                "cas_ok" | "write_ok" => answer(&running, cx),
-                "read_ok" => self.run(running, body.value, cx),
-                // There is no root yet.
-                _ if !running.again => self.run(running, None, cx),
-                // Another was faster.
-                _ => self.ask(&READ, running, cx),
+                "cas_ok" | "write_ok" => reply_ok(&transaction, cx),
+                "read_ok" => self.execute(transaction, body.value, cx),
+                // The root does not exist yet.
+                _ if !transaction.executed => self.execute(transaction, None, cx),
+                // The `cas` conflicted, so retry.
+                _ => self.send_request(&READ, transaction, cx),
             };
         }
         match (&*body.kind, body.txn) {
-            ("txn", Some(steps)) => {
-                let running = Running {
+            ("txn", Some(micro_ops)) => {
+                let transaction = PendingTransaction {
                     request: message.clone(),
-                    steps,
-                    again: false,
+                    micro_ops,
+                    executed: false,
                 };
-                self.ask(&READ, running, cx);
+                self.send_request(&READ, transaction, cx);
             }
-            ("txn", None) => requests::malformed(cx, message, "txn wants a field `txn`"),
+            ("txn", None) => requests::malformed(cx, message, "missing field `txn`"),
             _ => requests::unknown(cx, message),
         }
     }

@@ -1,13 +1,12 @@
-//! Ids that no two nodes, and no two lives of a node, ever give out twice.
+//! A node for the `unique-ids` workload.
 //!
-//! - Idea: the node's name, 64 random bits drawn by each incarnation, a count:
-//!   `n1-9f86d081884c7d65-12`. Names keep nodes apart, the random bits incarnations,
-//!   the count requests. Nothing is stored.
-//! - Cost: one reply per request, no message between nodes.
-//! - Survives loss, cuts, kills and wipes. The driver must seed every incarnation
-//!   anew, as [`Host::new`](crate::Host::new) says: two incarnations with one seed
-//!   would give out the same ids.
-//! - Parameters: none.
+//! An ID consists of the node's id, 64 random bits per incarnation and a counter, as in
+//! `n1-9f86d081884c7d65-12`. These parts distinguish nodes, incarnations and requests, so nothing
+//! needs to be stored.
+//!
+//! - Cost: one reply per request, and no messages between nodes.
+//! - Fault tolerance: tolerates loss, partitions, kills and wiped stores. The driver must give each
+//!   incarnation a different seed (see [`Host::new`](crate::Host::new)), or IDs would repeat.
 
 use std::borrow::Cow;
 
@@ -19,12 +18,12 @@ use swelkie_protocol::{Message, NodeId};
 use crate::node::{Context, Node};
 use crate::requests;
 
-/// The unique-ids node. See the module.
+/// A generator of globally unique IDs. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct UniqueIds {
     /// The prefix of every id of this incarnation.
     prefix: String,
-    last: u64,
+    counter: u64,
 }
 
 #[derive(Deserialize)]
@@ -43,13 +42,13 @@ impl Node for UniqueIds {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         let Ok(request) = message.body.parse::<Request>() else {
-            return requests::malformed(cx, message, "expected fields that each stand once");
+            return requests::malformed(cx, message, "duplicate field in request");
         };
         if request.kind != "generate" {
             return requests::unknown(cx, message);
         }
-        self.last += 1;
-        let id = format!("{}-{}", self.prefix, self.last);
+        self.counter += 1;
+        let id = format!("{}-{}", self.prefix, self.counter);
         requests::reply(cx, message, request.msg_id, "generate_ok", ("id", id));
     }
 }
@@ -59,23 +58,23 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::TestBench;
     use swelkie_protocol::Seed;
 
     #[test]
     fn ids_differ_between_requests_nodes_and_incarnations() {
         let mut ids = BTreeSet::new();
-        for (name, life) in [("n1", 1), ("n1", 2), ("n2", 3), ("n2", 4)] {
-            let mut node = Bench::start(
+        for (name, seed) in [("n1", 1), ("n1", 2), ("n2", 3), ("n2", 4)] {
+            let mut node = TestBench::start(
                 UniqueIds::default(),
                 name,
                 &["n1", "n2"],
-                Seed(life),
+                Seed(seed),
                 vec![],
             );
             for _ in 0..100 {
                 let sent = node.receive("c1", r#"{"type":"generate","msg_id":1}"#);
-                assert!(ids.insert(sent[0].clone()), "given out twice: {}", sent[0]);
+                assert!(ids.insert(sent[0].clone()), "duplicate ID: {}", sent[0]);
             }
         }
     }

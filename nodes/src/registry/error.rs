@@ -1,21 +1,21 @@
-//! What is wrong with a spec, and what was probably meant.
+//! Errors in node specs, with suggestions.
 
 use swelkie_protocol::text::closest;
 
 use super::{ConfigError, NodeEntry, Parameter, entries, find};
 
-/// Why a spec names no node.
+/// An error from parsing or validating a node spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
-    /// There is no node of this name.
+    /// No built-in node has this name.
     #[error(
-        "there is no built-in node `{}`{} (known: {})",
+        "unknown built-in node `{}`{} (known: {})",
         .name.escape_debug(),
         suggestion(.name, entries().map(|entry| entry.name)),
-        node_names(|entry| !entry.planted)
+        node_names(|entry| !entry.hidden)
     )]
     UnknownNode {
-        /// The name.
+        /// The unknown name.
         name: String,
     },
     /// The node has no such parameter.
@@ -26,48 +26,48 @@ pub enum SpecError {
         known_parameters(.node)
     )]
     UnknownParameter {
-        /// The node.
+        /// The name of the node.
         node: &'static str,
-        /// The parameter.
+        /// The unknown parameter name.
         name: String,
     },
     /// A parameter is set twice.
     #[error("`{name}` is set twice")]
     Repeated {
-        /// The parameter.
+        /// The name of the parameter.
         name: &'static str,
     },
-    /// A parameter's value is not what it takes.
-    #[error("{}", bad_value(.parameter, .value.as_deref()))]
-    BadValue {
-        /// The parameter.
+    /// A parameter's value is missing or invalid.
+    #[error("{}", invalid_value(.parameter, .value.as_deref()))]
+    InvalidValue {
+        /// The parameter's declaration.
         parameter: Parameter,
-        /// The value; none if there is no `=`.
+        /// The invalid value, or `None` if the `=` is missing.
         value: Option<String>,
     },
-    /// The parameters contradict each other.
-    #[error("`{}`: {why}", .spec.escape_debug())]
-    Contradiction {
-        /// The spec.
+    /// The parameters conflict with each other.
+    #[error("`{}`: {reason}", .spec.escape_debug())]
+    Conflict {
+        /// The spec as written.
         spec: String,
-        /// How.
-        why: ConfigError,
+        /// The conflict.
+        reason: ConfigError,
     },
     /// The node is not a dissemination strategy.
     #[error(
-        "`{name}` is no dissemination strategy (known: {})",
+        "`{name}` is not a dissemination strategy (known: {})",
         node_names(|entry| entry.family.is_some())
     )]
-    NoStrategy {
-        /// The node.
+    NotAStrategy {
+        /// The name of the node.
         name: &'static str,
     },
 }
 
 impl SpecError {
-    pub(super) fn contradiction(spec: &str, why: ConfigError) -> SpecError {
+    pub(super) fn conflict(spec: &str, reason: ConfigError) -> SpecError {
         let spec = spec.to_owned();
-        SpecError::Contradiction { spec, why }
+        SpecError::Conflict { spec, reason }
     }
 }
 
@@ -97,7 +97,7 @@ fn known_parameters(node: &str) -> String {
     }
 }
 
-fn bad_value(parameter: &Parameter, value: Option<&str>) -> String {
+fn invalid_value(parameter: &Parameter, value: Option<&str>) -> String {
     let Parameter {
         name,
         kind,
@@ -105,7 +105,9 @@ fn bad_value(parameter: &Parameter, value: Option<&str>) -> String {
         ..
     } = parameter;
     match value.map(str::escape_debug) {
-        Some(value) => format!("`{name}={value}`: `{name}` takes {kind} (default {default})"),
-        None => format!("`{name}` takes {kind}: write `{name}={default}`"),
+        Some(value) => {
+            format!("invalid value `{value}` for `{name}`: expected {kind} (default {default})")
+        }
+        None => format!("missing value for `{name}`: expected {kind}; write `{name}={default}`"),
     }
 }

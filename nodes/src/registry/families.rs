@@ -1,5 +1,7 @@
-//! The strategies: one line each makes a name in specs, a protocol node and a lab node, and says
-//! what it is good for.
+//! Registry entries for the dissemination strategies.
+//!
+//! One line in the `strategies!` list makes a strategy available in specs, as a protocol node and
+//! in `swelkie lab`, and states its use case.
 
 use super::{ConfigError, NodeEntry, Settings, Visitor};
 use crate::strategies::{
@@ -7,39 +9,39 @@ use crate::strategies::{
 };
 use crate::strategy::{Strategy, StrategyNode};
 
-/// The entry of a strategy.
+/// Returns the registry entry of the strategy `S`.
 const fn entry<S: Strategy + 'static>() -> NodeEntry {
-    let about = S::ABOUT;
+    let info = S::INFO;
     NodeEntry {
-        name: about.name,
-        summary: about.summary,
+        name: info.name,
+        summary: info.summary,
         workloads: WORKLOADS,
-        parameters: about.parameters,
-        promises: about.promises,
-        planted: false,
-        family: Some(about.family),
+        parameters: info.parameters,
+        guarantees: info.promises,
+        hidden: false,
+        family: Some(info.family),
         process_only: false,
-        storms: S::STORMS,
-        make: |settings| Ok(Box::new(StrategyNode::<S>::new(S::configure(settings)?))),
+        causes_storm: S::CAUSES_STORM,
+        construct: |settings| Ok(Box::new(StrategyNode::<S>::new(S::configure(settings)?))),
     }
 }
 
 macro_rules! strategies {
-    ($($strategy:ty => $good_for:literal,)*) => {
-        /// The strategies, family by family.
+    ($($strategy:ty => $use_case:literal,)*) => {
+        /// The strategies, grouped by family.
         pub(super) static STRATEGIES: &[NodeEntry] = &[$(entry::<$strategy>(),)*];
 
-        /// What each of them is good for.
-        pub(super) static GOOD_FOR: &[(&str, &str)] = &[$((<$strategy>::ABOUT.name, $good_for),)*];
+        /// The name and use case of each strategy.
+        pub(super) static GOOD_FOR: &[(&str, &str)] = &[$((<$strategy>::INFO.name, $use_case),)*];
 
-        /// Calls the visitor with the type of the strategy of this name, if there is one.
+        /// Calls `visitor` with the strategy called `name`, or returns `None` if there is none.
         pub(super) fn visit<V: Visitor>(
             name: &str,
             settings: &Settings,
             visitor: V,
         ) -> Option<Result<V::Output, ConfigError>> {
             $(
-                if name == <$strategy>::ABOUT.name {
+                if name == <$strategy>::INFO.name {
                     let config = <$strategy>::configure(settings);
                     return Some(config.map(|config| visitor.visit::<$strategy>(config)));
                 }
@@ -50,28 +52,28 @@ macro_rules! strategies {
 }
 
 strategies! {
-    anti_entropy::Entropy<anti_entropy::FullSet> => "a first strategy that survives everything, for small sets",
-    anti_entropy::Entropy<anti_entropy::SetHash> => "sets that are the same most of the time",
-    anti_entropy::Entropy<anti_entropy::Bloom> => "large sets, and news that is wanted soon",
-    anti_entropy::Entropy<anti_entropy::Merkle> => "large sets of which little differs",
-    anti_entropy::Entropy<anti_entropy::Scuttlebutt> => "a cluster without a centre: few messages, few bytes",
-    flood::Flood => "the first node to write",
-    flood::Forever => "seeing what a storm looks like",
-    flood::OwnFile => "seeing on disk what each node knows",
-    flood::Retry => "the simplest node that survives everything",
-    flood::GSet => "the least delay, if messages cost nothing",
-    sample::Sample => "finding out how many a node must tell (swelkie lab)",
-    sample::SampleRounds => "much news at once, if some may be missed",
-    sample::Gossip => "radio: some nodes keep silent, most still hear",
+    anti_entropy::AntiEntropy<anti_entropy::FullSet> => "a simple fault-tolerant baseline for small sets",
+    anti_entropy::AntiEntropy<anti_entropy::SetHash> => "sets that are usually in sync",
+    anti_entropy::AntiEntropy<anti_entropy::Bloom> => "large sets whose updates must spread quickly",
+    anti_entropy::AntiEntropy<anti_entropy::Merkle> => "large sets with few differences",
+    anti_entropy::AntiEntropy<anti_entropy::Scuttlebutt> => "decentralized clusters: few messages, few bytes",
+    flood::Flood => "a first implementation",
+    flood::Forever => "demonstrating a message storm",
+    flood::OwnFile => "inspecting each node's values on disk",
+    flood::Retry => "the simplest fault-tolerant node",
+    flood::GSet => "the lowest latency, if messages are free",
+    sample::Sample => "measuring the required fanout (swelkie lab)",
+    sample::SampleRounds => "high update rates, if some loss is acceptable",
+    sample::Gossip => "radio networks: some nodes forward, most receive",
     sample::RandomViews => "large clusters without loss: 3 messages per node",
-    rumor::Monger => "telling most of many nodes cheaply",
-    hierarchy::Leader => "teams: messages that are urgent, or for some only",
-    lifetime::Expiring => "news that nobody wants after a while",
-    lifetime::Strangers => "distant groups that seldom talk to each other",
-    shared_with::SharedWith => "knowing of each message who has it",
-    state::HopLimit => "news for the neighbourhood",
-    state::Visited => "nodes that need not remember whom they told",
-    tree::Hub => "the fewest messages, as long as the centre lives",
-    tree::HubAcked => "the fewest messages that survive everything",
-    tree::Plumtree => "large clusters whose members come and go",
+    rumor::Monger => "reaching most of a large cluster cheaply",
+    hierarchy::Leader => "teams: values with priorities or limited audiences",
+    lifetime::Expiring => "values that become obsolete",
+    lifetime::Strangers => "distant groups that rarely communicate",
+    shared_with::SharedWith => "tracking which peers have each value",
+    state::HopLimit => "values of only local interest",
+    state::Visited => "nodes that keep no per-peer state",
+    tree::Hub => "the fewest messages, as long as the hub is up",
+    tree::HubAcked => "the fewest messages with fault tolerance",
+    tree::Plumtree => "large clusters with churn",
 }

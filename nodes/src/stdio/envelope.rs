@@ -16,7 +16,7 @@ struct Envelope<'a> {
 }
 
 /// Parses one line of input.
-pub fn read(line: &[u8]) -> serde_json::Result<Message> {
+pub(super) fn read(line: &[u8]) -> serde_json::Result<Message> {
     let Envelope { src, dest, body } = serde_json::from_slice(line)?;
     if !body.get().starts_with('{') {
         return Err(serde_json::Error::custom("the body is not an object"));
@@ -26,7 +26,7 @@ pub fn read(line: &[u8]) -> serde_json::Result<Message> {
 }
 
 /// Appends a message to `output` as one line. `body` must not contain a newline.
-pub fn write(src: NodeId, dest: NodeId, body: &Body, output: &mut Vec<u8>) {
+pub(super) fn write(src: NodeId, dest: NodeId, body: &Body, output: &mut Vec<u8>) {
     let body = body.parse().expect("a body is JSON");
     serde_json::to_writer(&mut *output, &Envelope { src, dest, body }).expect("writing to memory");
     output.push(b'\n');
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_not_read() {
+    fn rejects_malformed_lines() {
         for line in [
             "",
             "{}",

@@ -1,36 +1,36 @@
-//! Lines, cut out of one buffer without copying.
+//! A line splitter that does not copy its lines.
 
 use std::io::{self, ErrorKind, Read};
 
-/// Input is read in pieces of at most this size; a longer line makes the buffer grow.
-const BUFFER: usize = 256 << 10;
+/// The initial size of the buffer. It grows if a line is longer.
+const INITIAL_CAPACITY: usize = 256 << 10;
 
-/// The lines of the input, cut out of one buffer.
+/// A buffer of input that yields complete lines.
 ///
 /// ```text
-///   0      start          scanned    end        len
-///   │ handed │ a whole line\n│ half a │   free    │
+///   0         start             scanned       end        len
+///   │ consumed │ complete line\n │ partial line │   free    │
 /// ```
-pub struct Lines {
+pub(super) struct Lines {
     buffer: Vec<u8>,
     start: usize,
-    /// No newline between `start` and here.
+    /// The end of the range after `start` that is known to contain no newline.
     scanned: usize,
     end: usize,
 }
 
 impl Lines {
-    pub fn new() -> Lines {
+    pub(super) fn new() -> Lines {
         Lines {
-            buffer: vec![0; BUFFER],
+            buffer: vec![0; INITIAL_CAPACITY],
             start: 0,
             scanned: 0,
             end: 0,
         }
     }
 
-    /// Reads once; false at the end of the input.
-    pub fn fill(&mut self, input: &mut impl Read) -> io::Result<bool> {
+    /// Performs one read. Returns `false` at the end of the input.
+    pub(super) fn fill(&mut self, input: &mut impl Read) -> io::Result<bool> {
         self.buffer.copy_within(self.start..self.end, 0);
         self.end -= self.start;
         self.scanned -= self.start;
@@ -48,20 +48,20 @@ impl Lines {
         }
     }
 
-    /// The next whole line, without its newline.
-    pub fn next(&mut self) -> Option<&[u8]> {
-        let Some(at) = memchr::memchr(b'\n', &self.buffer[self.scanned..self.end]) else {
+    /// Returns the next complete line, without its newline.
+    pub(super) fn next(&mut self) -> Option<&[u8]> {
+        let Some(offset) = memchr::memchr(b'\n', &self.buffer[self.scanned..self.end]) else {
             self.scanned = self.end;
             return None;
         };
-        let line = self.start..self.scanned + at;
+        let line = self.start..self.scanned + offset;
         self.start = line.end + 1;
         self.scanned = self.start;
         Some(&self.buffer[line])
     }
 
-    /// What is left without a newline.
-    pub fn rest(&self) -> Option<&[u8]> {
+    /// Returns the remaining bytes, which have no newline, if there are any.
+    pub(super) fn rest(&self) -> Option<&[u8]> {
         Some(&self.buffer[self.start..self.end]).filter(|rest| !rest.is_empty())
     }
 }

@@ -1,45 +1,45 @@
-//! The file a node stores its records in.
+//! The file in which a node persists its records.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-/// The file that survives a kill. Opened for writing when there is something to write.
-pub struct NodeStore {
+/// An append-only record file. It is opened for writing on the first write.
+pub(super) struct NodeStore {
     path: PathBuf,
     file: Option<File>,
-    /// How much of the file is whole records.
-    whole: u64,
-    /// Whole records on their way to the file.
+    /// The length of the file's complete records when it was opened.
+    valid_len: u64,
+    /// The records that have not been written yet.
     pub pending: Vec<u8>,
-    /// Whether they must survive a power failure.
+    /// `true` if the next write must be synced to disk.
     pub sync: bool,
 }
 
 impl NodeStore {
-    /// The store and what it holds.
-    pub fn open(path: &Path) -> io::Result<(NodeStore, Vec<u8>)> {
+    /// Opens the store, and returns it with its complete records.
+    pub(super) fn open(path: &Path) -> io::Result<(NodeStore, Vec<u8>)> {
         let mut stored = match fs::read(path) {
             Ok(stored) => stored,
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            Err(error) => return Err(about(path, "read", &error)),
+            Err(error) => return Err(with_context(path, "read", &error)),
         };
-        // A kill may have cut the last record short. Half a number is a number, so
-        // it has to go: completed by a newline it would be taken for a record.
-        let whole = memchr::memrchr(b'\n', &stored).map_or(0, |at| at + 1);
-        stored.truncate(whole);
+        // A kill may have truncated the last record. It must be removed, because a truncated number
+        // is still valid JSON and would be read as a record once a newline follows it.
+        let valid_len = memchr::memrchr(b'\n', &stored).map_or(0, |index| index + 1);
+        stored.truncate(valid_len);
         let store = NodeStore {
             path: path.to_owned(),
             file: None,
-            whole: whole as u64,
+            valid_len: valid_len as u64,
             pending: Vec::new(),
             sync: false,
         };
         Ok((store, stored))
     }
 
-    /// Appends what is pending.
-    pub fn write(&mut self) -> io::Result<()> {
+    /// Appends the pending records, and syncs them if requested.
+    pub(super) fn write(&mut self) -> io::Result<()> {
         let result = match &mut self.file {
             Some(file) => file.write_all(&self.pending),
             None => self
@@ -47,11 +47,11 @@ impl NodeStore {
                 .and_then(|file| self.file.insert(file).write_all(&self.pending)),
         };
         self.pending.clear();
-        result.map_err(|error| about(&self.path, "write", &error))?;
+        result.map_err(|error| with_context(&self.path, "write", &error))?;
         match &self.file {
             Some(file) if std::mem::take(&mut self.sync) => file
                 .sync_data()
-                .map_err(|error| about(&self.path, "sync", &error)),
+                .map_err(|error| with_context(&self.path, "sync", &error)),
             _ => Ok(()),
         }
     }
@@ -64,14 +64,14 @@ impl NodeStore {
             .append(true)
             .create(true)
             .open(&self.path)?;
-        if file.metadata()?.len() > self.whole {
-            file.set_len(self.whole)?;
+        if file.metadata()?.len() > self.valid_len {
+            file.set_len(self.valid_len)?;
         }
         Ok(file)
     }
 }
 
-fn about(path: &Path, verb: &str, error: &io::Error) -> io::Error {
+fn with_context(path: &Path, verb: &str, error: &io::Error) -> io::Error {
     io::Error::new(
         error.kind(),
         format!("cannot {verb} {}: {error}", path.display()),

@@ -1,4 +1,4 @@
-//! The runtime on pipes in this process.
+//! Tests of the stdio runtime, using pipes within the test process.
 
 use std::io::{BufRead, BufReader};
 use std::os::fd::OwnedFd;
@@ -14,45 +14,45 @@ use crate::node::Context;
 use crate::strategies::flood::Retry;
 use crate::strategy::StrategyNode;
 
-/// A directory of its own, gone at the end.
-struct Directory(PathBuf);
+/// A temporary data directory that is removed on drop.
+struct DataDir(PathBuf);
 
-impl Directory {
-    fn new() -> Directory {
+impl DataDir {
+    fn new() -> DataDir {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("swelkie-stdio-{}-{number}", std::process::id());
         let path = std::env::temp_dir().join(name);
         std::fs::create_dir_all(&path).unwrap();
-        Directory(path)
+        DataDir(path)
     }
 
-    /// Where `n1` stores.
+    /// Returns the path of `n1`'s store.
     fn store(&self) -> PathBuf {
-        self.0.join("n1").join(STORE)
+        self.0.join("n1").join(STORE_FILE)
     }
 }
 
-impl Drop for Directory {
+impl Drop for DataDir {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
-fn process(node: impl Node + 'static, data: Option<&Directory>) -> StdioNode {
+fn process(node: impl Node + 'static, data: Option<&DataDir>) -> StdioNode {
     let host = Host::new(Box::new(node), Seed(1), Vec::new());
     StdioNode::new(host, data.map(|directory| directory.0.clone()))
 }
 
-/// A node that serves pipes on a thread of its own.
-struct Served {
+/// A node that runs on its own thread, connected by pipes.
+struct PipedNode {
     stdin: Option<File>,
     stdout: BufReader<File>,
     thread: JoinHandle<io::Result<()>>,
 }
 
-impl Served {
-    fn new(node: impl Node + 'static, data: Option<&Directory>) -> Served {
+impl PipedNode {
+    fn new(node: impl Node + 'static, data: Option<&DataDir>) -> PipedNode {
         let pipe = || {
             let (reader, writer): (OwnedFd, OwnedFd) = rustix::pipe::pipe().unwrap();
             (File::from(reader), File::from(writer))
@@ -61,18 +61,18 @@ impl Served {
         let (stdout, output) = pipe();
         let process = process(node, data);
         let thread = thread::spawn(move || serve(process, None, input, output));
-        let mut served = Served {
+        let mut node = PipedNode {
             stdin: Some(stdin),
             stdout: BufReader::new(stdout),
             thread,
         };
-        served.write(
+        node.write(
             "{\"id\":1,\"src\":\"c0\",\"dest\":\"n1\",\"body\":{\"type\":\"init\",\"msg_id\":1,\
              \"node_id\":\"n1\",\"node_ids\":[\"n1\",\"n2\"]}}\n",
         );
         let init_ok = r#"{"src":"n1","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}"#;
-        assert_eq!(served.read(), init_ok);
-        served
+        assert_eq!(node.read(), init_ok);
+        node
     }
 
     fn write(&mut self, text: &str) {
@@ -90,8 +90,8 @@ impl Served {
         line
     }
 
-    /// Ends the input; what was still written.
-    fn end(mut self) -> String {
+    /// Closes the input, waits for the node to exit, and returns its remaining output.
+    fn finish(mut self) -> String {
         drop(self.stdin.take());
         let mut rest = String::new();
         self.stdout.read_to_string(&mut rest).unwrap();
@@ -113,23 +113,23 @@ fn echo_ok(number: usize) -> String {
 }
 
 #[test]
-fn lines_are_answered_however_they_are_cut_into_pieces() {
-    let mut node = Served::new(Echo, None);
+fn handles_lines_split_across_reads() {
+    let mut node = PipedNode::new(Echo, None);
     node.write(&format!("{}\n{}\n{}", echo(1), echo(2), &echo(3)[..20]));
     assert_eq!(node.read(), echo_ok(1));
     assert_eq!(node.read(), echo_ok(2));
     node.write(&format!("{}\n{}\n", &echo(3)[20..], echo(4)));
     assert_eq!(node.read(), echo_ok(3));
     assert_eq!(node.read(), echo_ok(4));
-    assert_eq!(node.end(), "");
+    assert_eq!(node.finish(), "");
 }
 
 #[test]
-fn the_end_of_input_ends_the_process_after_the_last_answer_even_without_a_newline() {
-    let directory = Directory::new();
-    let mut node = Served::new(Echo, Some(&directory));
+fn handles_unterminated_last_line() {
+    let directory = DataDir::new();
+    let mut node = PipedNode::new(Echo, Some(&directory));
     node.write(&echo(1));
-    assert_eq!(node.end(), format!("{}\n", echo_ok(1)));
+    assert_eq!(node.finish(), format!("{}\n", echo_ok(1)));
     assert!(
         !directory.store().exists(),
         "a node that stores nothing leaves no file"
@@ -137,24 +137,24 @@ fn the_end_of_input_ends_the_process_after_the_last_answer_even_without_a_newlin
 }
 
 #[test]
-fn a_line_larger_than_every_buffer_is_answered() {
-    let mut node = Served::new(Echo, None);
+fn handles_line_larger_than_buffer() {
+    let mut node = PipedNode::new(Echo, None);
     let long = "x".repeat(3 << 20);
     let mut input = node.stdin.take().unwrap();
-    let said = format!(
+    let request = format!(
         "{{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{{\"type\":\"echo\",\"echo\":\"{long}\",\"msg_id\":1}}}}\n"
     );
-    let writer = thread::spawn(move || input.write_all(said.as_bytes()).map(|()| input));
-    let answer = node.read();
+    let writer = thread::spawn(move || input.write_all(request.as_bytes()).map(|()| input));
+    let reply = node.read();
     node.stdin = Some(writer.join().unwrap().unwrap());
-    assert!(answer.contains(&long));
+    assert!(reply.contains(&long));
     node.write(&format!("{}\n", echo(2)));
     assert_eq!(node.read(), echo_ok(2));
 }
 
 #[test]
-fn lines_that_are_no_messages_are_passed_over() {
-    let mut node = Served::new(Echo, None);
+fn skips_invalid_lines() {
+    let mut node = PipedNode::new(Echo, None);
     node.write("\nhello\n{\"src\":\"c1\",\"dest\":\"n1\",\"body\":[]}\n{\"src\":1}\n\u{0}\n");
     node.stdin
         .as_mut()
@@ -165,7 +165,7 @@ fn lines_that_are_no_messages_are_passed_over() {
     assert_eq!(node.read(), echo_ok(1));
 }
 
-/// Ticks every 20 ms, tells `n2`, and says how late each tick was.
+/// A node that sends a tick to `n2` every 20 ms, and asserts that no timer fires early.
 struct Ticker(Time);
 
 impl Node for Ticker {
@@ -185,8 +185,8 @@ impl Node for Ticker {
 }
 
 #[test]
-fn timers_fire_without_input_and_among_input() {
-    let mut node = Served::new(Ticker(Time::ZERO), None);
+fn timers_fire_with_and_without_input() {
+    let mut node = PipedNode::new(Ticker(Time::ZERO), None);
     let tick = r#"{"src":"n1","dest":"n2","body":{"type":"tick"}}"#;
     for round in 0..5 {
         assert_eq!(node.read(), tick);
@@ -202,62 +202,58 @@ fn broadcast(value: &str) -> String {
     )
 }
 
-/// Nobody has neighbours.
-const ALONE: &str = "{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"type\":\"topology\",\"topology\":{},\"msg_id\":1}}\n";
+/// A `topology` request in which no node has neighbors.
+const EMPTY_TOPOLOGY: &str = "{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"type\":\"topology\",\"topology\":{},\"msg_id\":1}}\n";
 
-/// A node that stores, without neighbours.
-fn durable(directory: &Directory) -> Served {
-    let mut served = Served::new(StrategyNode::<Retry>::default(), Some(directory));
-    served.write(ALONE);
-    assert!(served.read().contains("topology_ok"));
-    served
+/// Starts a node that persists its values and has no neighbors.
+fn durable(directory: &DataDir) -> PipedNode {
+    let mut node = PipedNode::new(StrategyNode::<Retry>::default(), Some(directory));
+    node.write(EMPTY_TOPOLOGY);
+    assert!(node.read().contains("topology_ok"));
+    node
 }
 
 const READ: &str = "{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"type\":\"read\",\"msg_id\":2}}\n";
 
 #[test]
-fn what_is_acknowledged_is_on_disk_and_there_again_after_a_restart() {
-    let directory = Directory::new();
-    let mut served = durable(&directory);
+fn acknowledged_values_survive_restart() {
+    let directory = DataDir::new();
+    let mut node = durable(&directory);
     for value in ["1", "\"two\"", "{\"three\": 3}"] {
-        served.write(&broadcast(value));
-        assert!(served.read().contains("broadcast_ok"));
+        node.write(&broadcast(value));
+        assert!(node.read().contains("broadcast_ok"));
         let stored = std::fs::read_to_string(directory.store()).unwrap();
         let record = format!("{{\"rumor\":{value}}}");
         assert_eq!(stored.lines().last(), Some(&*record));
     }
-    // Nobody says the topology again, and a read is still answered in the words of one.
-    let mut served = Served::new(StrategyNode::<Retry>::default(), Some(&directory));
-    served.write(READ);
-    assert!(
-        served
-            .read()
-            .contains(r#""messages":[1,"two",{"three": 3}]"#)
-    );
+    // The topology is not resent, but the read must still use the broadcast format.
+    let mut node = PipedNode::new(StrategyNode::<Retry>::default(), Some(&directory));
+    node.write(READ);
+    assert!(node.read().contains(r#""messages":[1,"two",{"three": 3}]"#));
 }
 
 #[test]
-fn a_record_that_a_kill_cut_short_is_forgotten_and_glued_to_nothing() {
-    let directory = Directory::new();
+fn discards_truncated_record() {
+    let directory = DataDir::new();
     std::fs::create_dir(directory.0.join("n1")).unwrap();
-    // Of 2345, never acknowledged.
+    // The second record is a truncated 2345, which was never acknowledged.
     std::fs::write(directory.store(), "{\"rumor\":1}\n{\"rumor\":23").unwrap();
-    let mut served = durable(&directory);
-    served.write(&broadcast("4"));
-    assert!(served.read().contains("broadcast_ok"));
+    let mut node = durable(&directory);
+    node.write(&broadcast("4"));
+    assert!(node.read().contains("broadcast_ok"));
     assert_eq!(
         std::fs::read_to_string(directory.store()).unwrap(),
         "{\"rumor\":1}\n{\"neighbours\":[]}\n{\"rumor\":4}\n"
     );
-    let mut served = durable(&directory);
-    served.write(READ);
-    assert!(served.read().contains(r#""messages":[1,4]"#));
+    let mut node = durable(&directory);
+    node.write(READ);
+    assert!(node.read().contains(r#""messages":[1,4]"#));
 }
 
-/// Sends a body that has a newline in it, to a name that needs escapes.
-struct Awkward;
+/// A node that sends a body containing a newline to an id that needs escaping.
+struct NewlineSender;
 
-impl Node for Awkward {
+impl Node for NewlineSender {
     fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
 
     fn receive(&mut self, _message: &Message, cx: &mut Context) {
@@ -267,8 +263,8 @@ impl Node for Awkward {
 }
 
 #[test]
-fn whatever_a_node_sends_is_one_line_of_json() {
-    let mut node = Served::new(Awkward, None);
+fn output_is_one_line_per_message() {
+    let mut node = PipedNode::new(NewlineSender, None);
     node.write(&format!("{}\n", echo(1)));
     assert_eq!(
         node.read(),
@@ -277,8 +273,8 @@ fn whatever_a_node_sends_is_one_line_of_json() {
 }
 
 #[test]
-fn the_store_is_written_before_what_is_sent_after_it() {
-    /// Looks into the store whenever something is sent.
+fn store_is_written_before_output() {
+    /// A writer that asserts that the record is already stored whenever output is written.
     struct Witness(std::path::PathBuf, usize);
     impl Write for Witness {
         fn write(&mut self, sent: &[u8]) -> io::Result<usize> {
@@ -291,20 +287,24 @@ fn the_store_is_written_before_what_is_sent_after_it() {
             Ok(())
         }
     }
-    let directory = Directory::new();
+    let directory = DataDir::new();
     let mut process = process(StrategyNode::<Retry>::default(), Some(&directory));
     let init = r#"{"src":"c0","dest":"n1","body":{"type":"init","node_id":"n1","node_ids":[]}}"#;
-    process.line(Time::ZERO, init.as_bytes()).unwrap();
-    process.line(Time::ZERO, ALONE.as_bytes()).unwrap();
-    process.line(Time::ZERO, broadcast("7").as_bytes()).unwrap();
+    process.handle_line(Time::ZERO, init.as_bytes()).unwrap();
+    process
+        .handle_line(Time::ZERO, EMPTY_TOPOLOGY.as_bytes())
+        .unwrap();
+    process
+        .handle_line(Time::ZERO, broadcast("7").as_bytes())
+        .unwrap();
     let mut witness = Witness(directory.store(), 0);
     process.flush(&mut witness).unwrap();
     assert_eq!(witness.1, 1, "all lines in one write");
 }
 
 #[test]
-fn a_store_that_cannot_be_read_is_named() {
-    let directory = Directory::new();
+fn error_names_unreadable_store() {
+    let directory = DataDir::new();
     std::fs::create_dir_all(directory.store()).unwrap();
     let error = NodeStore::open(&directory.store())
         .err()
@@ -317,10 +317,10 @@ fn a_store_that_cannot_be_read_is_named() {
 }
 
 #[test]
-fn without_a_directory_for_it_nothing_is_kept() {
+fn persists_nothing_without_data_directory() {
     for _ in 0..2 {
-        let mut node = Served::new(StrategyNode::<Retry>::default(), None);
-        node.write(ALONE);
+        let mut node = PipedNode::new(StrategyNode::<Retry>::default(), None);
+        node.write(EMPTY_TOPOLOGY);
         assert!(node.read().contains("topology_ok"));
         node.write(READ);
         assert!(node.read().contains(r#""messages":[]"#));

@@ -1,29 +1,29 @@
-//! Dissemination strategies: a folder per family, a file per strategy.
+//! Dissemination strategies, with one module per family and one submodule per strategy.
 //!
-//! | family | idea |
+//! | family | approach |
 //! |---|---|
-//! | [`anti_entropy`] | compare with a peer what both have, in rounds for ever |
-//! | [`flood`] | tell all neighbours what is new |
-//! | [`lifetime`] | let news expire; talk to strangers now and then |
-//! | [`rumor`] | tell until it is no longer news |
-//! | [`sample`] | tell some at random |
-//! | [`hierarchy`] | tell the leader, who tells the team and the leaders above |
-//! | [`shared_with`] | the store says who was told |
-//! | [`state`] | the message says where it was |
-//! | [`tree`] | along a tree: hubs, Plumtree |
+//! | [`anti_entropy`] | periodically reconcile the set of rumors with a peer |
+//! | [`flood`] | forward each new rumor to all neighbors |
+//! | [`lifetime`] | let rumors expire, or contact nodes outside the neighborhood |
+//! | [`rumor`] | rumor mongering: spread a rumor until losing interest in it |
+//! | [`sample`] | forward to a random sample of peers |
+//! | [`hierarchy`] | route through a hierarchy of team leaders |
+//! | [`shared_with`] | store which peers each rumor has been shared with |
+//! | [`state`] | carry a hop limit or a visited list in the message |
+//! | [`tree`] | broadcast along a tree: a hub, or Plumtree |
 //!
-//! Each file says what the idea is, where it comes from, its parameters, what it costs
-//! in messages and what it survives. [`strategy`](crate::strategy) is the contract.
+//! The documentation of each strategy covers its algorithm, parameters, message cost, fault
+//! tolerance and references. See [`strategy`](crate::strategy) for the trait that they implement.
 
-pub mod anti_entropy;
+pub(crate) mod anti_entropy;
 pub mod flood;
 pub mod hierarchy;
 pub mod lifetime;
 pub mod rumor;
 pub mod sample;
-pub mod shared_with;
+pub(crate) mod shared_with;
 pub mod state;
 pub mod tree;
 
-/// The workloads that every strategy serves: both spread a growing set.
+/// The workloads that every strategy supports. Both disseminate a grow-only set.
 pub const WORKLOADS: &[&str] = &["broadcast", "g-set"];

@@ -1,298 +1,298 @@
-//! The handler's face of a node's surroundings: it can ask, not drain.
+//! The [`Context`] through which a handler reads its node's state and queues effects.
 
 use std::time::Duration;
 
 use swelkie_protocol::{Rng, Time};
 
 use super::{
-    Attributes, Effects, Known, Multicast, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
+    Attributes, Effects, KnownRumors, Multicast, Names, Neighbors, Payloads, Peer, Rumor, Scratch,
     Strategy, Tag, sample,
 };
 use crate::node::Clocks;
 
-/// Everything of one node's surroundings that a driver lends to a handler.
-pub struct Surroundings<'a, S: Strategy> {
-    /// The parameters.
+/// The state that a driver lends to a handler, from which a [`Context`] is built.
+pub struct ContextParts<'a, S: Strategy> {
+    /// The strategy's parameters.
     pub config: &'a S::Config,
-    /// Which node it is.
+    /// The node that handles the event.
     pub id: Peer,
-    /// How many members there are.
+    /// The number of members in the cluster.
     pub size: u32,
     /// The time of the event.
     pub now: Time,
-    /// What the nodes' clocks show then.
+    /// The offsets of the nodes' clocks from `now`.
     pub clocks: Clocks,
-    /// The node's neighbours in the topology.
-    pub neighbours: Neighbours<'a>,
+    /// The node's neighbors in the topology.
+    pub neighbors: Neighbors<'a>,
     /// The node's random stream, or one shared by all nodes of a lab cluster.
     pub rng: &'a mut Rng,
-    /// Which node knows what.
-    pub known: &'a mut Known,
-    /// The node's row of `known`; the handler reaches no other.
+    /// The rumors that each node knows.
+    pub known: &'a mut KnownRumors,
+    /// The node's row in `known`. The handler cannot access other rows.
     pub row: Peer,
-    /// What rumors and peers are called.
+    /// The values and node ids that rumors and peers stand for.
     pub names: &'a dyn Names,
-    /// Where effects go.
+    /// The output buffer for untyped effects.
     pub effects: &'a mut Effects,
-    /// Where messages and records go.
+    /// The output buffer for messages and records.
     pub payloads: &'a mut Payloads<S>,
-    /// Room to draw samples in.
+    /// Scratch memory for sampling peers.
     pub scratch: &'a mut Scratch,
 }
 
-/// A context for one node after the other, in which nothing changes but the node: the
-/// fastest way for a driver to deliver many messages.
+/// A [`Context`] that is reused for many nodes. This is the fastest way for a driver to deliver
+/// many messages, because only the node changes between handler calls.
 pub struct SharedContext<'a, S: Strategy> {
     cx: Context<'a, S>,
 }
 
 impl<'a, S: Strategy> SharedContext<'a, S> {
-    /// One of these surroundings.
+    /// Creates a reusable context from `parts`.
     #[must_use]
-    pub fn new(at: Surroundings<'a, S>) -> Self {
-        let cx = Context::new(at);
+    pub fn new(parts: ContextParts<'a, S>) -> Self {
+        let cx = Context::new(parts);
         SharedContext { cx }
     }
 
-    /// The context of this node, which has these neighbours and its own row of what is known.
-    pub fn of(&mut self, id: Peer, neighbours: Neighbours<'a>) -> &mut Context<'a, S> {
-        let at = &mut self.cx.at;
-        (at.id, at.row, at.neighbours) = (id, id, neighbours);
+    /// Returns the context for node `id`, with its neighbors and its own row of known rumors.
+    pub fn for_node(&mut self, id: Peer, neighbors: Neighbors<'a>) -> &mut Context<'a, S> {
+        let parts = &mut self.cx.parts;
+        (parts.id, parts.row, parts.neighbors) = (id, id, neighbors);
         &mut self.cx
     }
 
-    /// Whether the handlers asked for anything.
+    /// Returns `true` if a handler has queued any effect.
     #[must_use]
-    pub fn asked(&self) -> bool {
-        !(self.cx.at.effects.is_empty() && self.cx.at.payloads.records.is_empty())
+    pub fn has_effects(&self) -> bool {
+        !(self.cx.parts.effects.is_empty() && self.cx.parts.payloads.records.is_empty())
     }
 }
 
-/// The handler's face of a node's surroundings. See the strategy module.
+/// A handler's interface to its node. A handler can queue effects, but only the driver can drain
+/// them. See the [module documentation](crate::strategy) for the contract.
 pub struct Context<'a, S: Strategy> {
-    at: Surroundings<'a, S>,
+    parts: ContextParts<'a, S>,
 }
 
 impl<'a, S: Strategy> Context<'a, S> {
-    /// The handler's face of these surroundings; for drivers.
+    /// Creates a context. Only drivers need to call this.
     #[must_use]
-    pub fn new(at: Surroundings<'a, S>) -> Self {
-        Context { at }
+    pub fn new(parts: ContextParts<'a, S>) -> Self {
+        Context { parts }
     }
 
-    /// This node.
+    /// Returns this node's id.
     #[must_use]
     pub fn id(&self) -> Peer {
-        self.at.id
+        self.parts.id
     }
 
-    /// How many members the cluster has, this node among them: peers are `0..size`.
+    /// Returns the number of members in the cluster, including this node. Peers are `0..size`.
     #[must_use]
     pub fn size(&self) -> u32 {
-        self.at.size
+        self.parts.size
     }
 
-    /// The parameters.
+    /// Returns the strategy's parameters.
     #[must_use]
     pub fn config(&self) -> &'a S::Config {
-        self.at.config
+        self.parts.config
     }
 
-    /// The time of this event by the node's own clock, which began with its process.
+    /// Returns the time of this event on the node's own clock, which starts with its process.
     #[must_use]
     pub fn now(&self) -> Time {
-        self.at.now + self.at.clocks.ahead(self.at.id.0)
+        self.parts.now + self.parts.clocks.offset(self.parts.id.0)
     }
 
-    /// A random stream.
+    /// Returns the random number generator.
     pub fn rng(&mut self) -> &mut Rng {
-        self.at.rng
+        self.parts.rng
     }
 
-    /// The neighbours in the topology; everybody else if there is no topology, nobody as
-    /// long as it has not come.
+    /// Returns this node's neighbors in the topology. The set is empty until the topology arrives.
+    /// If the workload has no topology, all other members are neighbors.
     #[must_use]
-    pub fn neighbours(&self) -> Neighbours<'a> {
-        self.at.neighbours
+    pub fn neighbors(&self) -> Neighbors<'a> {
+        self.parts.neighbors
     }
 
-    /// Everybody else.
+    /// Returns all members except this node.
     #[must_use]
-    pub fn others(&self) -> Neighbours<'a> {
-        Neighbours::Others {
-            but: self.at.id,
-            size: self.at.size,
+    pub fn others(&self) -> Neighbors<'a> {
+        Neighbors::Others {
+            except: self.parts.id,
+            size: self.parts.size,
         }
     }
 
-    /// This node knows the rumor from now on, and shows it to clients; whether that is new.
+    /// Marks `rumor` as known and makes it visible to clients. Returns `true` if it is new.
     pub fn deliver(&mut self, rumor: Rumor) -> bool {
-        let new = self.at.known.insert(self.at.row, rumor);
+        let new = self.parts.known.insert(self.parts.row, rumor);
         if new {
-            self.at.effects.delivered.push(rumor);
+            self.parts.effects.delivered.push(rumor);
         }
         new
     }
 
-    /// Clients are no longer shown a rumor that this node delivered; it goes on knowing it,
-    /// and a later incarnation that restores it shows it again.
+    /// Hides a delivered rumor from clients. The node still knows the rumor, and a later
+    /// incarnation that restores it makes it visible again.
     pub fn withdraw(&mut self, rumor: Rumor) {
-        self.at.effects.withdrawn.push(rumor);
+        self.parts.effects.withdrawn.push(rumor);
     }
 
-    /// Whether this node knows the rumor.
+    /// Returns `true` if this node knows `rumor`.
     #[must_use]
     pub fn has(&self, rumor: Rumor) -> bool {
-        self.at.known.contains(self.at.row, rumor)
+        self.parts.known.contains(self.parts.row, rumor)
     }
 
-    /// What this node knows, in the order of the rumors' numbers.
+    /// Returns the rumors that this node knows, in ascending order.
     pub fn known(&self) -> impl Iterator<Item = Rumor> + use<'_, S> {
-        self.at.known.of(self.at.row)
+        self.parts.known.rumors(self.parts.row)
     }
 
-    /// How many rumors this node knows.
+    /// Returns the number of rumors that this node knows.
     #[must_use]
     pub fn known_count(&self) -> u32 {
-        self.at.known.count(self.at.row)
+        self.parts.known.count(self.parts.row)
     }
 
-    /// A number that is the same on every node for equal rumors, and for no two others but
-    /// by chance.
+    /// Returns the key of `rumor`: a 64-bit hash of its value that is the same on every node.
+    /// Different values have the same key only by chance.
     #[must_use]
     pub fn key(&self, rumor: Rumor) -> u64 {
-        self.at.names.key(rumor)
+        self.parts.names.key(rumor)
     }
 
-    /// The rumor of this key, if this node heard of it.
+    /// Returns the rumor with this key, if this node has seen its value.
     #[must_use]
     pub fn find(&self, key: u64) -> Option<Rumor> {
-        self.at.names.find(key)
+        self.parts.names.find(key)
     }
 
-    /// What can be known of a rumor without asking.
+    /// Returns the priority and sensitivity of `rumor`.
     #[must_use]
     pub fn attributes(&self, rumor: Rumor) -> Attributes {
-        self.at.names.attributes(rumor)
+        self.parts.names.attributes(rumor)
     }
 
-    /// Sends a message to one peer.
+    /// Sends `message` to `dest`.
     pub fn send(&mut self, dest: Peer, message: S::Message) {
-        self.at.effects.dests.push(dest);
-        self.close(self.at.effects.dests.len() - 1, message);
+        self.parts.effects.dests.push(dest);
+        self.push_multicast(self.parts.effects.dests.len() - 1, message);
     }
 
-    /// Sends `message` to the destinations that were listed from position `first` on.
-    fn close(&mut self, first: usize, message: S::Message) {
-        let count = (self.at.effects.dests.len() - first) as u32;
+    /// Queues `message` for the destinations that were appended from index `first` on.
+    fn push_multicast(&mut self, first: usize, message: S::Message) {
+        let count = (self.parts.effects.dests.len() - first) as u32;
         if count > 0 {
-            self.at
+            self.parts
                 .payloads
                 .multicasts
                 .push(Multicast { message, count });
         }
     }
 
-    /// Sends a message to these peers.
+    /// Sends `message` to each of `dests`.
     pub fn send_to(&mut self, dests: impl IntoIterator<Item = Peer>, message: S::Message) {
-        let first = self.at.effects.dests.len();
+        let first = self.parts.effects.dests.len();
         for dest in dests {
-            self.at.effects.dests.push(dest);
+            self.parts.effects.dests.push(dest);
         }
-        self.close(first, message);
+        self.push_multicast(first, message);
     }
 
-    /// Sends a message to all of `among`, but not to `except`.
-    pub fn tell(&mut self, among: Neighbours, except: Option<Peer>, message: S::Message) {
-        let all = among.iter().filter(|&peer| Some(peer) != except);
-        self.send_to(all, message);
+    /// Sends `message` to every peer in `among` other than `except`.
+    pub fn send_to_all(&mut self, among: Neighbors, except: Option<Peer>, message: S::Message) {
+        let dests = among.iter().filter(|&peer| Some(peer) != except);
+        self.send_to(dests, message);
     }
 
-    /// Sends a message to `count` different ones of `among` drawn at random, to all of them
-    /// if there are no more; never to `except`.
-    pub fn tell_some(
+    /// Sends `message` to `count` distinct random peers in `among` other than `except`, or to all
+    /// of those peers if there are fewer.
+    pub fn send_to_sample(
         &mut self,
-        among: Neighbours,
+        among: Neighbors,
         count: u32,
         except: Option<Peer>,
         message: S::Message,
     ) {
-        let Surroundings {
+        let ContextParts {
             effects,
             rng,
             scratch,
             ..
-        } = &mut self.at;
+        } = &mut self.parts;
         let first = effects.dests.len();
         sample::distinct(among, count, except, rng, scratch, &mut effects.dests);
-        self.close(first, message);
+        self.push_multicast(first, message);
     }
 
-    /// Sends a message to each of `among` with this probability, never to `except`.
-    pub fn tell_each(
+    /// Sends `message` to each peer in `among` other than `except` with the given probability.
+    pub fn send_with_probability(
         &mut self,
-        among: Neighbours,
+        among: Neighbors,
         probability: f64,
         except: Option<Peer>,
         message: S::Message,
     ) {
-        let Surroundings { effects, rng, .. } = &mut self.at;
+        let ContextParts { effects, rng, .. } = &mut self.parts;
         let first = effects.dests.len();
         sample::bernoulli(among, probability, except, rng, &mut effects.dests);
-        self.close(first, message);
+        self.push_multicast(first, message);
     }
 
-    /// One of `among`, drawn at random.
-    pub fn pick(&mut self, among: Neighbours) -> Option<Peer> {
+    /// Returns a random peer from `among`, or `None` if the set is empty.
+    pub fn pick(&mut self, among: Neighbors) -> Option<Peer> {
         let len = among.len();
-        (len > 0).then(|| among.get(sample::below(self.at.rng, len)))
+        (len > 0).then(|| among.get(sample::below(self.parts.rng, len)))
     }
 
-    /// `count` different ones of `among`, drawn at random; all of them if there are no more.
-    pub fn pick_some(&mut self, among: Neighbours, count: u32) -> Vec<Peer> {
+    /// Returns `count` distinct random peers from `among`, or all of them if there are fewer.
+    pub fn pick_many(&mut self, among: Neighbors, count: u32) -> Vec<Peer> {
         let mut peers = Vec::new();
-        let Surroundings { rng, scratch, .. } = &mut self.at;
+        let ContextParts { rng, scratch, .. } = &mut self.parts;
         sample::distinct(among, count, None, rng, scratch, &mut peers);
         peers
     }
 
-    /// `count` different ones of `among` that are not in `excluded`, which is ascending;
-    /// drawn at random, all of those if there are no more.
-    pub fn pick_outside(&mut self, among: Neighbours, count: u32, excluded: &[Peer]) -> Vec<Peer> {
+    /// Returns `count` distinct random peers from `among` that are not in `excluded`, or all such
+    /// peers if there are fewer. `excluded` must be sorted.
+    pub fn pick_excluding(&mut self, among: Neighbors, count: u32, excluded: &[Peer]) -> Vec<Peer> {
         let mut peers = Vec::new();
-        let Surroundings { rng, scratch, .. } = &mut self.at;
-        sample::outside(among, count, excluded, rng, scratch, &mut peers);
+        let ContextParts { rng, scratch, .. } = &mut self.parts;
+        sample::distinct_excluding(among, count, excluded, rng, scratch, &mut peers);
         peers
     }
 
-    /// Asks for a call of [`Strategy::on_timer`] with `tag` after this time.
+    /// Schedules a call of [`Strategy::on_timer`] with `tag` after the given delay.
     pub fn set_timer(&mut self, after: Duration, tag: Tag) {
-        self.at.effects.timers.push((nanos(after), tag));
+        self.parts.effects.timers.push((nanos(after), tag));
     }
 
-    /// Which cycle of this length it is: the time by the node's own clock divided by
-    /// `interval`. Cycles of different nodes are in step only where their [`Clocks`] are.
+    /// Returns the number of the current cycle: the time on the node's own clock divided by
+    /// `interval`. Cycles of different nodes are aligned only if their [`Clocks`] are.
     #[must_use]
     pub fn cycle(&self, interval: Duration) -> u64 {
         self.now().nanos() / nanos(interval).max(1)
     }
 
-    /// Asks for a call of [`Strategy::on_timer`] with `tag` at the start of the next
-    /// [cycle](Context::cycle) of this length: the timer for everything that a node does
-    /// every so often.
+    /// Schedules a call of [`Strategy::on_timer`] with `tag` at the start of the next
+    /// [cycle](Context::cycle) of length `interval`. Use this timer for all periodic work.
     pub fn set_cycle_timer(&mut self, interval: Duration, tag: Tag) {
         let nanos = nanos(interval).max(1);
-        let left = nanos - self.now().nanos() % nanos;
-        self.at.effects.timers.push((left, tag));
+        let remaining = nanos - self.now().nanos() % nanos;
+        self.parts.effects.timers.push((remaining, tag));
     }
 
-    /// Stores a record that survives a kill: what is sent from this handler or a later one
-    /// is sent after it is stored.
+    /// Stores a record that survives a kill. Messages from this handler and later ones are sent
+    /// only after the record is stored.
     pub fn store(&mut self, record: S::Record) {
-        self.at.payloads.records.push(record);
+        self.parts.payloads.records.push(record);
     }
 }
 
-fn nanos(span: Duration) -> u64 {
-    u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)
+fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,36 +1,37 @@
-//! What handlers asked for: the driver's face.
+//! The effects that handlers queue and the driver drains.
 
 use super::{Peer, Rumor, Strategy, Tag};
 
-/// What a strategy's handlers asked for since the driver carried it out last, apart from
-/// [`Payloads`]: a driver needs no type of the strategy for it.
+/// The effects that handlers have queued since the driver last drained them, except for the
+/// [`Payloads`]. This type does not depend on the strategy.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// What the node knows now and did not before, in order.
+    /// Newly delivered rumors, in order of delivery.
     pub delivered: Vec<Rumor>,
-    /// What clients are no longer shown, although the node goes on knowing it.
+    /// Rumors to hide from clients. The node still knows them.
     pub withdrawn: Vec<Rumor>,
-    /// To whom: the destinations of all multicasts, one after the other.
+    /// The destinations of all multicasts, concatenated in order.
     pub dests: Vec<Peer>,
-    /// The timers to be set: nanoseconds from now, and what for.
+    /// Timers to set, as pairs of a delay in nanoseconds and a tag.
     pub timers: Vec<(u64, Tag)>,
 }
 
-/// What they said in the strategy's own types. A message is here once however many it is for.
+/// The queued messages and records, in the strategy's own types. A message appears once,
+/// regardless of its number of destinations.
 #[derive(Debug)]
 pub struct Payloads<S: Strategy> {
-    /// What is to be stored, after what was delivered if the strategy stores that.
+    /// Records to store. A durable strategy's delivered rumors are stored first.
     pub records: Vec<S::Record>,
-    /// What is to be sent.
+    /// Messages to send.
     pub multicasts: Vec<Multicast<S::Message>>,
 }
 
-/// One message to some peers.
+/// A message with one or more destinations.
 #[derive(Debug)]
 pub struct Multicast<M> {
     /// The message.
     pub message: M,
-    /// How many of [`Effects::dests`] it is for; at least one.
+    /// The number of consecutive entries of [`Effects::dests`] that receive it. At least 1.
     pub count: u32,
 }
 
@@ -44,15 +45,15 @@ impl<S: Strategy> Default for Payloads<S> {
 }
 
 impl Effects {
-    /// Whether there is nothing to carry out.
+    /// Returns `true` if no effects are queued.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        // One branch instead of four: this is asked after every delivery.
+        // Uses one branch instead of four, because this runs after every delivery.
         let rumors = self.delivered.len() | self.withdrawn.len();
         rumors | self.dests.len() | self.timers.len() == 0
     }
 
-    /// Forgets all of it, keeping the memory.
+    /// Removes all effects, keeping the allocated memory.
     pub fn clear(&mut self) {
         self.delivered.clear();
         self.withdrawn.clear();

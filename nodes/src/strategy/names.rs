@@ -1,4 +1,4 @@
-//! What rumors and peers are called outside a strategy.
+//! Translation between a strategy's integer ids and their external names.
 
 use std::borrow::Cow;
 
@@ -6,8 +6,8 @@ use swelkie_protocol::NodeId;
 
 use super::{Attributes, Peer, Rumor};
 
-/// The texts behind the numbers: in a process what clients and the harness called them,
-/// in the lab made up.
+/// Maps rumors to JSON values and peers to node ids. In a process, the values come from clients and
+/// the ids from the harness. The lab generates both.
 pub trait Names {
     /// Returns the JSON text of the rumor's value.
     fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str>;
@@ -15,19 +15,19 @@ pub trait Names {
     /// Returns the peer's node id.
     fn peer_id(&self, peer: Peer) -> NodeId;
 
-    /// The number of a rumor given as JSON, a new one if it was not heard of before.
-    fn read_rumor(&mut self, json: &str) -> Rumor;
+    /// Returns the rumor for a JSON value, and assigns a new one if the value has not been seen.
+    fn intern_rumor(&mut self, json: &str) -> Rumor;
 
-    /// The peer of this name, given without quotes.
-    fn read_peer(&self, name: &str) -> Option<Peer>;
+    /// Returns the peer with this node id, which is given without quotes.
+    fn find_peer(&self, name: &str) -> Option<Peer>;
 
-    /// A number that is the same on every node for equal rumors, and for no two others
-    /// but by chance (64 bits).
+    /// Returns a 64-bit hash of the rumor's value that is the same on every node. Different values
+    /// have the same key only by chance.
     fn key(&self, rumor: Rumor) -> u64;
 
-    /// The rumor of this key, if it was heard of.
+    /// Returns the rumor with this key, if its value has been seen.
     fn find(&self, key: u64) -> Option<Rumor>;
 
-    /// What is known of a rumor.
+    /// Returns the priority and sensitivity of `rumor`.
     fn attributes(&self, rumor: Rumor) -> Attributes;
 }

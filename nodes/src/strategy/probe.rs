@@ -1,4 +1,4 @@
-//! One node of a strategy under test, without a driver: say something, see the effects.
+//! A test fixture that calls the handlers of a single node and returns their effects.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,19 +8,19 @@ use std::time::Duration;
 use swelkie_protocol::{NodeId, Rng, Seed, Time};
 
 use super::{
-    Attributes, Context, Effects, Known, Names, Neighbours, Payloads, Peer, Rumor, Scratch,
-    Strategy, Surroundings, Tag,
+    Attributes, Context, ContextParts, Effects, KnownRumors, Names, Neighbors, Payloads, Peer,
+    Rumor, Scratch, Strategy, Tag,
 };
 use crate::node::Clocks;
 use crate::registry;
 
-/// Rumors are called by their numbers and peers `n0`, `n1`, … `n98`.
+/// Names for tests: a rumor's value is its number, and the peers are `n0` to `n98`.
 #[derive(Default)]
-pub struct Plain {
+pub(crate) struct PlainNames {
     pub attributes: BTreeMap<Rumor, Attributes>,
 }
 
-impl Names for Plain {
+impl Names for PlainNames {
     fn rumor_json(&self, rumor: Rumor) -> Cow<'_, str> {
         rumor.0.to_string().into()
     }
@@ -29,11 +29,11 @@ impl Names for Plain {
         format!("n{}", peer.0).into()
     }
 
-    fn read_rumor(&mut self, json: &str) -> Rumor {
-        Rumor(json.parse().expect("a number"))
+    fn intern_rumor(&mut self, json: &str) -> Rumor {
+        Rumor(json.parse().expect("test values are integers"))
     }
 
-    fn read_peer(&self, name: &str) -> Option<Peer> {
+    fn find_peer(&self, name: &str) -> Option<Peer> {
         let number = name.strip_prefix('n')?.parse().ok()?;
         (number < 99).then_some(Peer(number))
     }
@@ -46,7 +46,7 @@ impl Names for Plain {
         static BY_KEY: LazyLock<BTreeMap<u64, Rumor>> = LazyLock::new(|| {
             let rumors = (0..20_000).map(Rumor);
             rumors
-                .map(|rumor| (Plain::default().key(rumor), rumor))
+                .map(|rumor| (PlainNames::default().key(rumor), rumor))
                 .collect()
         });
         BY_KEY.get(&key).copied()
@@ -57,40 +57,40 @@ impl Names for Plain {
     }
 }
 
-/// One node and what surrounds it. Handlers return what was sent, as
-/// (destinations, message as debug text).
-pub struct Probe<S: Strategy> {
+/// A single node under test. Methods that call a handler return the messages that it sent, each as
+/// its destinations and its `Debug` text.
+pub(crate) struct Probe<S: Strategy> {
     pub node: S,
     pub config: S::Config,
     pub id: Peer,
     pub size: u32,
     pub now: Time,
-    /// All others if there are none.
-    pub neighbours: Vec<Peer>,
+    /// The node's neighbors. If empty, all other members are neighbors.
+    pub neighbors: Vec<Peer>,
     pub rng: Rng,
-    pub known: Known,
-    pub names: Plain,
-    /// Timers that were set and have not fired: when, what for.
+    pub known: KnownRumors,
+    pub names: PlainNames,
+    /// Pending timers, with their deadlines.
     pub timers: Vec<(Time, Tag)>,
     pub records: Vec<String>,
 }
 
 impl<S: Strategy> Probe<S> {
-    /// Node 0 of `size`, with the parameters of a spec such as `sample:fanout=3`; started.
-    pub fn new(spec: &str, size: u32) -> Probe<S> {
-        let (name, settings) = registry::settings(spec).expect("a spec");
-        assert_eq!(name, S::ABOUT.name);
-        let config = S::configure(&settings).expect("a configuration");
+    /// Creates and starts node 0 of `size` members from a spec such as `sample:fanout=3`.
+    pub(crate) fn new(spec: &str, size: u32) -> Probe<S> {
+        let (name, settings) = registry::settings(spec).expect("the spec is valid");
+        assert_eq!(name, S::INFO.name);
+        let config = S::configure(&settings).expect("the parameters are consistent");
         let mut probe = Probe {
             node: S::new(&config),
             config,
             id: Peer(0),
             size,
             now: Time::ZERO,
-            neighbours: Vec::new(),
+            neighbors: Vec::new(),
             rng: Seed(1).rng(),
-            known: Known::new(size, 10_000),
-            names: Plain::default(),
+            known: KnownRumors::new(size, 10_000),
+            names: PlainNames::default(),
             timers: Vec::new(),
             records: Vec::new(),
         };
@@ -98,53 +98,53 @@ impl<S: Strategy> Probe<S> {
         probe
     }
 
-    /// A client broadcasts.
-    pub fn broadcast(&mut self, rumor: u32) -> Vec<(Vec<u32>, String)> {
+    /// Delivers a broadcast from a client.
+    pub(crate) fn broadcast(&mut self, rumor: u32) -> Vec<(Vec<u32>, String)> {
         self.known.insert(self.id, Rumor(rumor));
         self.call(|node, cx| node.on_broadcast(Rumor(rumor), cx))
     }
 
-    /// A peer says something.
-    pub fn receive(&mut self, from: u32, message: S::Message) -> Vec<(Vec<u32>, String)> {
+    /// Delivers a message from a peer.
+    pub(crate) fn receive(&mut self, from: u32, message: S::Message) -> Vec<(Vec<u32>, String)> {
         self.call(|node, cx| node.on_receive(Peer(from), &message, cx))
     }
 
-    /// The next timer fires; nothing if there is none.
-    pub fn wait(&mut self) -> Vec<(Vec<u32>, String)> {
+    /// Advances the clock to the next timer and fires it. Does nothing if no timer is pending.
+    pub(crate) fn wait(&mut self) -> Vec<(Vec<u32>, String)> {
         self.timers.sort_unstable();
         if self.timers.is_empty() {
             return Vec::new();
         }
-        let (at, tag) = self.timers.remove(0);
-        self.now = at;
+        let (deadline, tag) = self.timers.remove(0);
+        self.now = deadline;
         self.call(|node, cx| node.on_timer(tag, cx))
     }
 
-    /// What the node knows.
-    pub fn known(&self) -> Vec<u32> {
-        self.known.of(self.id).map(|rumor| rumor.0).collect()
+    /// Returns the rumors that the node knows.
+    pub(crate) fn known(&self) -> Vec<u32> {
+        self.known.rumors(self.id).map(|rumor| rumor.0).collect()
     }
 
-    pub fn call(
+    pub(crate) fn call(
         &mut self,
         handler: impl FnOnce(&mut S, &mut Context<S>),
     ) -> Vec<(Vec<u32>, String)> {
         let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
         let mut scratch = Scratch::default();
-        let neighbours = match self.neighbours.as_slice() {
-            [] => Neighbours::Others {
-                but: self.id,
+        let neighbors = match self.neighbors.as_slice() {
+            [] => Neighbors::Others {
+                except: self.id,
                 size: self.size,
             },
-            listed => Neighbours::Listed(listed),
+            listed => Neighbors::Listed(listed),
         };
-        let mut context = Context::new(Surroundings {
+        let mut context = Context::new(ContextParts {
             config: &self.config,
             id: self.id,
             size: self.size,
             now: self.now,
-            clocks: Clocks::InStep,
-            neighbours,
+            clocks: Clocks::Synchronized,
+            neighbors,
             rng: &mut self.rng,
             known: &mut self.known,
             row: self.id,

@@ -1,26 +1,27 @@
-//! Drawing peers at random, without bias and without allocation.
+//! Unbiased, allocation-free sampling of peers.
 //!
-//! Few of many are drawn one by one and drawn again if they were there (the list is
-//! short and hot); of at most 64 a bit mask tells; most of many are the first of a
-//! shuffle that stops as soon as there are enough (Fisher & Yates; Knuth, TAOCP 2,
-//! 3.4.2 P). The shuffle's array is kept: any permutation is as good a start as another.
+//! The method depends on the sizes. For a population of at most 64, a bit mask detects duplicates.
+//! A small sample of a larger population uses rejection sampling and searches the short output
+//! list for duplicates. A large sample uses a partial Fisher-Yates shuffle (Knuth, TAOCP 2, 3.4.2,
+//! Algorithm P). The shuffled array is reused, because any permutation is a valid starting point.
 
 use rand::Rng as _;
 use swelkie_protocol::Rng;
 
-use super::{Neighbours, Peer};
+use super::{Neighbors, Peer};
 
-/// Memory that draws share. See the module.
+/// Reusable scratch memory for sampling.
 #[derive(Clone, Debug, Default)]
 pub struct Scratch {
     /// A permutation of `0..len`.
     permutation: Vec<u32>,
-    /// Whom to draw from, where some are excluded.
-    left: Vec<Peer>,
+    /// The population that remains after exclusions.
+    candidates: Vec<Peer>,
 }
 
-/// A number below `bound`, which is above 0, without bias (Lemire, ACM TOMACS 29 (2019)).
-pub fn below(rng: &mut Rng, bound: u32) -> u32 {
+/// Returns a uniform integer in `0..bound` (Lemire, ACM TOMACS 29 (2019)). `bound` must be
+/// positive.
+pub(super) fn below(rng: &mut Rng, bound: u32) -> u32 {
     loop {
         let product = u64::from(rng.next_u32()) * u64::from(bound);
         let low = product as u32;
@@ -30,9 +31,10 @@ pub fn below(rng: &mut Rng, bound: u32) -> u32 {
     }
 }
 
-/// Appends `count` different ones of `among`, never `except`; all if there are no more.
-pub fn distinct(
-    among: Neighbours,
+/// Appends `count` distinct random peers from `among` other than `except` to `out`, or all of those
+/// peers if there are fewer.
+pub(super) fn distinct(
+    among: Neighbors,
     count: u32,
     except: Option<Peer>,
     rng: &mut Rng,
@@ -40,22 +42,22 @@ pub fn distinct(
     out: &mut Vec<Peer>,
 ) {
     let except = except.filter(|&peer| among.contains(peer));
-    let (len, there) = (among.len(), among.len() - u32::from(except.is_some()));
-    if count >= there {
+    let (len, available) = (among.len(), among.len() - u32::from(except.is_some()));
+    if count >= available {
         out.extend(among.iter().filter(|&peer| Some(peer) != except));
     } else if len <= 64 {
-        masked(among, count, except, rng, out);
+        sample_with_mask(among, count, except, rng, out);
     } else if count <= 32.min(len / 4) {
-        repeated(among, count, except, rng, out);
+        sample_by_rejection(among, count, except, rng, out);
     } else {
-        shuffled(among, count, except, rng, &mut scratch.permutation, out);
+        sample_by_shuffle(among, count, except, rng, &mut scratch.permutation, out);
     }
 }
 
-/// Appends `count` different ones of `among` that are not in `excluded`, which is
-/// ascending; all of those if there are no more.
-pub fn outside(
-    among: Neighbours,
+/// Appends `count` distinct random peers from `among` that are not in `excluded` to `out`, or all
+/// such peers if there are fewer. `excluded` must be sorted.
+pub(super) fn distinct_excluding(
+    among: Neighbors,
     count: u32,
     excluded: &[Peer],
     rng: &mut Rng,
@@ -64,9 +66,9 @@ pub fn outside(
 ) {
     let allowed = |peer: &Peer| excluded.binary_search(peer).is_err();
     let len = among.len();
-    // A few of many, most of them allowed: drawn again if not.
-    let few = count <= 32.min(len / 8) && excluded.len() <= len as usize / 2;
-    if few && len > 64 {
+    // Use rejection sampling if the sample is small and most of a large population is allowed.
+    let is_small_sample = count <= 32.min(len / 8) && excluded.len() <= len as usize / 2;
+    if is_small_sample && len > 64 {
         let first = out.len();
         while out.len() - first < count as usize {
             let peer = among.get(below(rng, len));
@@ -76,23 +78,36 @@ pub fn outside(
         }
         return;
     }
-    let mut left = std::mem::take(&mut scratch.left);
-    left.extend(among.iter().filter(allowed));
-    distinct(Neighbours::Listed(&left), count, None, rng, scratch, out);
-    left.clear();
-    scratch.left = left;
+    let mut candidates = std::mem::take(&mut scratch.candidates);
+    candidates.extend(among.iter().filter(allowed));
+    distinct(
+        Neighbors::Listed(&candidates),
+        count,
+        None,
+        rng,
+        scratch,
+        out,
+    );
+    candidates.clear();
+    scratch.candidates = candidates;
 }
 
-/// Of at most 64: a bit tells who was drawn. Four numbers come from one draw of the
-/// stream; there must be `count` that are not `except`.
-fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, out: &mut Vec<Peer>) {
-    // Local, so that it stays in registers.
+/// Samples from at most 64 peers, and tracks the drawn ones in a bit mask. Each 64-bit random word
+/// yields four candidates. `among` must contain at least `count` peers other than `except`.
+fn sample_with_mask(
+    among: Neighbors,
+    count: u32,
+    except: Option<Peer>,
+    rng: &mut Rng,
+    out: &mut Vec<Peer>,
+) {
+    // A local copy of the generator can stay in registers.
     let mut stream = rng.clone();
     let mut drawn = except
         .and_then(|peer| among.position(peer))
-        .map_or(0, |at| 1u64 << at);
+        .map_or(0, |index| 1u64 << index);
     let (bound, count, first) = (among.len(), count as usize, out.len());
-    // A fixed number costs a few stores, `resize` a call.
+    // Extending by a fixed size compiles to a few stores, whereas `resize` is a function call.
     while out.len() < first + count {
         out.extend_from_slice(&[Peer(0); 8]);
     }
@@ -103,25 +118,25 @@ fn masked(among: Neighbours, count: u32, except: Option<Peer>, rng: &mut Rng, ou
         if lanes == 0 {
             (word, lanes) = (stream.next_u64(), 4);
         }
-        // Lemire's way with 16 bits.
+        // Lemire's method, with 16 bits.
         let product = (word & 0xffff) as u32 * bound;
         (word, lanes) = (word >> 16, lanes - 1);
         let low = product & 0xffff;
         if low < bound && low < (1 << 16) % bound {
             continue;
         }
-        // Who was drawn before is overwritten by the next.
-        let at = product >> 16;
-        picked[len] = among.get(at);
-        len += usize::from(drawn >> at & 1 == 0);
-        drawn |= 1 << at;
+        // A duplicate does not advance `len`, so the next candidate overwrites it.
+        let index = product >> 16;
+        picked[len] = among.get(index);
+        len += usize::from(drawn >> index & 1 == 0);
+        drawn |= 1 << index;
     }
     *rng = stream;
 }
 
-/// A few of many: who was drawn is in the list.
-fn repeated(
-    among: Neighbours,
+/// Draws a small sample of a large population by rejecting duplicates.
+fn sample_by_rejection(
+    among: Neighbors,
     count: u32,
     except: Option<Peer>,
     rng: &mut Rng,
@@ -130,7 +145,7 @@ fn repeated(
     let mut stream = rng.clone();
     let (len, first) = (among.len(), out.len());
     out.reserve(count as usize);
-    // By the last ten bits of who was drawn: the list is seldom looked at.
+    // A filter on the low ten bits of the drawn peers, which avoids most searches of `out`.
     let mut seen = [0u64; 16];
     while out.len() - first < count as usize {
         let peer = among.get(below(&mut stream, len));
@@ -144,9 +159,9 @@ fn repeated(
     *rng = stream;
 }
 
-/// Many of many: a shuffle that stops when there are enough.
-fn shuffled(
-    among: Neighbours,
+/// Draws a large sample with a Fisher-Yates shuffle that stops after `count` peers.
+fn sample_by_shuffle(
+    among: Neighbors,
     count: u32,
     except: Option<Peer>,
     rng: &mut Rng,
@@ -158,24 +173,28 @@ fn shuffled(
         permutation.clear();
         permutation.extend(0..len);
     }
-    let (mut left, mut at) = (count, 0);
-    while left > 0 {
-        permutation.swap(at as usize, (at + below(&mut stream, len - at)) as usize);
-        let peer = among.get(permutation[at as usize]);
+    let (mut remaining, mut index) = (count, 0);
+    while remaining > 0 {
+        permutation.swap(
+            index as usize,
+            (index + below(&mut stream, len - index)) as usize,
+        );
+        let peer = among.get(permutation[index as usize]);
         if Some(peer) != except {
             out.push(peer);
-            left -= 1;
+            remaining -= 1;
         }
-        at += 1;
+        index += 1;
     }
     *rng = stream;
 }
 
-/// Appends each of `among` with this probability, never `except`: jumps over those that
-/// are left out, so that it costs what it draws (Batagelj & Brandes, Phys. Rev. E 71
-/// (2005) 036113, algorithm 1).
-pub fn bernoulli(
-    among: Neighbours,
+/// Appends each peer from `among` other than `except` to `out` with the given probability.
+///
+/// Skips over unselected peers, so the cost is proportional to the size of the sample (Batagelj &
+/// Brandes, Phys. Rev. E 71 (2005) 036113, algorithm 1).
+pub(super) fn bernoulli(
+    among: Neighbors,
     probability: f64,
     except: Option<Peer>,
     rng: &mut Rng,
@@ -186,7 +205,7 @@ pub fn bernoulli(
         return;
     }
     let log = (-probability.min(1.0)).ln_1p();
-    let mut at = 0u64;
+    let mut index = 0u64;
     loop {
         // Uniform on (0, 1], so that the logarithm is finite.
         let uniform = ((rng.next_u64() >> 11) + 1) as f64 * (1.0 / (1u64 << 53) as f64);
@@ -195,15 +214,15 @@ pub fn bernoulli(
         } else {
             0.0
         };
-        at = at.saturating_add(jump as u64);
-        if at >= len {
+        index = index.saturating_add(jump as u64);
+        if index >= len {
             return;
         }
-        let peer = among.get(at as u32);
+        let peer = among.get(index as u32);
         if Some(peer) != except {
             out.push(peer);
         }
-        at += 1;
+        index += 1;
     }
 }
 
@@ -212,11 +231,11 @@ mod tests {
     use super::*;
     use swelkie_protocol::Seed;
 
-    /// How often each of `len` is drawn in `rounds` draws.
-    fn counts(len: u32, rounds: u32, mut draw: impl FnMut(Neighbours, &mut Vec<Peer>)) -> Vec<u32> {
+    /// Returns the number of times that each of `len` peers is drawn in `rounds` samples.
+    fn counts(len: u32, rounds: u32, mut draw: impl FnMut(Neighbors, &mut Vec<Peer>)) -> Vec<u32> {
         let me = Peer(len / 2);
-        let among = Neighbours::Others {
-            but: me,
+        let among = Neighbors::Others {
+            except: me,
             size: len + 1,
         };
         let mut counts = vec![0; len as usize + 1];
@@ -227,17 +246,17 @@ mod tests {
             let mut seen = out.clone();
             seen.sort_unstable();
             seen.dedup();
-            assert_eq!(seen.len(), out.len(), "drawn twice");
+            assert_eq!(seen.len(), out.len(), "a peer was drawn twice");
             out.iter().for_each(|peer| counts[peer.index()] += 1);
         }
-        assert_eq!(counts[me.index()], 0, "drew itself");
+        assert_eq!(counts[me.index()], 0, "the node drew itself");
         counts.remove(me.index());
         counts
     }
 
-    /// Whether counts are as even as chance makes them: the statistic's mean is
-    /// `variance` · (len − 1), and six standard deviations are allowed.
-    fn assert_even(counts: &[u32], probability: f64, rounds: u32, what: &str) {
+    /// Asserts that `counts` pass a chi-squared test for uniformity. The statistic must be within
+    /// six standard deviations of its mean, which is about the number of peers.
+    fn assert_uniform(counts: &[u32], probability: f64, rounds: u32, label: &str) {
         let expected = f64::from(rounds) * probability;
         let variance = expected * (1.0 - probability);
         let sum: f64 = counts
@@ -248,12 +267,12 @@ mod tests {
         let bound = 6.0 * (2.0 * len).sqrt();
         assert!(
             (sum - len).abs() < bound,
-            "{what}: {sum} of {len} ± {bound}"
+            "{label}: {sum} of {len} ± {bound}"
         );
     }
 
     #[test]
-    fn every_peer_is_drawn_equally_often_whichever_way_it_is_done() {
+    fn distinct_is_uniform_for_every_method() {
         let mut rng = Seed(5).rng();
         let mut scratch = Scratch::default();
         for (len, count) in [
@@ -270,19 +289,19 @@ mod tests {
                 assert_eq!(out.len(), count as usize);
             });
             let probability = f64::from(count) / f64::from(len);
-            assert_even(&counts, probability, rounds, &format!("{count} of {len}"));
+            assert_uniform(&counts, probability, rounds, &format!("{count} of {len}"));
         }
     }
 
     #[test]
-    fn with_a_probability_each_peer_is_drawn_that_often() {
+    fn bernoulli_matches_its_probability() {
         let mut rng = Seed(6).rng();
         for (len, probability) in [(24, 0.278), (1000, 0.01145), (10, 0.99), (50, 0.63)] {
             let rounds = 20_000;
             let counts = counts(len, rounds, |among, out| {
                 bernoulli(among, probability, None, &mut rng, out);
             });
-            assert_even(
+            assert_uniform(
                 &counts,
                 probability,
                 rounds,
@@ -292,44 +311,49 @@ mod tests {
     }
 
     #[test]
-    fn who_is_excluded_is_never_drawn_and_the_others_equally_often() {
+    fn excluded_peers_are_never_drawn() {
         let mut rng = Seed(8).rng();
         let mut scratch = Scratch::default();
         for (len, count, excluded) in [(24u32, 4, 15), (24, 7, 20), (200, 12, 60), (200, 3, 190)] {
             let rounds = 20_000;
-            // `counts` draws for the node in the middle: the lowest are excluded.
-            let without: Vec<Peer> = (0..excluded).map(Peer).collect();
-            let there = len - excluded + u32::from(excluded > len / 2);
+            // `counts` samples for the middle node. The lowest-numbered peers are excluded.
+            let excluded_peers: Vec<Peer> = (0..excluded).map(Peer).collect();
+            let available = len - excluded + u32::from(excluded > len / 2);
             let drawn = counts(len, rounds, |among, out| {
-                outside(among, count, &without, &mut rng, &mut scratch, out);
-                assert_eq!(out.len() as u32, count.min(there));
+                distinct_excluding(among, count, &excluded_peers, &mut rng, &mut scratch, out);
+                assert_eq!(out.len() as u32, count.min(available));
                 assert!(out.iter().all(|peer| peer.0 >= excluded));
             });
-            let allowed = &drawn[(len - there) as usize..];
-            if count < there {
-                let probability = f64::from(count) / f64::from(there);
-                assert_even(allowed, probability, rounds, &format!("{count} of {there}"));
+            let allowed = &drawn[(len - available) as usize..];
+            if count < available {
+                let probability = f64::from(count) / f64::from(available);
+                assert_uniform(
+                    allowed,
+                    probability,
+                    rounds,
+                    &format!("{count} of {available}"),
+                );
             }
         }
     }
 
     #[test]
-    fn all_are_drawn_when_no_more_are_there_and_an_exception_never_is() {
+    fn sample_size_is_capped_by_eligible_peers() {
         let mut rng = Seed(7).rng();
         let mut scratch = Scratch::default();
         for len in [3u32, 24, 64, 65, 300] {
             let listed: Vec<Peer> = (0..len).map(Peer).collect();
-            let among = Neighbours::Listed(&listed);
+            let among = Neighbors::Listed(&listed);
             for count in [0, 1, 2, len / 3, len - 2, len - 1, len, len + 5] {
                 for except in [None, Some(Peer(1)), Some(Peer(9999))] {
                     let mut out = Vec::new();
                     distinct(among, count, except, &mut rng, &mut scratch, &mut out);
-                    let there = len - u32::from(except == Some(Peer(1)));
-                    assert_eq!(out.len() as u32, count.min(there));
+                    let available = len - u32::from(except == Some(Peer(1)));
+                    assert_eq!(out.len() as u32, count.min(available));
                     assert!(except.is_none_or(|peer| !out.contains(&peer)));
                     out.clear();
                     bernoulli(among, 1.0, except, &mut rng, &mut out);
-                    assert_eq!(out.len() as u32, there);
+                    assert_eq!(out.len() as u32, available);
                     out.clear();
                     bernoulli(among, 0.0, except, &mut rng, &mut out);
                     assert!(out.is_empty());

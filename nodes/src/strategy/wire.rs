@@ -41,9 +41,9 @@ pub use fields::{bytes, key, keys, peer, peers, rumor, rumors};
 
 /// A message between nodes, or a stored record.
 pub trait Wire: Serialize + DeserializeOwned {
-    /// Returns the number of rumors that the message carries. An acknowledgement or a digest only
+    /// Returns the number of rumors that the message carries. An acknowledgment or a digest only
     /// refers to rumors, and carries none.
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         0
     }
 

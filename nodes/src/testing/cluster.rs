@@ -13,10 +13,10 @@ use swelkie_protocol::{Peer, Rng, Time};
 use super::protocol_nodes::ProtocolNodes;
 
 /// The latency of every message between nodes.
-pub const LATENCY: Duration = Duration::from_millis(1);
+pub(crate) const LATENCY: Duration = Duration::from_millis(1);
 
 /// The nodes of a cluster. Handlers queue their messages and timers in the [`Network`].
-pub trait Nodes: Sized {
+pub(crate) trait Nodes: Sized {
     type Message;
     type Timer;
 
@@ -26,14 +26,14 @@ pub trait Nodes: Sized {
 }
 
 /// A message in flight.
-pub struct Packet<M> {
+pub(crate) struct Packet<M> {
     pub from: Peer,
     pub to: Peer,
     pub message: M,
 }
 
 /// The clock, the pending timers and the messages in flight.
-pub struct Network<N: Nodes> {
+pub(crate) struct Network<N: Nodes> {
     pub now: Time,
     pub rng: Rng,
     loss: f64,
@@ -45,7 +45,7 @@ pub struct Network<N: Nodes> {
 }
 
 impl<N: Nodes> Network<N> {
-    pub fn new(rng: Rng) -> Self {
+    pub(crate) fn new(rng: Rng) -> Self {
         Network {
             now: Time::ZERO,
             rng,
@@ -57,7 +57,7 @@ impl<N: Nodes> Network<N> {
         }
     }
 
-    pub fn send(&mut self, from: Peer, to: Peer, message: N::Message) {
+    pub(crate) fn send(&mut self, from: Peer, to: Peer, message: N::Message) {
         self.sent += 1;
         if self.loss == 0.0 || !self.rng.random_bool(self.loss) {
             let packet = Packet { from, to, message };
@@ -65,12 +65,12 @@ impl<N: Nodes> Network<N> {
         }
     }
 
-    pub fn set_timer(&mut self, node: Peer, at: Time, timer: N::Timer) {
+    pub(crate) fn set_timer(&mut self, node: Peer, at: Time, timer: N::Timer) {
         self.timers.entry(at).or_default().push((node, timer));
     }
 
     /// Cancels the timers of a node that was killed.
-    pub fn cancel_timers(&mut self, node: Peer) {
+    pub(crate) fn cancel_timers(&mut self, node: Peer) {
         self.timers.retain(|_, timers| {
             timers.retain(|(owner, _)| *owner != node);
             !timers.is_empty()
@@ -80,34 +80,34 @@ impl<N: Nodes> Network<N> {
 
 /// Nodes and the network between them. Messages arrive in order. A timer fires before a message
 /// that arrives at the same time.
-pub struct Cluster<N: Nodes = ProtocolNodes> {
+pub(crate) struct Cluster<N: Nodes = ProtocolNodes> {
     pub nodes: N,
     pub(super) network: Network<N>,
 }
 
 impl<N: Nodes> Cluster<N> {
     /// Sets the probability that a message between nodes is lost.
-    pub fn set_loss(&mut self, probability: f64) {
+    pub(crate) fn set_loss(&mut self, probability: f64) {
         self.network.loss = probability;
     }
 
     /// Isolates every node, or heals the partition.
-    pub fn set_partitioned(&mut self, partitioned: bool) {
+    pub(crate) fn set_partitioned(&mut self, partitioned: bool) {
         self.network.partitioned = partitioned;
     }
 
     /// Returns the number of messages sent between nodes, including lost messages.
-    pub fn sent(&self) -> usize {
+    pub(crate) fn sent(&self) -> usize {
         self.network.sent
     }
 
-    /// Returns whether no message is in flight and no timer is set.
-    pub fn is_idle(&self) -> bool {
+    /// Returns `true` if no message is in flight and no timer is set.
+    pub(crate) fn is_idle(&self) -> bool {
         self.network.in_flight.is_empty() && self.network.timers.is_empty()
     }
 
     /// Advances the clock by `duration`, and processes every event up to and including the end.
-    pub fn run_for(&mut self, duration: Duration) {
+    pub(crate) fn run_for(&mut self, duration: Duration) {
         let end = self.network.now + duration;
         loop {
             let network = &mut self.network;
@@ -130,8 +130,8 @@ impl<N: Nodes> Cluster<N> {
     }
 
     /// Delivers messages until none is in flight, without advancing the clock. Drops the messages
-    /// for which `is_lost` returns true.
-    pub fn deliver_all(&mut self, mut is_lost: impl FnMut(&N::Message) -> bool) {
+    /// for which `is_lost` returns `true`.
+    pub(crate) fn deliver_all(&mut self, mut is_lost: impl FnMut(&N::Message) -> bool) {
         while let Some((_, packet)) = self.network.in_flight.pop_front() {
             if !is_lost(&packet.message) {
                 self.deliver(packet);

@@ -15,7 +15,7 @@ use crate::node::{Effect, Node, Timer};
 const CLIENT: &str = "c0";
 
 /// Nodes that run in a [`Host`] and exchange JSON.
-pub struct ProtocolNodes {
+pub(crate) struct ProtocolNodes {
     make: Box<dyn Fn() -> Box<dyn Node>>,
     seed: Seed,
     ids: Vec<NodeId>,
@@ -95,7 +95,7 @@ impl Nodes for ProtocolNodes {
 
 impl Cluster<ProtocolNodes> {
     /// Returns a cluster of `size` initialized nodes.
-    pub fn new(seed: u64, size: usize, make: impl Fn() -> Box<dyn Node> + 'static) -> Self {
+    pub(crate) fn new(seed: u64, size: usize, make: impl Fn() -> Box<dyn Node> + 'static) -> Self {
         println!("seed {seed}");
         let seed = Seed(seed);
         let mut nodes = ProtocolNodes {
@@ -117,10 +117,10 @@ impl Cluster<ProtocolNodes> {
     }
 
     /// Sends `topology` to every node.
-    pub fn topology(&mut self, neighbours: &[Vec<usize>]) {
+    pub(crate) fn topology(&mut self, neighbors: &[Vec<usize>]) {
         let ids = &self.nodes.ids;
-        let named = |near: &Vec<usize>| near.iter().map(|&node| &ids[node]).collect::<Vec<_>>();
-        let map: BTreeMap<_, _> = ids.iter().zip(neighbours.iter().map(named)).collect();
+        let to_ids = |nodes: &Vec<usize>| nodes.iter().map(|&node| &ids[node]).collect::<Vec<_>>();
+        let map: BTreeMap<_, _> = ids.iter().zip(neighbors.iter().map(to_ids)).collect();
         let body = json!({"type": "topology", "topology": map}).to_string();
         for node in 0..self.nodes.ids.len() {
             self.request(node, &body);
@@ -129,7 +129,7 @@ impl Cluster<ProtocolNodes> {
     }
 
     /// Adds a `msg_id` to `body` and sends it from the client. Returns the immediate reply, if any.
-    pub fn request(&mut self, node: usize, body: &str) -> Option<Body> {
+    pub(crate) fn request(&mut self, node: usize, body: &str) -> Option<Body> {
         self.nodes.last_msg_id += 1;
         let msg_id = self.nodes.last_msg_id;
         let body =
@@ -138,14 +138,14 @@ impl Cluster<ProtocolNodes> {
         self.nodes.replies.remove(&msg_id)
     }
 
-    /// The sorted integers that a read of the node shows under `field`.
-    pub fn read(&mut self, node: usize, field: &str) -> Vec<i64> {
-        let mut shown: Vec<i64> = serde_json::from_value(self.read_value(node, field)).unwrap();
-        shown.sort_unstable();
-        shown
+    /// Reads a node, and returns the integers in the reply's `field`, sorted.
+    pub(crate) fn read(&mut self, node: usize, field: &str) -> Vec<i64> {
+        let mut values: Vec<i64> = serde_json::from_value(self.read_value(node, field)).unwrap();
+        values.sort_unstable();
+        values
     }
 
-    pub fn read_value(&mut self, node: usize, field: &str) -> serde_json::Value {
+    pub(crate) fn read_value(&mut self, node: usize, field: &str) -> serde_json::Value {
         let body = self
             .request(node, r#"{"type":"read"}"#)
             .expect("a read is answered");
@@ -153,7 +153,7 @@ impl Cluster<ProtocolNodes> {
     }
 
     /// Kills a node and restarts it. The node keeps its store unless `wipe` is set.
-    pub fn restart(&mut self, node: usize, wipe: bool) {
+    pub(crate) fn restart(&mut self, node: usize, wipe: bool) {
         let killed = &self.nodes.members[node];
         let stored = if wipe {
             Vec::new()

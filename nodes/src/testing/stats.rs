@@ -2,14 +2,14 @@
 
 /// A mean with its standard error.
 #[derive(Clone, Copy, Debug)]
-pub struct Mean {
+pub(crate) struct Mean {
     pub mean: f64,
     pub error: f64,
 }
 
 impl Mean {
-    /// Of independent observations.
-    pub fn of(values: &[f64]) -> Mean {
+    /// Computes the mean and standard error of independent samples.
+    pub(crate) fn from_samples(values: &[f64]) -> Mean {
         let count = values.len() as f64;
         let mean = values.iter().sum::<f64>() / count;
         let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
@@ -17,15 +17,15 @@ impl Mean {
         Mean { mean, error }
     }
 
-    /// Fails if a target printed with this last digit is further off than four standard
-    /// errors, which by chance happens once in 16,000 times.
+    /// Asserts that the mean is within four standard errors of `target`, which was rounded to a
+    /// multiple of `precision`. A correct mean fails about once in 16,000 tests.
     #[track_caller]
-    pub fn assert_near(self, target: f64, last_digit: f64, what: &str) {
+    pub(crate) fn assert_near(self, target: f64, precision: f64, label: &str) {
         let Mean { mean, error } = self;
-        let bound = 4.0 * error + last_digit / 2.0;
+        let bound = 4.0 * error + precision / 2.0;
         assert!(
             (mean - target).abs() <= bound,
-            "{what}: {mean} is not {target} ± {bound}"
+            "{label}: {mean} is not {target} ± {bound}"
         );
     }
 }

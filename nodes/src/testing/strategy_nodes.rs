@@ -8,37 +8,37 @@ use swelkie_protocol::{Seed, Time};
 use super::cluster::{Cluster, Network, Nodes, Packet};
 use crate::node::Clocks;
 use crate::registry;
-use crate::strategy::probe::Plain;
+use crate::strategy::probe::PlainNames;
 use crate::strategy::{
-    Context, Effects, Known, Neighbours, Payloads, Peer, Rumor, Scratch, Strategy, Surroundings,
-    Tag, Wire, wire,
+    Context, ContextParts, Effects, KnownRumors, Neighbors, Payloads, Peer, Rumor, Scratch,
+    Strategy, Tag, Wire, wire,
 };
 
 /// A cluster whose nodes all run the strategy `S`.
-pub type StrategyCluster<S> = Cluster<StrategyNodes<S>>;
+pub(crate) type StrategyCluster<S> = Cluster<StrategyNodes<S>>;
 
 /// The state of every node, and counters for assertions.
-pub struct StrategyNodes<S: Strategy> {
+pub(crate) struct StrategyNodes<S: Strategy> {
     pub config: S::Config,
     pub strategies: Vec<S>,
-    pub known: Known,
+    pub known: KnownRumors,
     /// Each node's stored records as JSON, oldest first.
     pub records: Vec<Vec<String>>,
     /// Every first delivery of a rumor to a node, in order.
     pub deliveries: Vec<(Time, Peer, Rumor)>,
     /// The number of rumors in all sent messages.
-    pub carried: usize,
+    pub rumors_sent: usize,
     /// If set, every delivered message passes through JSON, and its size in bytes is added here.
     pub message_sizes: Option<Vec<usize>>,
-    /// Empty if every node is a neighbour of every other node.
-    neighbours: Vec<Vec<Peer>>,
+    /// Empty if every node is a neighbor of every other node.
+    neighbors: Vec<Vec<Peer>>,
     scratch: Scratch,
 }
 
 impl<S: Strategy> StrategyNodes<S> {
     fn start(&mut self, node: Peer, network: &mut Network<Self>) {
         self.call(node, network, S::start);
-        self.call(node, network, S::on_neighbours);
+        self.call(node, network, S::on_neighbors);
     }
 
     /// Runs a handler of one node, and applies its effects.
@@ -49,18 +49,18 @@ impl<S: Strategy> StrategyNodes<S> {
         handler: impl FnOnce(&mut S, &mut Context<S>),
     ) {
         let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
-        let (names, size) = (Plain::default(), self.strategies.len() as u32);
-        let neighbours = match self.neighbours.get(node.index()) {
-            Some(listed) => Neighbours::Listed(listed),
-            None => Neighbours::Others { but: node, size },
+        let (names, size) = (PlainNames::default(), self.strategies.len() as u32);
+        let neighbors = match self.neighbors.get(node.index()) {
+            Some(listed) => Neighbors::Listed(listed),
+            None => Neighbors::Others { except: node, size },
         };
-        let mut context = Context::new(Surroundings {
+        let mut context = Context::new(ContextParts {
             config: &self.config,
             id: node,
             size,
             now: network.now,
-            clocks: Clocks::InStep,
-            neighbours,
+            clocks: Clocks::Synchronized,
+            neighbors,
             rng: &mut network.rng,
             known: &mut self.known,
             row: node,
@@ -84,7 +84,7 @@ impl<S: Strategy> StrategyNodes<S> {
         for multicast in payloads.multicasts {
             let message = Rc::new(multicast.message);
             for dest in dests.by_ref().take(multicast.count as usize) {
-                self.carried += message.carried();
+                self.rumors_sent += message.rumor_count();
                 network.send(node, dest, Rc::clone(&message));
             }
         }
@@ -102,9 +102,9 @@ impl<S: Strategy> Nodes for StrategyNodes<S> {
             mut message,
         } = packet;
         if let Some(sizes) = &mut self.message_sizes {
-            let json = wire::encode(&*message, &Plain::default());
+            let json = wire::encode(&*message, &PlainNames::default());
             sizes.push(json.len());
-            message = Rc::new(wire::decode(&json, &mut Plain::default()).expect(&json));
+            message = Rc::new(wire::decode(&json, &mut PlainNames::default()).expect(&json));
         }
         self.call(to, network, |strategy, cx| {
             strategy.on_receive(from, &message, cx)
@@ -118,24 +118,29 @@ impl<S: Strategy> Nodes for StrategyNodes<S> {
 
 impl<S: Strategy> StrategyCluster<S> {
     /// Returns `size` started, fully connected nodes with the parameters of `spec`.
-    pub fn from_spec(spec: &str, size: u32, seed: Seed) -> Self {
+    pub(crate) fn from_spec(spec: &str, size: u32, seed: Seed) -> Self {
         Self::with_topology(spec, size, Vec::new(), seed)
     }
 
-    /// Returns `size` started nodes with the parameters of `spec` and the given neighbours.
-    pub fn with_topology(spec: &str, size: u32, neighbours: Vec<Vec<Peer>>, seed: Seed) -> Self {
+    /// Returns `size` started nodes with the parameters of `spec` and the given neighbors.
+    pub(crate) fn with_topology(
+        spec: &str,
+        size: u32,
+        neighbors: Vec<Vec<Peer>>,
+        seed: Seed,
+    ) -> Self {
         let (name, settings) = registry::settings(spec).expect("a spec");
-        assert_eq!(name, S::ABOUT.name);
+        assert_eq!(name, S::INFO.name);
         let config = S::configure(&settings).expect("a configuration");
         let mut nodes = StrategyNodes {
             strategies: (0..size).map(|_| S::new(&config)).collect(),
             config,
-            known: Known::new(size, 64),
+            known: KnownRumors::new(size, 64),
             records: vec![Vec::new(); size as usize],
             deliveries: Vec::new(),
-            carried: 0,
+            rumors_sent: 0,
             message_sizes: None,
-            neighbours,
+            neighbors,
             scratch: Scratch::default(),
         };
         let mut network = Network::new(seed.rng());
@@ -144,7 +149,7 @@ impl<S: Strategy> StrategyCluster<S> {
     }
 
     /// Broadcasts a rumor from a client of `node`.
-    pub fn broadcast(&mut self, node: u32, rumor: u32) {
+    pub(crate) fn broadcast(&mut self, node: u32, rumor: u32) {
         let Cluster { nodes, network } = self;
         let (node, rumor) = (Peer(node), Rumor(rumor));
         nodes.known.reserve(rumor.0 + 1);
@@ -157,31 +162,31 @@ impl<S: Strategy> StrategyCluster<S> {
     }
 
     /// Kills a node and restarts it. The node keeps its rumors and records unless `wipe` is set.
-    pub fn restart(&mut self, node: u32, wipe: bool) {
+    pub(crate) fn restart(&mut self, node: u32, wipe: bool) {
         let Cluster { nodes, network } = self;
         let node = Peer(node);
         network.cancel_timers(node);
         nodes.strategies[node.index()] = S::new(&nodes.config);
         if wipe {
-            nodes.known.forget(node);
+            nodes.known.clear_node(node);
             nodes.records[node.index()].clear();
         }
         for json in nodes.records[node.index()].clone() {
-            let record = wire::decode(&json, &mut Plain::default()).expect(&json);
+            let record = wire::decode(&json, &mut PlainNames::default()).expect(&json);
             nodes.call(node, network, |strategy, cx| strategy.on_record(record, cx));
         }
         nodes.start(node, network);
     }
 
     /// Starts a round on one node by firing its `Tag(0)` timer early, and delivers all messages.
-    pub fn exchange(&mut self, node: u32) {
+    pub(crate) fn exchange(&mut self, node: u32) {
         self.nodes.fire(Peer(node), Tag(0), &mut self.network);
         self.deliver_all(|_| false);
     }
 
     /// Starts a round on every node like [`Self::exchange`], and delivers the messages for which
-    /// `is_lost` returns false.
-    pub fn round(&mut self, mut is_lost: impl FnMut(&S::Message) -> bool) {
+    /// `is_lost` returns `false`.
+    pub(crate) fn round(&mut self, mut is_lost: impl FnMut(&S::Message) -> bool) {
         for node in self.peers() {
             self.nodes.fire(node, Tag(0), &mut self.network);
         }
@@ -189,14 +194,14 @@ impl<S: Strategy> StrategyCluster<S> {
     }
 
     /// Returns the number of nodes that know `rumor`.
-    pub fn reached(&self, rumor: u32) -> usize {
+    pub(crate) fn reached(&self, rumor: u32) -> usize {
         self.peers()
             .filter(|&node| self.nodes.known.contains(node, Rumor(rumor)))
             .count()
     }
 
-    /// Returns whether every node knows exactly `count` rumors.
-    pub fn all_know(&self, count: u32) -> bool {
+    /// Returns `true` if every node knows exactly `count` rumors.
+    pub(crate) fn all_know(&self, count: u32) -> bool {
         self.peers()
             .all(|node| self.nodes.known.count(node) == count)
     }

@@ -1,4 +1,4 @@
-//! Topologies written by hand: `{"n0": ["n1", "n2"], "n1": ["n0"], "n2": []}`.
+//! Parses topology files: `{"n0": ["n1", "n2"], "n1": ["n0"], "n2": []}`.
 
 use std::fmt;
 
@@ -6,28 +6,26 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use swelkie_protocol::NodeId;
-use swelkie_protocol::text::{hint, short};
+use swelkie_protocol::text::{counted, hint, short};
 
-use super::TopologyError;
+use super::{TopologyError, UnknownNode};
 
-/// The (node, neighbour) pairs a file lists.
-pub(super) fn edges(json: &str, members: &[NodeId]) -> Result<Vec<(usize, usize)>, TopologyError> {
-    let lists: Lists = serde_json::from_str(json).map_err(|error| {
-        let expected =
-            r#"expected an object that lists each node's neighbours, as {"n0": ["n1"], "n1": []}"#;
-        TopologyError(format!("{expected}, but {error}"))
-    })?;
-    let names = MemberIndex::of(members);
+/// Returns the `(node, neighbor)` pairs that a file lists.
+pub(super) fn parse_edges(
+    json: &str,
+    members: &[NodeId],
+) -> Result<Vec<(usize, usize)>, TopologyError> {
+    let lists: Lists = serde_json::from_str(json)
+        .map_err(|error| TopologyError::InvalidJson(error.to_string()))?;
+    let names = MemberIndex::new(members);
     let mut listed = vec![false; members.len()];
     let mut edges = Vec::new();
-    for (node, neighbours) in &lists.0 {
+    for (node, neighbors) in &lists.0 {
         let index = names.index(node)?;
         if std::mem::replace(&mut listed[index], true) {
-            return Err(TopologyError(format!(
-                "`{node}` is there twice; give its neighbours in one list"
-            )));
+            return Err(TopologyError::DuplicateNode(node.clone()));
         }
-        names.add_edges(index, node, neighbours, &mut edges)?;
+        names.add_edges(index, node, neighbors, &mut edges)?;
     }
     let missing: Vec<_> = members
         .iter()
@@ -35,25 +33,22 @@ pub(super) fn edges(json: &str, members: &[NodeId]) -> Result<Vec<(usize, usize)
         .filter(|(_, listed)| !**listed)
         .collect();
     if let Some((first, _)) = missing.first() {
-        let others = match missing.len() {
-            1 => String::new(),
-            more => format!(" (nor for {} more)", more - 1),
-        };
-        return Err(TopologyError(format!(
-            "there is no list for `{first}`{others}; write \"{first}\": [] for a node without neighbours"
-        )));
+        return Err(TopologyError::MissingNodes {
+            first: first.to_string(),
+            others: missing.len() - 1,
+        });
     }
     Ok(edges)
 }
 
-/// The members' indices by name.
+/// A lookup table from node name to index.
 struct MemberIndex<'a> {
     indices: FxHashMap<&'a str, usize>,
     members: &'a [NodeId],
 }
 
 impl<'a> MemberIndex<'a> {
-    fn of(members: &'a [NodeId]) -> MemberIndex<'a> {
+    fn new(members: &'a [NodeId]) -> MemberIndex<'a> {
         let indices = members.iter().enumerate();
         let indices = indices
             .map(|(index, name)| (name.as_str(), index))
@@ -61,24 +56,18 @@ impl<'a> MemberIndex<'a> {
         MemberIndex { indices, members }
     }
 
-    fn index(&self, name: &str) -> Result<usize, TopologyError> {
+    fn index(&self, name: &str) -> Result<usize, UnknownNode> {
         self.indices.get(name).copied().ok_or_else(|| {
-            let hint = hint(name, self.members.iter().map(NodeId::as_str));
-            let (first, last) = match self.members {
-                [] => {
-                    return TopologyError(format!(
-                        "no node is called `{}`: there are none",
-                        short(name)
-                    ));
-                }
-                [first, .., last] => (first, last),
-                [only] => (only, only),
-            };
-            let count = self.members.len();
-            TopologyError(format!(
-                "no node is called `{}`{hint} (there are {count}, {first} … {last})",
-                short(name)
-            ))
+            let count = counted(self.members.len() as u64, "node", "nodes");
+            UnknownNode {
+                name: short(name),
+                hint: hint(name, self.members.iter().map(NodeId::as_str)),
+                members: match self.members {
+                    [] => count,
+                    [only] => format!("{count}, {only}"),
+                    [first, .., last] => format!("{count}, {first} … {last}"),
+                },
+            }
         })
     }
 
@@ -86,37 +75,40 @@ impl<'a> MemberIndex<'a> {
         &self,
         index: usize,
         node: &str,
-        neighbours: &[String],
+        neighbors: &[String],
         edges: &mut Vec<(usize, usize)>,
     ) -> Result<(), TopologyError> {
-        let mut listed = Vec::with_capacity(neighbours.len());
-        for name in neighbours {
-            let in_list =
-                |reason: &str| TopologyError(format!("in the list of `{node}`: {reason}"));
-            let neighbour = self.index(name).map_err(|error| in_list(&error.0))?;
-            if neighbour == index {
-                return Err(in_list("a node is not its own neighbour"));
+        let mut listed = Vec::with_capacity(neighbors.len());
+        for name in neighbors {
+            let neighbor = self
+                .index(name)
+                .map_err(|error| TopologyError::UnknownNeighbor {
+                    node: node.to_owned(),
+                    neighbor: error,
+                })?;
+            if neighbor == index {
+                return Err(TopologyError::SelfLoop(node.to_owned()));
             }
-            listed.push(neighbour);
+            listed.push(neighbor);
         }
         listed.sort_unstable();
         if let Some(pair) = listed.windows(2).find(|pair| pair[0] == pair[1]) {
-            let twice = &self.members[pair[0]];
-            return Err(TopologyError(format!(
-                "the list of `{node}` has `{twice}` twice"
-            )));
+            return Err(TopologyError::DuplicateNeighbor {
+                node: node.to_owned(),
+                neighbor: self.members[pair[0]].to_string(),
+            });
         }
-        edges.extend(listed.into_iter().map(|neighbour| (index, neighbour)));
+        edges.extend(listed.into_iter().map(|neighbor| (index, neighbor)));
         Ok(())
     }
 }
 
-/// The file's lists in its order; a map would forget repeated keys.
+/// The entries of a file, in order. A map would hide duplicate keys.
 struct Lists(Vec<(String, Vec<String>)>);
 
 impl<'de> Deserialize<'de> for Lists {
-    fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Lists, D::Error> {
-        reader.deserialize_map(ListsVisitor)
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Lists, D::Error> {
+        deserializer.deserialize_map(ListsVisitor)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The random shapes. Each is checked to exist before it is drawn.
+//! Random graph generators. Callers must first check that the graph exists for the given size.
 
 use std::collections::BTreeSet;
 
@@ -9,17 +9,17 @@ use swelkie_protocol::Rng;
 use super::shape::ring;
 use super::{Topology, reaches_all};
 
-/// Links with their smaller end first.
+/// Undirected links, with the smaller endpoint first.
 type Links = BTreeSet<(usize, usize)>;
 
 fn link(a: usize, b: usize) -> (usize, usize) {
     (a.min(b), a.max(b))
 }
 
-/// A connected random graph in which every node has `degree` neighbours.
+/// Returns a connected random graph in which every node has `degree` neighbors.
 pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
     if degree == 2 {
-        // Connected and 2-regular is a ring; of random draws few would be one.
+        // A connected 2-regular graph is a ring, which rejection sampling would rarely produce.
         let mut order: Vec<usize> = (0..n).collect();
         order.shuffle(rng);
         return Topology::symmetric(n, ring(n, 1).map(|(a, b)| (order[a], order[b])));
@@ -35,16 +35,17 @@ pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
     }
 }
 
-/// The complement of a regular graph is one, and the sparser of the two is easier to draw.
+/// Returns a dense regular graph as the complement of a sparse one, which is easier to sample.
 fn dense(n: usize, degree: usize, rng: &mut Rng) -> Topology {
     let absent = pairing(n, n - 1 - degree, rng);
     let all = (0..n).flat_map(|b| (0..b).map(move |a| (a, b)));
     Topology::symmetric(n, all.filter(|pair| !absent.contains(pair)))
 }
 
-/// Pairs `degree` stubs per node at random (the configuration model), then
-/// switches away the loops and double links that remain, each with a random
-/// other link (McKay & Wormald, J. Algorithms 11, 1990): nearly uniform.
+/// Samples a regular graph nearly uniformly.
+///
+/// Pairs `degree` stubs per node at random (the configuration model), then removes each self-loop
+/// and duplicate link by switching it with a random link (McKay & Wormald, J. Algorithms 11, 1990).
 fn pairing(n: usize, degree: usize, rng: &mut Rng) -> Links {
     loop {
         let mut stubs: Vec<usize> = (0..n * degree).map(|stub| stub / degree).collect();
@@ -68,16 +69,16 @@ fn pairing(n: usize, degree: usize, rng: &mut Rng) -> Links {
     }
 }
 
-/// Places the pair (a, b) by opening a link (c, d) and linking a–c and b–d. False
-/// if no link was found that allows it, as may happen in very small graphs.
+/// Inserts the pair (a, b) by replacing a random link (c, d) with the links a–c and b–d. Returns
+/// `false` if no suitable link is found, which can happen in very small graphs.
 fn switch(
     (a, b): (usize, usize),
     links: &mut Links,
     order: &mut Vec<(usize, usize)>,
     rng: &mut Rng,
 ) -> bool {
-    const TRIES: usize = 1000;
-    for _ in 0..TRIES {
+    const MAX_ATTEMPTS: usize = 1000;
+    for _ in 0..MAX_ATTEMPTS {
         if order.is_empty() {
             return false;
         }
@@ -86,27 +87,31 @@ fn switch(
         if rng.random_bool(0.5) {
             (c, d) = (d, c);
         }
-        let (one, two) = (link(a, c), link(b, d));
-        let free = a != c && b != d && one != two && !links.contains(&one) && !links.contains(&two);
+        let (first, second) = (link(a, c), link(b, d));
+        let free = a != c
+            && b != d
+            && first != second
+            && !links.contains(&first)
+            && !links.contains(&second);
         if free {
             links.remove(&link(c, d));
-            links.extend([one, two]);
-            order[chosen] = one;
-            order.push(two);
+            links.extend([first, second]);
+            order[chosen] = first;
+            order.push(second);
             return true;
         }
     }
     false
 }
 
-/// Newman & Watts 1999: a ring of `nearest` neighbours, plus shortcuts. The ring
-/// stays whole, hence connected.
+/// Returns a ring lattice of degree `nearest` with random shortcuts (Newman & Watts, 1999). No ring
+/// link is removed, so the graph is connected.
 pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rng) -> Topology {
-    let near: Vec<(usize, usize)> = ring(n, nearest / 2).collect();
-    let mut links: Links = near.iter().map(|&(a, b)| link(a, b)).collect();
+    let ring_links: Vec<(usize, usize)> = ring(n, nearest / 2).collect();
+    let mut links: Links = ring_links.iter().map(|&(a, b)| link(a, b)).collect();
     let mut degrees = vec![nearest; n];
-    for (node, _) in near {
-        // A node that knows everybody has nobody left to take a shortcut to.
+    for (node, _) in ring_links {
+        // A node that is adjacent to all others cannot get a shortcut.
         if !rng.random_bool(shortcuts) || degrees[node] == n - 1 {
             continue;
         }
@@ -122,23 +127,25 @@ pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rn
     Topology::symmetric(n, links)
 }
 
-/// Barabási & Albert 1999, from a complete core of `links + 1` nodes. Choosing an
-/// end of a random earlier link is choosing by degree (Batagelj & Brandes,
-/// Phys. Rev. E 71, 2005). Every node links to an earlier one, hence connected.
+/// Returns a preferential-attachment graph (Barabási & Albert, 1999), grown from a clique of
+/// `links + 1` nodes. Every node links to an earlier one, so the graph is connected.
+///
+/// Choosing an endpoint of a random existing link selects nodes in proportion to their degree
+/// (Batagelj & Brandes, Phys. Rev. E 71, 2005).
 pub(super) fn scale_free(n: usize, links: usize, rng: &mut Rng) -> Topology {
     let core = links + 1;
     let mut edges: Vec<(usize, usize)> = (0..core)
         .flat_map(|b| (0..b).map(move |a| (a, b)))
         .collect();
-    let mut ends: Vec<usize> = edges.iter().flat_map(|&(a, b)| [a, b]).collect();
+    let mut endpoints: Vec<usize> = edges.iter().flat_map(|&(a, b)| [a, b]).collect();
     for node in core..n {
         let mut chosen = BTreeSet::new();
         while chosen.len() < links {
-            chosen.insert(ends[rng.random_range(0..ends.len())]);
+            chosen.insert(endpoints[rng.random_range(0..endpoints.len())]);
         }
         for earlier in chosen {
             edges.push((earlier, node));
-            ends.extend([earlier, node]);
+            endpoints.extend([earlier, node]);
         }
     }
     Topology::symmetric(n, edges)

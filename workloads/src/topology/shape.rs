@@ -1,4 +1,4 @@
-//! The shapes a topology can be asked for by name, and how each is built.
+//! Named topology shapes: parsing, formatting and construction.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,52 +6,53 @@ use std::str::FromStr;
 use swelkie_protocol::Rng;
 use swelkie_protocol::text::{hint, short};
 
-use super::{Topology, TopologyError, random};
+use super::{SizeError, Topology, TopologyError, random};
 
 /// A family of connected, symmetric topologies. Written as `grid`, `tree3`,
 /// `random-regular(4)` or `random-regular:4`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum Shape {
-    /// `line`: each node next to the one before and the one after it.
+    /// `line`: each node is adjacent to its predecessor and its successor.
     Line,
-    /// `grid`: rows of ⌈√n⌉ nodes, the last one perhaps shorter; at most 4 neighbours.
+    /// `grid`: rows of ⌈√n⌉ nodes, of which the last may be shorter. Nodes have at most 4
+    /// neighbors.
     #[default]
     Grid,
-    /// `tree2`, `tree3`, `tree4`, …; `tree` is `tree2`. Filled tier by tier.
+    /// `tree2`, `tree3`, `tree4`, …: a tree that is filled level by level. `tree` means `tree2`.
     Tree {
-        /// How many children a node has at most.
+        /// The maximum number of children of a node.
         branching: usize,
     },
-    /// `total`: everybody is everybody's neighbour.
+    /// `total`: the complete graph.
     Total,
-    /// `ring`: a line whose ends meet.
+    /// `ring`: a line whose ends are adjacent.
     Ring,
-    /// `star`: the first node in the middle.
+    /// `star`: the first node is adjacent to all others.
     Star,
-    /// `random-regular(k)`: every node has k neighbours, chosen at random.
+    /// `random-regular(k)`: every node has k randomly chosen neighbors.
     RandomRegular {
-        /// k; n·k must be even.
+        /// The number of neighbors, k. The product n·k must be even.
         degree: usize,
     },
-    /// `small-world(k,p)`: a ring in which each node knows its k nearest, and with
-    /// probability p per such link a shortcut to anywhere (Newman & Watts,
-    /// Phys. Lett. A 263, 1999: shortcuts are added, no link is taken away).
+    /// `small-world(k,p)`: a ring in which each node is adjacent to its k nearest nodes. For each
+    /// of these links, a random shortcut is added with probability p (Newman & Watts, Phys. Lett. A
+    /// 263, 1999). No link is removed.
     SmallWorld {
-        /// k, an even number.
+        /// The number of ring neighbors, k. Must be even.
         nearest: usize,
-        /// p, in 0…1.
+        /// The probability of a shortcut per ring link, p, in `0.0..=1.0`.
         shortcuts: f64,
     },
-    /// `scale-free(m)`: nodes join one by one, each linking to m earlier ones, the
-    /// likelier the more links they have (Barabási & Albert, Science 286, 1999).
+    /// `scale-free(m)`: each node links to m earlier nodes, chosen in proportion to their degree
+    /// (Barabási & Albert, Science 286, 1999).
     ScaleFree {
-        /// m.
+        /// The number of links that each new node adds, m.
         links: usize,
     },
 }
 
-/// The spellings of the shapes, for messages.
-const SPELLINGS: [&str; 11] = [
+/// An example of each shape, for error messages.
+pub(super) const EXAMPLES: [&str; 11] = [
     "line",
     "grid",
     "tree",
@@ -90,28 +91,33 @@ impl FromStr for Shape {
         let text = text.trim();
         let (name, arguments) = split(text)?;
         if let Some(branching) = name.strip_prefix("tree") {
-            arguments.none(name)?;
+            arguments.expect_none(name)?;
             return tree(text, branching);
         }
         match name {
             "random-regular" => {
-                let [degree] = arguments.exactly(name)?;
-                let degree = whole(name, degree)?;
+                let [degree] = arguments.expect_exactly(name)?;
+                let degree = positive_integer(name, degree)?;
                 Ok(Shape::RandomRegular { degree })
             }
             "small-world" => {
-                let [nearest, shortcuts] = arguments.exactly(name)?;
-                let (nearest, shortcuts) = (whole(name, nearest)?, probability(name, shortcuts)?);
+                let [nearest, shortcuts] = arguments.expect_exactly(name)?;
+                let (nearest, shortcuts) = (
+                    positive_integer(name, nearest)?,
+                    probability(name, shortcuts)?,
+                );
                 if nearest % 2 == 1 {
-                    return Err(TopologyError(format!(
-                        "`{text}`: half of the {nearest} nearest are on each side, so their number must be even"
-                    )));
+                    return Err(invalid_argument(
+                        name,
+                        "an even number of ring neighbors",
+                        &nearest.to_string(),
+                    ));
                 }
                 Ok(Shape::SmallWorld { nearest, shortcuts })
             }
             "scale-free" => {
-                let [links] = arguments.exactly(name)?;
-                let links = whole(name, links)?;
+                let [links] = arguments.expect_exactly(name)?;
+                let links = positive_integer(name, links)?;
                 Ok(Shape::ScaleFree { links })
             }
             _ => {
@@ -123,56 +129,52 @@ impl FromStr for Shape {
                     Shape::Star,
                 ];
                 let shape = fixed.into_iter().find(|shape| shape.to_string() == name);
-                let shape = shape.ok_or_else(|| unknown(name))?;
-                arguments.none(name)?;
+                let shape = shape.ok_or_else(|| unknown_shape(name))?;
+                arguments.expect_none(name)?;
                 Ok(shape)
             }
         }
     }
 }
 
-/// What stands in the parentheses, or after the colon.
+/// The arguments of a shape, given in parentheses or after a colon.
 struct Arguments<'a>(Vec<&'a str>);
 
 impl<'a> Arguments<'a> {
-    fn none(&self, name: &str) -> Result<(), TopologyError> {
+    fn expect_none(&self, name: &str) -> Result<(), TopologyError> {
         if self.0.is_empty() {
             return Ok(());
         }
-        Err(TopologyError(format!(
-            "the topology `{name}` takes no numbers"
-        )))
+        Err(TopologyError::UnexpectedArguments(short(name)))
     }
 
-    fn exactly<const N: usize>(self, name: &str) -> Result<[&'a str; N], TopologyError> {
+    fn expect_exactly<const N: usize>(self, name: &str) -> Result<[&'a str; N], TopologyError> {
         let count = self.0.len();
         self.0.try_into().map_err(|_| {
-            let example = SPELLINGS.iter().find(|spelling| spelling.starts_with(name));
-            let example = example.copied().unwrap_or(name);
-            let plural = if N == 1 { "" } else { "s" };
-            TopologyError(format!(
-                "the topology `{name}` wants {N} number{plural}, as in `{example}`, but {count} are given"
-            ))
+            let example = EXAMPLES.iter().find(|example| example.starts_with(name));
+            TopologyError::ArgumentCount {
+                name: name.to_owned(),
+                expected: N,
+                found: count,
+                example: example.copied().unwrap_or(name).to_owned(),
+            }
         })
     }
 }
 
-/// `name(a,b)`, `name:a,b` or `name`.
+/// Splits `name(a,b)`, `name:a,b` or `name` into the name and the arguments.
 fn split(text: &str) -> Result<(&str, Arguments<'_>), TopologyError> {
-    let (name, inside) = if let Some((name, rest)) = text.split_once('(') {
-        let Some(inside) = rest.strip_suffix(')') else {
-            let text = short(text);
-            return Err(TopologyError(format!(
-                "in the topology `{text}` the parenthesis is not closed"
-            )));
+    let (name, list) = if let Some((name, rest)) = text.split_once('(') {
+        let Some(list) = rest.strip_suffix(')') else {
+            return Err(TopologyError::UnclosedParenthesis(short(text)));
         };
-        (name, inside)
-    } else if let Some((name, inside)) = text.split_once(':') {
-        (name, inside)
+        (name, list)
+    } else if let Some((name, list)) = text.split_once(':') {
+        (name, list)
     } else {
         return Ok((text, Arguments(Vec::new())));
     };
-    let arguments = inside.split(',').map(str::trim).collect();
+    let arguments = list.split(',').map(str::trim).collect();
     Ok((name.trim(), Arguments(arguments)))
 }
 
@@ -183,62 +185,51 @@ fn tree(text: &str, branching: &str) -> Result<Shape, TopologyError> {
     let digits = branching.bytes().all(|byte| byte.is_ascii_digit());
     match branching.parse() {
         Ok(branching) if digits && branching >= 2 => Ok(Shape::Tree { branching }),
-        _ => Err(unknown(text)),
+        _ => Err(unknown_shape(text)),
     }
 }
 
-fn whole(name: &str, text: &str) -> Result<usize, TopologyError> {
+fn positive_integer(name: &str, text: &str) -> Result<usize, TopologyError> {
     let number = text.parse().ok().filter(|&number| number >= 1);
-    number.ok_or_else(|| {
-        let text = short(text);
-        TopologyError(format!(
-            "the topology `{name}` wants a whole number from 1, got `{text}`"
-        ))
-    })
+    number.ok_or_else(|| invalid_argument(name, "a positive integer", text))
 }
 
 fn probability(name: &str, text: &str) -> Result<f64, TopologyError> {
     let number = text.parse().ok().filter(|p| (0.0..=1.0).contains(p));
-    number.ok_or_else(|| {
-        let text = short(text);
-        TopologyError(format!(
-            "the topology `{name}` wants a probability from 0 to 1, got `{text}`"
-        ))
-    })
+    number.ok_or_else(|| invalid_argument(name, "a probability from 0 to 1", text))
 }
 
-fn unknown(name: &str) -> TopologyError {
-    let stem = |spelling: &'static str| spelling.split('(').next().expect("a first part");
-    let hint = hint(name, SPELLINGS.into_iter().map(stem));
-    let list = SPELLINGS.join(", ");
-    let name = short(name);
-    TopologyError(format!(
-        "no topology is called `{name}`{hint} (there are {list})"
-    ))
+fn invalid_argument(name: &str, expected: &'static str, found: &str) -> TopologyError {
+    TopologyError::InvalidArgument {
+        name: name.to_owned(),
+        expected,
+        found: short(found),
+    }
 }
 
-/// The reason why a shape does not exist for a number of nodes.
-#[derive(Debug, thiserror::Error)]
-enum SizeError {
-    #[error("it needs at least {0}")]
-    TooFewNodes(usize),
-    #[error("with one neighbour each, only 2 nodes are connected")]
-    Disconnected,
-    #[error("{n} × {degree} is odd, and a link has two ends")]
-    OddDegreeSum { n: usize, degree: usize },
+fn unknown_shape(name: &str) -> TopologyError {
+    let stem = |example: &'static str| example.split('(').next().expect("split yields an item");
+    TopologyError::UnknownShape {
+        name: short(name),
+        hint: hint(name, EXAMPLES.into_iter().map(stem)),
+    }
 }
 
 impl Shape {
-    /// Arranges `n` nodes. Only the shapes that are random use `rng`.
+    /// Builds a topology of `n` nodes. Only the random shapes use `rng`.
     ///
-    /// Connected by construction, except `random-regular`, which is drawn again
-    /// until it is: for k ≥ 3 almost every draw is, and k = 2 is a shuffled ring.
+    /// The result is connected. `random-regular` is resampled until it is, which almost always
+    /// succeeds at once for k ≥ 3. For k = 2 it is a shuffled ring.
     ///
     /// # Errors
-    /// If the shape does not exist for `n` nodes.
+    /// Returns an error if the shape does not exist for `n` nodes.
     pub fn build(self, n: usize, rng: &mut Rng) -> Result<Topology, TopologyError> {
-        self.fits(n)
-            .map_err(|why| TopologyError(format!("there is no `{self}` of {n} nodes: {why}")))?;
+        self.check_size(n)
+            .map_err(|reason| TopologyError::InvalidSize {
+                shape: self,
+                nodes: n,
+                reason,
+            })?;
         Ok(match self {
             Shape::Line => Topology::symmetric(n, (1..n).map(|node| (node - 1, node))),
             Shape::Grid => grid(n),
@@ -259,14 +250,14 @@ impl Shape {
     }
 
     /// Checks that the shape exists for `n` nodes.
-    fn fits(self, n: usize) -> Result<(), SizeError> {
-        let least = |least: usize| match n < least {
-            true => Err(SizeError::TooFewNodes(least)),
+    fn check_size(self, n: usize) -> Result<(), SizeError> {
+        let require = |minimum: usize| match n < minimum {
+            true => Err(SizeError::TooFewNodes(minimum)),
             false => Ok(()),
         };
         match self {
             Shape::RandomRegular { degree } => {
-                least(degree + 1)?;
+                require(degree.saturating_add(1))?;
                 if degree == 1 && n > 2 {
                     return Err(SizeError::Disconnected);
                 }
@@ -275,27 +266,28 @@ impl Shape {
                 }
                 Ok(())
             }
-            Shape::SmallWorld { nearest, .. } => least(nearest + 1),
-            Shape::ScaleFree { links } => least(links + 1),
+            Shape::SmallWorld { nearest, .. } => require(nearest.saturating_add(1)),
+            Shape::ScaleFree { links } => require(links.saturating_add(1)),
             _ => Ok(()),
         }
     }
 }
 
-/// The links of a ring in which each node knows the `reach` next ones on each side.
-pub(super) fn ring(n: usize, reach: usize) -> impl Iterator<Item = (usize, usize)> {
-    let links = (1..=reach).flat_map(move |step| (0..n).map(move |node| (node, (node + step) % n)));
+/// Returns the links of a ring in which each node is adjacent to `radius` nodes on each side.
+pub(super) fn ring(n: usize, radius: usize) -> impl Iterator<Item = (usize, usize)> {
+    let links =
+        (1..=radius).flat_map(move |step| (0..n).map(move |node| (node, (node + step) % n)));
     links.filter(|(a, b)| a != b)
 }
 
-/// Row by row, as the reference arranges it.
+/// Builds a grid row by row, as Maelstrom does.
 fn grid(n: usize) -> Topology {
     let side = (1..)
         .find(|side| side * side >= n)
-        .expect("a square above n");
-    let along = (1..n)
+        .expect("some square is at least n");
+    let horizontal = (1..n)
         .filter(|node| node % side != 0)
         .map(|node| (node - 1, node));
-    let down = (side..n).map(|node| (node - side, node));
-    Topology::symmetric(n, along.chain(down))
+    let vertical = (side..n).map(|node| (node - side, node));
+    Topology::symmetric(n, horizontal.chain(vertical))
 }

@@ -1,11 +1,12 @@
-//! What still holds of a register that is not linearizable, if its values are all different.
+//! Checks guarantees that are weaker than linearizability, for a register with unique values.
 //!
-//! These promises say nothing about real time, only about what each client did in turn. Chains
-//! cannot be torn apart here either, so there is an order if the chains can be put in one:
+//! These guarantees ignore real time and constrain only the order of each process's operations. A
+//! chain still cannot be interrupted, so a guarantee holds if its constraints order the chains
+//! without a cycle:
 //!
 //! ```text
 //!   process 1   read a   read b        a before b
-//!   process 2   read b   read a        b before a: a circle, there is no order
+//!   process 2   read b   read a        b before a: a cycle, so no order exists
 //! ```
 
 use rustc_hash::FxHashMap;
@@ -13,43 +14,57 @@ use rustc_hash::FxHashMap;
 use super::{Call, Chains, INITIAL, NONE, Value};
 use crate::linearizable::models::Access;
 
-/// A promise that is weaker than linearizability.
+/// A consistency guarantee that is weaker than linearizability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Promise {
-    /// There is an order in which each process did everything in turn.
+pub(crate) enum Guarantee {
+    /// Sequential consistency: some total order agrees with the order of each process.
     Sequential,
-    /// What a process has read is never followed by something older.
+    /// A process never reads a value that is older than one it has already read.
     MonotonicReads,
-    /// A process reads what it wrote last, or something newer.
+    /// A process reads its own latest write, or a newer value.
     ReadYourWrites,
 }
 
-/// An operation at its value.
+/// A read or write of one value.
 #[derive(Clone, Copy)]
 struct Step {
     value: Value,
     writes: bool,
 }
 
-impl Promise {
-    /// All of them.
-    pub const ALL: [Promise; 3] = [
-        Promise::Sequential,
-        Promise::MonotonicReads,
-        Promise::ReadYourWrites,
+impl Guarantee {
+    /// All guarantees.
+    #[cfg(test)]
+    pub(crate) const ALL: [Guarantee; 3] = [
+        Guarantee::Sequential,
+        Guarantee::MonotonicReads,
+        Guarantee::ReadYourWrites,
     ];
 
-    /// Whether it was kept by calls of these processes, in the order of invocation; none if a value
-    /// was written more than once.
+    /// Checks the guarantee. Returns `None` if some value was written more than once.
+    ///
+    /// `calls` must be in invocation order, and `processes` gives the process of each call. All
+    /// values must be less than `values`.
     #[must_use]
-    pub fn holds(self, calls: &[Call<Access>], processes: &[u64], values: usize) -> Option<bool> {
+    pub(crate) fn holds(
+        self,
+        calls: &[Call<Access>],
+        processes: &[u64],
+        values: usize,
+    ) -> Option<bool> {
         let mut chains = Chains::new(calls, values)?;
-        let joined = chains.join().is_some();
-        Some(joined && chains.have_an_order(|constrain| self.order(&chains, processes, constrain)))
+        let linked = chains.link_chains().is_some();
+        Some(
+            linked
+                && chains.can_be_ordered(|constrain| {
+                    self.for_each_constraint(&chains, processes, constrain)
+                }),
+        )
     }
 
-    /// Tells which steps must follow which others; ends when it hears that one cannot.
-    fn order(
+    /// Calls `constrain(before, after)` for each pair of steps that the guarantee orders. Stops and
+    /// returns `false` as soon as `constrain` does.
+    fn for_each_constraint(
         self,
         chains: &Chains,
         processes: &[u64],
@@ -58,18 +73,18 @@ impl Promise {
         // The last read and the last write of each process.
         let mut last: FxHashMap<u64, [Option<Step>; 2]> = FxHashMap::default();
         let counted = chains.calls.iter().zip(processes);
-        for (call, &process) in counted.filter(|(call, _)| chains.counts(call)) {
+        for (call, &process) in counted.filter(|(call, _)| chains.took_effect(call)) {
             let (value, writes) = match call.operation {
                 Access::Read(value) => (value, false),
                 Access::Write(value) | Access::Cas(_, value) => (value, true),
-                Access::Not(_) => continue,
+                Access::FailedCas(_) => continue,
             };
             let step = Step { value, writes };
             let last = last.entry(process).or_default();
             let mut before = last
                 .iter()
                 .flatten()
-                .filter(|one| self.concerns(one.writes, writes));
+                .filter(|earlier| self.orders(earlier.writes, writes));
             if !before.all(|&before| constrain(before, step)) {
                 return false;
             }
@@ -78,77 +93,79 @@ impl Promise {
         true
     }
 
-    /// Whether an operation must follow an earlier one of its process, which wrote or read. Writes
-    /// always do: what is older and what newer would mean nothing otherwise.
-    fn concerns(self, wrote: bool, writes: bool) -> bool {
-        match (wrote, writes) {
+    /// Returns `true` if an operation must follow an earlier operation of its process. Writes are
+    /// always ordered, because "older" and "newer" would otherwise be meaningless.
+    fn orders(self, earlier_writes: bool, writes: bool) -> bool {
+        match (earlier_writes, writes) {
             (true, true) => true,
-            (false, true) => self == Promise::Sequential,
-            (true, false) => self != Promise::MonotonicReads,
-            (false, false) => self != Promise::ReadYourWrites,
+            (false, true) => self == Guarantee::Sequential,
+            (true, false) => self != Guarantee::MonotonicReads,
+            (false, false) => self != Guarantee::ReadYourWrites,
         }
     }
 }
 
 impl Chains<'_> {
-    /// Whether all chains can be put in an order that keeps these constraints.
-    fn have_an_order(
+    /// Returns `true` if some order of the chains satisfies all `constraints`.
+    fn can_be_ordered(
         &self,
         constraints: impl FnOnce(&mut dyn FnMut(Step, Step) -> bool) -> bool,
     ) -> bool {
-        // Of each value: its chain, called by its first value, and its place there.
-        let mut places = vec![(NONE, 0); self.values.len()];
+        // For each value, the head of its chain and its index in that chain.
+        let mut locations = vec![(NONE, 0); self.values.len()];
         for head in 0..self.values.len() as Value {
             if self.values[head as usize].previous != NONE {
                 continue;
             }
-            let (mut value, mut place) = (head, 0);
+            let (mut value, mut index) = (head, 0);
             while value != NONE {
-                places[value as usize] = (head, place);
+                locations[value as usize] = (head, index);
                 value = self.values[value as usize].next;
-                place += 1;
+                index += 1;
             }
         }
-        // Those in a circle have no first value.
-        if places.iter().any(|&(chain, _)| chain == NONE) {
+        // Values in a cycle of cas have no head.
+        if locations.iter().any(|&(chain, _)| chain == NONE) {
             return false;
         }
         let mut edges: Vec<(Value, Value)> = Vec::new();
         let possible = constraints(&mut |before, after| {
-            let ((chain, place), (other, later)) =
-                (places[before.value as usize], places[after.value as usize]);
+            let ((chain, index), (other, other_index)) = (
+                locations[before.value as usize],
+                locations[after.value as usize],
+            );
             if chain == other {
-                return place < later || (place == later && !after.writes);
+                return index < other_index || (index == other_index && !after.writes);
             }
             edges.push((chain, other));
-            other != places[INITIAL as usize].0
+            other != locations[INITIAL as usize].0
         });
-        possible && is_without_circles(&mut edges, self.values.len())
+        possible && is_acyclic(&mut edges, self.values.len())
     }
 }
 
-/// Takes away what nothing has to come before, again and again, until nothing is left.
-fn is_without_circles(edges: &mut [(Value, Value)], nodes: usize) -> bool {
+/// Returns `true` if the graph has no cycle, using Kahn's algorithm.
+fn is_acyclic(edges: &mut [(Value, Value)], nodes: usize) -> bool {
     edges.sort_unstable();
-    let mut waiting_for = vec![0_u32; nodes];
+    let mut in_degree = vec![0_u32; nodes];
     for &(_, after) in &*edges {
-        waiting_for[after as usize] += 1;
+        in_degree[after as usize] += 1;
     }
-    let free = |&node: &Value| waiting_for[node as usize] == 0;
-    let mut next: Vec<Value> = (0..nodes as Value).filter(free).collect();
-    let mut taken = 0;
-    while let Some(node) = next.pop() {
-        taken += 1;
+    let is_source = |&node: &Value| in_degree[node as usize] == 0;
+    let mut ready: Vec<Value> = (0..nodes as Value).filter(is_source).collect();
+    let mut removed = 0;
+    while let Some(node) = ready.pop() {
+        removed += 1;
         let first = edges.partition_point(|&(before, _)| before < node);
         for &(_, after) in edges[first..]
             .iter()
             .take_while(|(before, _)| *before == node)
         {
-            waiting_for[after as usize] -= 1;
-            if waiting_for[after as usize] == 0 {
-                next.push(after);
+            in_degree[after as usize] -= 1;
+            if in_degree[after as usize] == 0 {
+                ready.push(after);
             }
         }
     }
-    taken == nodes
+    removed == nodes
 }

@@ -1,4 +1,4 @@
-//! Whole histories against all orders of each key.
+//! Compares the check of complete histories with a brute-force search of each key.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_map_of_registers_is_judged_as_trying_all_orders_of_each_key_judges_it(
+    fn register_map_matches_brute_force(
         calls in calls((0..2_u32, access(4), any::<bool>()), 9),
         unique in any::<bool>(),
     ) {
@@ -29,28 +29,28 @@ proptest! {
             with_unique_values(&mut accesses);
         }
         for call in accesses.iter_mut().filter(|call| call.end.is_none()) {
-            // What nobody answered was not refused.
-            if let Access::Not(from) = call.operation {
+            // An indeterminate cas cannot be a rejected one.
+            if let Access::FailedCas(from) = call.operation {
                 call.operation = Access::Cas(from, 70);
             }
         }
         let mut expected = Vec::new();
         for key in 0..2 {
-            let of_key = calls.iter().zip(&accesses).filter(|(call, _)| call.operation.0 == key);
-            let of_key: Vec<_> = of_key.map(|(_, access)| access.clone()).collect();
-            let refused = |call: &Call<Access>| matches!(call.operation, Access::Not(_));
-            let answered: Vec<_> = of_key.iter().filter(|call| !refused(call)).cloned().collect();
+            let key_calls = calls.iter().zip(&accesses).filter(|(call, _)| call.operation.0 == key);
+            let key_calls: Vec<_> = key_calls.map(|(_, access)| access.clone()).collect();
+            let rejected = |call: &Call<Access>| matches!(call.operation, Access::FailedCas(_));
+            let accepted: Vec<_> = key_calls.iter().filter(|call| !rejected(call)).cloned().collect();
             let register = Register { initial: 0 };
-            if !brute_force(&register, &answered) {
+            if !brute_force(&register, &accepted) {
                 expected.push("not-linearizable");
-            } else if !brute_force(&register, &of_key) {
-                expected.push("wrongly-refused");
+            } else if !brute_force(&register, &key_calls) {
+                expected.push("wrongly-rejected");
             }
         }
         let history = history(&accesses, |index| calls[index].operation.0);
         let verdict = keys::check(&history);
-        let found = verdict.anomalies.iter().map(|one| &*one.kind);
-        let mut found: Vec<&str> = found.filter(|kind| !["never-succeeded", "nothing-tried"].contains(kind)).collect();
+        let found = verdict.anomalies.iter().map(|anomaly| &*anomaly.kind);
+        let mut found: Vec<&str> = found.filter(|kind| !["never-succeeded", "no-operations"].contains(kind)).collect();
         found.sort_unstable();
         expected.sort_unstable();
         prop_assert_eq!(found, expected, "{:#?} {:#?}", accesses, verdict);
@@ -104,34 +104,34 @@ fn history(calls: &[Call<Access>], key: impl Fn(usize) -> u32) -> History {
         0 => "null".to_owned(),
         value => value.to_string(),
     };
-    let mut history = nothing();
+    let mut history = empty_history();
     for event in events(calls).0 {
         let index = event.call as usize;
-        let (access, at) = (calls[index].operation, event.position.into());
+        let (access, time) = (calls[index].operation, event.position.into());
         let keyed = |value: String| Value::Json(format!("[{},{value}]", key(index)).into());
         if event.is_invocation {
             let (f, input) = match access {
                 Access::Read(_) => ("read", json(0)),
                 Access::Write(to) => ("write", json(to)),
                 Access::Cas(from, to) => ("cas", format!("[{},{}]", json(from), json(to))),
-                Access::Not(from) => ("cas", format!("[{},70]", json(from))),
+                Access::FailedCas(from) => ("cas", format!("[{},70]", json(from))),
             };
-            let invoked = operation(f, keyed(input), at, history.completions.len());
+            let invoked = operation(f, keyed(input), time, history.completions.len());
             history.operations.push(invoked);
             continue;
         }
         history.completions.push(index);
         let operation = &mut history.operations[index];
-        operation.completed = Some(at);
+        operation.completed = Some(time);
         operation.outcome = Outcome::Ok;
         match access {
             Access::Read(value) => operation.output = keyed(json(value)),
-            Access::Not(_) => {
+            Access::FailedCas(_) => {
                 operation.outcome = Outcome::Fail;
                 operation.cause = Some(Box::new(Cause {
                     kind: "precondition-failed".to_owned(),
                     text: String::new(),
-                    touched: true,
+                    affected: true,
                 }));
             }
             Access::Write(_) | Access::Cas(..) => {}
@@ -141,23 +141,23 @@ fn history(calls: &[Call<Access>], key: impl Fn(usize) -> u32) -> History {
 }
 
 #[test]
-fn evidence_has_every_needed_refusal_and_nothing_else() {
+fn evidence_has_only_the_needed_rejections() {
     let calls = sequence(&[
         (Access::Write(2), true),
         (Access::Write(4), true),
         (Access::Cas(4, 1), false),
-        (Access::Not(4), true),
-        (Access::Not(3), true),
-        (Access::Not(1), true),
+        (Access::FailedCas(4), true),
+        (Access::FailedCas(3), true),
+        (Access::FailedCas(1), true),
         (Access::Write(3), true),
     ]);
     let anomaly = &keys::check(&history(&calls, |_| 0)).anomalies[0];
-    assert_eq!(anomaly.kind, "wrongly-refused");
+    assert_eq!(anomaly.kind, "wrongly-rejected");
     assert_eq!(anomaly.operations, [5, 1, 2, 3]);
-    assert!(anomaly.text.contains("could only be 1 by then"));
+    assert!(anomaly.text.contains("could only be 1,"));
 }
 
-/// The shapes that stall a search: many timeouts, many clients, or both.
+/// Returns workloads that stall a search: many timeouts, many clients, or both.
 fn hard_workloads() -> impl Iterator<Item = Workload> {
     let shapes = [(10, 30), (10, 10), (5, 5), (25, 2), (50, 0), (50, 30)];
     shapes.into_iter().flat_map(|(clients, timeouts)| {
@@ -175,28 +175,30 @@ const SMALL_BUDGET: u64 = 10_000_000;
 
 #[test]
 fn hard_valid_histories_need_few_steps() {
-    for (workload, seed) in hard_workloads().flat_map(|one| [1, 2, 3].map(|seed| (one, seed))) {
+    for (workload, seed) in
+        hard_workloads().flat_map(|workload| [1, 2, 3].map(|seed| (workload, seed)))
+    {
         let verdict =
-            keys::check_within(&history(&workload.run(seed), |_| 0), "null", SMALL_BUDGET);
+            keys::check_with_budget(&history(&workload.run(seed), |_| 0), "null", SMALL_BUDGET);
         assert_eq!(verdict.validity, Validity::Valid, "{workload:?} {seed}");
     }
 }
 
 #[test]
-fn hard_invalid_histories_need_few_steps_and_have_short_evidence() {
-    let (one, other) = (5_000, 5_001);
-    let unwritten = [(Access::Read(one), true)];
+fn hard_invalid_histories_have_short_evidence() {
+    let (first, second) = (5_000, 5_001);
+    let unwritten = [(Access::Read(first), true)];
     let stale = [
-        (Access::Write(one), true),
-        (Access::Write(other), true),
-        (Access::Read(one), true),
+        (Access::Write(first), true),
+        (Access::Write(second), true),
+        (Access::Read(first), true),
     ];
     // The scan for stale reads misses this: an indeterminate write seems to take effect twice.
     let repeated = [
-        (Access::Write(one), false),
-        (Access::Read(one), true),
-        (Access::Write(other), true),
-        (Access::Read(one), true),
+        (Access::Write(first), false),
+        (Access::Read(first), true),
+        (Access::Write(second), true),
+        (Access::Read(first), true),
     ];
     for workload in hard_workloads() {
         for ending in [&unwritten[..], &stale, &repeated] {
@@ -207,7 +209,7 @@ fn hard_invalid_histories_need_few_steps_and_have_short_evidence() {
                 end: call.end.map(|end| end + offset),
                 ..call
             }));
-            let verdict = keys::check_within(&history(&calls, |_| 0), "null", SMALL_BUDGET);
+            let verdict = keys::check_with_budget(&history(&calls, |_| 0), "null", SMALL_BUDGET);
             assert_eq!(
                 verdict.validity,
                 Validity::Invalid,
@@ -224,12 +226,12 @@ fn hard_invalid_histories_need_few_steps_and_have_short_evidence() {
 #[test]
 fn exhausted_budget_is_unknown() {
     let calls = hard_workloads().next().unwrap().run(1);
-    let verdict = keys::check_within(&history(&calls, |_| 0), "null", 1_000);
+    let verdict = keys::check_with_budget(&history(&calls, |_| 0), "null", 1_000);
     assert_eq!(verdict.validity, Validity::Unknown);
     assert_eq!(verdict.anomalies[0].kind, "undecided");
 }
 
-fn operation(f: &'static str, input: Value, at: u64, after: usize) -> Operation {
+fn operation(f: &'static str, input: Value, time: u64, after: usize) -> Operation {
     Operation {
         process: 0,
         client: 0,
@@ -238,8 +240,8 @@ fn operation(f: &'static str, input: Value, at: u64, after: usize) -> Operation 
         phase: Phase::Main,
         f,
         input,
-        invoked: at,
-        after,
+        invoked: time,
+        prior_completions: after,
         completed: None,
         outcome: Outcome::Pending,
         output: Value::Nothing,
@@ -247,20 +249,20 @@ fn operation(f: &'static str, input: Value, at: u64, after: usize) -> Operation 
     }
 }
 
-/// A history of one node in which nothing has happened.
-fn nothing() -> History {
+/// Returns an empty history with one node.
+fn empty_history() -> History {
     let mut history = History::default();
     history.nodes.push(NodeRecord {
         name: "n0".to_owned(),
-        judged: true,
-        served: u64::MAX,
+        checked: true,
+        last_served: u64::MAX,
     });
     history
 }
 
 #[test]
-fn of_two_events_at_the_same_time_the_order_counts() {
-    // A single register is judged like one of many.
+fn event_order_breaks_timestamp_ties() {
+    // A single register without a key is checked like a register in a map.
     for (after, keyed, kinds) in [
         (0, true, vec![]),
         (1, true, vec!["not-linearizable"]),
@@ -273,33 +275,38 @@ fn of_two_events_at_the_same_time_the_order_counts() {
                 .and_then(|text| text.strip_suffix(']'));
             Value::Json(bare.filter(|_| !keyed).unwrap_or(text).into())
         };
-        let mut history = nothing();
-        for (f, input, output, at, after) in [
+        let mut history = empty_history();
+        for (f, input, output, time, after) in [
             ("write", "[0,1]", "[0,1]", 0, 0),
             ("read", "[0,null]", "[0,null]", 5, after),
             ("cas", "[0,[1,2]]", "[0,[1,2]]", 10, 2),
         ] {
             let index = history.operations.len();
-            let mut operation = operation(f, json(input), at, after);
-            operation.completed = Some(at + 5);
+            let mut operation = operation(f, json(input), time, after);
+            operation.completed = Some(time + 5);
             operation.outcome = Outcome::Ok;
             operation.output = json(output);
             history.operations.push(operation);
             history.completions.push(index);
         }
         let verdict = keys::check(&history);
-        let found: Vec<&str> = verdict.anomalies.iter().map(|one| &*one.kind).collect();
+        let found: Vec<&str> = verdict
+            .anomalies
+            .iter()
+            .map(|anomaly| &*anomaly.kind)
+            .collect();
         assert_eq!(found, kinds, "{verdict:#?}");
     }
 }
 
 #[test]
-fn the_evidence_says_which_weaker_promises_were_kept() {
-    let late = "answers were late, not wrong (sequential consistency holds)";
-    let back = "Sequential consistency does not hold either: a client read an older value after a newer one (no monotonic reads)";
-    // Who reads 1 after 2 was written, and who had read 2 before.
-    for (reader, expected) in [(1, late), (2, back)] {
-        let mut history = nothing();
+fn evidence_reports_weaker_guarantees() {
+    let sequential = "is sequentially consistent, so only real-time order is violated";
+    let non_monotonic =
+        "not sequentially consistent either; a client read an older value after a newer one";
+    // Process 2 reads 2. Then either another process or process 2 itself reads the stale 1.
+    for (reader, expected) in [(1, sequential), (2, non_monotonic)] {
+        let mut history = empty_history();
         for (index, (process, f, value)) in [
             (0, "write", 1),
             (0, "write", 2),
@@ -309,11 +316,11 @@ fn the_evidence_says_which_weaker_promises_were_kept() {
         .into_iter()
         .enumerate()
         {
-            let at = 10 * index as u64;
+            let time = 10 * index as u64;
             let value = Value::Json(format!("[0,{value}]").into());
-            let mut operation = operation(f, value.clone(), at, index);
+            let mut operation = operation(f, value.clone(), time, index);
             operation.process = process;
-            operation.completed = Some(at + 5);
+            operation.completed = Some(time + 5);
             operation.outcome = Outcome::Ok;
             operation.output = value;
             history.operations.push(operation);

@@ -1,23 +1,28 @@
-//! Against all orders of small histories.
+//! Compares the algorithms with a brute-force search over all orders of small histories.
 
 mod histories;
 mod searches;
 
 use proptest::prelude::*;
 
-use super::chains::{Chains, Finding, Promise};
+use super::chains::{Chains, Guarantee, ZoneResult};
 use super::models::{
-    Access, Counter, Counting, Locking, Membership, Mutex, Queue, Queueing, Register, Set,
+    Access, Counter, CounterOp, Mutex, MutexOp, Queue, QueueOp, Register, Set, SetOp,
 };
-use super::{Answer, Call, Model, search};
+use super::{Call, Model, SearchResult, search};
 
-/// More than 1,000,000 were tried once.
+/// The number of cases per property. The tests have also been run once with over 1,000,000.
 const CASES: u32 = 3_000;
 
-/// Whether there is an order, by trying all of them.
+/// Returns `true` if `calls` are linearizable, by trying every order.
 fn brute_force<M: Model>(model: &M, calls: &[Call<M::Operation>]) -> bool {
-    fn go<M: Model>(model: &M, calls: &[Call<M::Operation>], left: u32, state: &M::State) -> bool {
-        let open = |index: &usize| left >> index & 1 == 1;
+    fn extend<M: Model>(
+        model: &M,
+        calls: &[Call<M::Operation>],
+        remaining: u32,
+        state: &M::State,
+    ) -> bool {
+        let open = |index: &usize| remaining >> index & 1 == 1;
         let indices = || (0..calls.len()).filter(open);
         if indices().all(|index| calls[index].end.is_none()) {
             return true;
@@ -28,20 +33,20 @@ fn brute_force<M: Model>(model: &M, calls: &[Call<M::Operation>]) -> bool {
             let next = first
                 .then(|| model.step(state, &calls[index].operation))
                 .flatten();
-            next.is_some_and(|state| go(model, calls, left & !(1 << index), &state))
+            next.is_some_and(|state| extend(model, calls, remaining & !(1 << index), &state))
         })
     }
-    go(model, calls, (1 << calls.len()) - 1, &model.init())
+    extend(model, calls, (1 << calls.len()) - 1, &model.init())
 }
 
-/// Returns the history up to the event `at`. Calls that are open there become indeterminate.
-fn prefix(calls: &[Call<Access>], at: u32) -> Vec<Call<Access>> {
-    let invoked = calls.iter().filter(|call| call.begin < at);
-    let cut = |call: &Call<Access>| Call {
-        end: call.end.filter(|&end| end <= at),
+/// Returns the history up to `prefix_end`. Calls that are open there become indeterminate.
+fn prefix(calls: &[Call<Access>], prefix_end: u32) -> Vec<Call<Access>> {
+    let invoked = calls.iter().filter(|call| call.begin < prefix_end);
+    let truncate = |call: &Call<Access>| Call {
+        end: call.end.filter(|&end| end <= prefix_end),
         ..*call
     };
-    invoked.map(cut).collect()
+    invoked.map(truncate).collect()
 }
 
 /// Returns calls that do not overlap. Those marked `false` are indeterminate.
@@ -54,32 +59,32 @@ fn sequence(accesses: &[(Access, bool)]) -> Vec<Call<Access>> {
     (1..).zip(accesses).map(call).collect()
 }
 
-/// Calls whose begins and ends are all at different places, in the order of invocation.
+/// Generates up to `max_len` calls in invocation order. All events have distinct positions.
 fn calls<O: Clone + std::fmt::Debug>(
     operation: impl Strategy<Value = O>,
-    most: usize,
+    max_len: usize,
 ) -> impl Strategy<Value = Vec<Call<O>>> {
-    let one = (operation, 0..40_u32, 1..16_u32, 0..4_u8);
-    proptest::collection::vec(one, 0..=most).prop_map(|drawn| {
+    let call_spec = (operation, 0..40_u32, 1..16_u32, 0..4_u8);
+    proptest::collection::vec(call_spec, 0..=max_len).prop_map(|specs| {
         let mut events = Vec::new();
-        for (index, (_, begin, length, answered)) in drawn.iter().enumerate() {
+        for (index, (_, begin, length, completes)) in specs.iter().enumerate() {
             events.push((*begin, index, false));
-            if *answered > 0 {
+            if *completes > 0 {
                 events.push((begin + length, index, true));
             }
         }
         events.sort_unstable();
         let mut calls: Vec<Call<O>> = Vec::new();
-        let mut place_of = vec![0; drawn.len()];
-        for (place, (_, index, ends)) in (1..).zip(events) {
+        let mut call_index = vec![0; specs.len()];
+        for (position, (_, index, ends)) in (1..).zip(events) {
             if ends {
-                calls[place_of[index]].end = Some(place);
+                calls[call_index[index]].end = Some(position);
             } else {
-                place_of[index] = calls.len();
-                let operation = drawn[index].0.clone();
+                call_index[index] = calls.len();
+                let operation = specs[index].0.clone();
                 calls.push(Call {
                     operation,
-                    begin: place,
+                    begin: position,
                     end: None,
                 });
             }
@@ -88,23 +93,26 @@ fn calls<O: Clone + std::fmt::Debug>(
     })
 }
 
-fn agrees<M: Model>(model: &M, calls: &[Call<M::Operation>]) -> Result<(), TestCaseError>
+fn assert_matches_brute_force<M: Model>(
+    model: &M,
+    calls: &[Call<M::Operation>],
+) -> Result<(), TestCaseError>
 where
     M::Operation: std::fmt::Debug,
     M::State: std::fmt::Debug,
 {
-    let answer = search(model, calls, &mut u64::MAX.clone());
-    // A set is the sets of its elements.
-    let part = |call: &Call<M::Operation>| model.partition(&call.operation);
-    let expected = calls.iter().map(part).all(|one| {
-        let of_part = calls.iter().filter(|call| part(call) == one);
-        brute_force(model, &of_part.cloned().collect::<Vec<_>>())
+    let result = search(model, calls, &mut u64::MAX.clone());
+    // Each partition, such as one element of a set, is checked separately.
+    let partition_of = |call: &Call<M::Operation>| model.partition(&call.operation);
+    let expected = calls.iter().map(partition_of).all(|partition| {
+        let in_partition = calls.iter().filter(|call| partition_of(call) == partition);
+        brute_force(model, &in_partition.cloned().collect::<Vec<_>>())
     });
     prop_assert_eq!(
-        answer == Answer::Linearizable,
+        result == SearchResult::Linearizable,
         expected,
         "{:?} of {:#?}",
-        answer,
+        result,
         calls
     );
     Ok(())
@@ -116,11 +124,12 @@ fn access(values: u32) -> impl Strategy<Value = Access> {
         3 => value().prop_map(Access::Read),
         2 => value().prop_map(Access::Write),
         2 => (value(), value()).prop_map(|(from, to)| Access::Cas(from, to)),
-        1 => value().prop_map(Access::Not),
+        1 => value().prop_map(Access::FailedCas),
     ]
 }
 
-/// Gives every write a value of its own; what was drawn decides what is read.
+/// Gives every write a unique value, and maps the expected values into the same range. Returns the
+/// number of values.
 fn with_unique_values(calls: &mut [Call<Access>]) -> usize {
     let mut last = 0;
     for call in calls.iter_mut() {
@@ -130,7 +139,7 @@ fn with_unique_values(calls: &mut [Call<Access>]) -> usize {
         }
     }
     for call in calls.iter_mut() {
-        if let Access::Read(value) | Access::Not(value) | Access::Cas(value, _) =
+        if let Access::Read(value) | Access::FailedCas(value) | Access::Cas(value, _) =
             &mut call.operation
         {
             *value %= last + 1;
@@ -139,74 +148,82 @@ fn with_unique_values(calls: &mut [Call<Access>]) -> usize {
     last as usize + 1
 }
 
-/// What chains find of calls with different values is what `ordered` says.
-fn chains_agree(
+/// Asserts that the result of [`Chains`] agrees with `oracle`. `calls` must have unique values.
+fn assert_chains_match(
     calls: &[Call<Access>],
     values: usize,
-    ordered: &dyn Fn(&[Call<Access>]) -> bool,
+    oracle: &dyn Fn(&[Call<Access>]) -> bool,
 ) -> Result<(), TestCaseError> {
     let Some(chains) = Chains::new(calls, values) else {
-        // A cas to the value it replaces.
+        // A cas whose new value equals its expected value.
         return Ok(());
     };
-    let refused = |call: &Call<Access>| matches!(call.operation, Access::Not(_));
+    let rejected = |call: &Call<Access>| matches!(call.operation, Access::FailedCas(_));
     let mut base = calls.to_vec();
-    base.retain(|call| !refused(call));
+    base.retain(|call| !rejected(call));
     match chains.check(&mut { u64::MAX }) {
-        Finding::Linearizable => prop_assert!(ordered(calls), "{:#?}", calls),
-        Finding::Not => {
-            let at = Chains::locate_conflict(calls, values);
-            prop_assert!(!ordered(calls), "{:#?}", calls);
-            prop_assert!(!ordered(&prefix(calls, at)), "{} {:#?}", at, calls);
+        ZoneResult::Linearizable => prop_assert!(oracle(calls), "{:#?}", calls),
+        ZoneResult::NotLinearizable => {
+            let prefix_end = Chains::locate_conflict(calls, values);
+            prop_assert!(!oracle(calls), "{:#?}", calls);
+            prop_assert!(
+                !oracle(&prefix(calls, prefix_end)),
+                "{} {:#?}",
+                prefix_end,
+                calls
+            );
         }
-        Finding::Open => prop_assert!(ordered(&base)),
+        ZoneResult::Inconclusive => prop_assert!(oracle(&base)),
     }
     Ok(())
 }
 
-/// What clients hear from a register. A client asks, is served and gets its answer, a step each, or is
-/// served and gets none.
-fn served(steps: &[(usize, u32)]) -> (Vec<Call<Access>>, usize) {
+/// Simulates clients of a register, and returns their calls and the number of values.
+///
+/// Each step is a client and a random number below 64. It invokes, applies or completes that
+/// client's operation. Some replies are lost. Numbers above 61 make the register wrongly reject a
+/// cas.
+fn simulate_register(steps: &[(usize, u32)]) -> (Vec<Call<Access>>, usize) {
     let mut calls: Vec<Call<Access>> = Vec::new();
-    let (mut now, mut last) = (0, 0);
-    // By client: its open call, and whether it was served.
+    let (mut current, mut last) = (0, 0);
+    // For each client, its open call and `true` if that call has been applied.
     let mut open = [None; 4];
-    for (place, &(client, dice)) in (1..).zip(steps) {
-        let Some((index, served)) = open[client] else {
+    for (position, &(client, roll)) in (1..).zip(steps) {
+        let Some((index, applied)) = open[client] else {
             last += 1;
-            let operation = match dice % 8 {
+            let operation = match roll % 8 {
                 0..2 => Access::Read(0),
                 2..4 => Access::Write(last),
-                _ => Access::Cas((last - 1_u32).saturating_sub(dice / 8), last),
+                _ => Access::Cas((last - 1_u32).saturating_sub(roll / 8), last),
             };
             open[client] = Some((calls.len(), false));
             calls.push(Call {
                 operation,
-                begin: place,
+                begin: position,
                 end: None,
             });
             continue;
         };
         let call: &mut Call<Access> = &mut calls[index];
-        if served {
-            call.end = Some(place);
+        if applied {
+            call.end = Some(position);
             open[client] = None;
             continue;
         }
-        let answered = dice % 4 > 0;
-        open[client] = answered.then_some((index, true));
-        let happens = answered || dice < 32;
+        let replied = roll % 4 > 0;
+        open[client] = replied.then_some((index, true));
+        let takes_effect = replied || roll < 32;
         match call.operation {
-            Access::Read(_) => call.operation = Access::Read(now),
-            Access::Cas(from, _) if from != now || dice > 61 => {
-                let refused = Access::Not(from);
-                call.operation = if answered { refused } else { call.operation };
+            Access::Read(_) => call.operation = Access::Read(current),
+            Access::Cas(from, _) if from != current || roll > 61 => {
+                let rejected = Access::FailedCas(from);
+                call.operation = if replied { rejected } else { call.operation };
             }
-            Access::Write(to) | Access::Cas(_, to) if happens => now = to,
+            Access::Write(to) | Access::Cas(_, to) if takes_effect => current = to,
             _ => {}
         }
     }
-    // Whoever did not hear what was read, or refused, knows nothing.
+    // A read or rejected cas whose reply was lost reveals nothing.
     calls.retain(|call| {
         call.end.is_some() || matches!(call.operation, Access::Write(_) | Access::Cas(..))
     });
@@ -217,141 +234,144 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_search_agrees_with_trying_all_orders_of_a_register(calls in calls(access(3), 7)) {
-        agrees(&Register { initial: 0 }, &calls)?;
+    fn register_search_matches_brute_force(calls in calls(access(3), 7)) {
+        assert_matches_brute_force(&Register { initial: 0 }, &calls)?;
     }
 
     #[test]
-    fn chains_and_the_search_agree_with_trying_all_orders_of_different_values(
+    fn unique_values_match_brute_force(
         mut calls in calls(access(7), 7),
     ) {
         let values = with_unique_values(&mut calls);
         let register = Register { initial: 0 };
-        agrees(&register, &calls)?;
-        chains_agree(&calls, values, &|calls| brute_force(&register, calls))?;
+        assert_matches_brute_force(&register, &calls)?;
+        assert_chains_match(&calls, values, &|calls| brute_force(&register, calls))?;
     }
 
     #[test]
-    fn chains_agree_with_the_search_on_what_a_register_says_that_sometimes_refuses_wrongly(
+    fn chains_match_search_with_wrong_rejections(
         steps in proptest::collection::vec((0..3_usize, 0..64_u32), 0..600),
     ) {
-        let (calls, values) = served(&steps);
+        let (calls, values) = simulate_register(&steps);
         let register = Register { initial: 0 };
-        let ordered = |calls: &[_]| search(&register, calls, &mut u64::MAX.clone()) == Answer::Linearizable;
-        chains_agree(&calls, values, &ordered)?;
+        let oracle = |calls: &[_]| search(&register, calls, &mut u64::MAX.clone()) == SearchResult::Linearizable;
+        assert_chains_match(&calls, values, &oracle)?;
     }
 
     #[test]
-    fn the_search_agrees_with_trying_all_orders_of_other_objects(
+    fn other_models_match_brute_force(
         set in calls(prop_oneof![
-            (0..2_u64).prop_map(Membership::Add),
-            (0..2_u64).prop_map(Membership::Remove),
-            (0..2_u64, any::<bool>()).prop_map(|(element, there)| Membership::Contains(element, there)),
+            (0..2_u64).prop_map(SetOp::Add),
+            (0..2_u64).prop_map(SetOp::Remove),
+            (0..2_u64, any::<bool>()).prop_map(|(element, present)| SetOp::Contains(element, present)),
         ], 6),
         queue in calls(prop_oneof![
-            (0..3_u64).prop_map(Queueing::Enqueue),
-            proptest::option::of(0..3_u64).prop_map(Queueing::Dequeue),
-            Just(Queueing::Lose),
+            (0..3_u64).prop_map(QueueOp::Enqueue),
+            proptest::option::of(0..3_u64).prop_map(QueueOp::Dequeue),
+            Just(QueueOp::DequeueUnknown),
         ], 6),
         counter in calls(prop_oneof![
-            (-1..3_i64).prop_map(Counting::Add),
-            (0..4_i64).prop_map(Counting::Read),
+            (-1..3_i64).prop_map(CounterOp::Add),
+            (0..4_i64).prop_map(CounterOp::Read),
         ], 6),
         mutex in calls(prop_oneof![
-            (0..2_u64).prop_map(Locking::Acquire),
-            (0..2_u64).prop_map(Locking::Release),
+            (0..2_u64).prop_map(MutexOp::Acquire),
+            (0..2_u64).prop_map(MutexOp::Release),
         ], 6),
     ) {
-        agrees(&Set, &set)?;
-        agrees(&Queue, &queue)?;
-        agrees(&Counter, &counter)?;
-        agrees(&Mutex, &mutex)?;
+        assert_matches_brute_force(&Set, &set)?;
+        assert_matches_brute_force(&Queue, &queue)?;
+        assert_matches_brute_force(&Counter, &counter)?;
+        assert_matches_brute_force(&Mutex, &mutex)?;
     }
 }
 
-/// Whether there is an order that keeps `precedes`, by trying all of them; real time does not count.
+/// Returns `true` if some valid order respects `precedes`, by trying every order. Ignores real
+/// time.
 fn brute_force_order(calls: &[Call<Access>], precedes: impl Fn(usize, usize) -> bool) -> bool {
-    fn go(calls: &[Call<Access>], after: &[u32], left: u32, state: u32) -> bool {
-        let indices = || (0..calls.len()).filter(|index| left >> index & 1 == 1);
+    fn extend(calls: &[Call<Access>], after: &[u32], remaining: u32, state: u32) -> bool {
+        let indices = || (0..calls.len()).filter(|index| remaining >> index & 1 == 1);
         if indices().all(|index| calls[index].end.is_none()) {
             return true;
         }
         indices().any(|index| {
-            let free = after[index] & left == 0;
+            let free = after[index] & remaining == 0;
             let operation = &calls[index].operation;
             let next = free
                 .then(|| Register { initial: 0 }.step(&state, operation))
                 .flatten();
-            next.is_some_and(|state| go(calls, after, left & !(1 << index), state))
+            next.is_some_and(|state| extend(calls, after, remaining & !(1 << index), state))
         })
     }
     let all = 0..calls.len();
     let before = |index| {
         all.clone()
-            .filter(|&one| precedes(one, index))
-            .map(|one| 1 << one)
+            .filter(|&other| precedes(other, index))
+            .map(|other| 1 << other)
             .sum()
     };
     let after: Vec<u32> = all.clone().map(before).collect();
-    go(calls, &after, (1 << calls.len()) - 1, 0)
+    extend(calls, &after, (1 << calls.len()) - 1, 0)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
 
     #[test]
-    fn weaker_promises_are_kept_as_trying_all_orders_says(
+    fn weaker_guarantees_match_brute_force(
         mut calls in calls(access(7), 7),
-        drawn in proptest::collection::vec(0..3_u64, 7),
+        clients in proptest::collection::vec(0..3_u64, 7),
     ) {
         let values = with_unique_values(&mut calls);
-        calls.retain(|call| !matches!(call.operation, Access::Not(_)));
-        // After an operation without an answer a client goes on as another process.
-        let mut lives = [0; 3];
+        calls.retain(|call| !matches!(call.operation, Access::FailedCas(_)));
+        // After an indeterminate operation, a client continues as a new process.
+        let mut generations = [0; 3];
         let mut processes = Vec::new();
-        for (call, client) in calls.iter().zip(drawn) {
-            processes.push(client + 3 * lives[client as usize]);
-            lives[client as usize] += u64::from(call.end.is_none());
+        for (call, client) in calls.iter().zip(clients) {
+            processes.push(client + 3 * generations[client as usize]);
+            generations[client as usize] += u64::from(call.end.is_none());
         }
         let reads = |index: usize| matches!(calls[index].operation, Access::Read(_));
-        for promise in Promise::ALL {
-            let precedes = |one: usize, other: usize| {
-                let concerned = match promise {
-                    Promise::Sequential => true,
-                    Promise::MonotonicReads => reads(one) == reads(other),
-                    Promise::ReadYourWrites => !reads(one),
+        for guarantee in Guarantee::ALL {
+            let precedes = |earlier: usize, later: usize| {
+                let ordered = match guarantee {
+                    Guarantee::Sequential => true,
+                    Guarantee::MonotonicReads => reads(earlier) == reads(later),
+                    Guarantee::ReadYourWrites => !reads(earlier),
                 };
-                one < other && processes[one] == processes[other] && concerned
+                earlier < later && processes[earlier] == processes[later] && ordered
             };
-            if let Some(holds) = promise.holds(&calls, &processes, values) {
+            if let Some(holds) = guarantee.holds(&calls, &processes, values) {
                 let expected = brute_force_order(&calls, precedes);
-                prop_assert_eq!(holds, expected, "{:?} {:?} {:#?}", promise, processes, calls);
+                prop_assert_eq!(holds, expected, "{:?} {:?} {:#?}", guarantee, processes, calls);
             }
         }
     }
 }
 
 #[test]
-fn all_refusals_of_a_long_history_with_lost_answers_are_explained() {
-    let mut dice = 7_u64;
-    let mut throw = |bound| {
-        dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (dice >> 33) as u32 % bound
+fn rejections_fit_in_long_lossy_history() {
+    let mut state = 7_u64;
+    let mut random_below = |bound| {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
+        (state >> 33) as u32 % bound
     };
     let steps: Vec<_> = (0..200_000)
-        .map(|_| (throw(4) as usize, throw(60)))
+        .map(|_| (random_below(4) as usize, random_below(60)))
         .collect();
-    let (calls, values) = served(&steps);
-    let finding = Chains::new(&calls, values)
-        .expect("different values")
+    let (calls, values) = simulate_register(&steps);
+    let result = Chains::new(&calls, values)
+        .expect("values are unique")
         .check(&mut { u64::MAX });
-    assert!(finding == Finding::Linearizable);
+    assert!(result == ZoneResult::Linearizable);
 }
 
-/// What Herlihy and Wing's paper says about a queue that two clients use.
+/// The example histories of a queue with two clients from Herlihy and Wing (1990).
 #[test]
-fn the_queues_of_herlihy_and_wing_are_judged_as_they_say() {
-    use Queueing::{Dequeue, Enqueue};
+fn herlihy_wing_queue_examples() {
+    use QueueOp::{Dequeue, Enqueue};
     let call = |operation, begin, end| Call {
         operation,
         begin,
@@ -393,19 +413,19 @@ fn the_queues_of_herlihy_and_wing_are_judged_as_they_say() {
             false,
         ),
     ] {
-        let answer = search(&Queue, &calls, &mut 1_000);
-        assert_eq!(answer == Answer::Linearizable, expected, "{calls:#?}");
+        let result = search(&Queue, &calls, &mut 1_000);
+        assert_eq!(result == SearchResult::Linearizable, expected, "{calls:#?}");
     }
 }
 
 #[test]
-fn what_cannot_be_decided_within_the_budget_is_unknown() {
+fn search_is_unknown_when_budget_runs_out() {
     let open = |value| Call {
         operation: Access::Write(value),
         begin: value,
         end: Some(100 + value),
     };
     let calls: Vec<Call<Access>> = (1..40).map(open).collect();
-    let answer = search(&Register { initial: 0 }, &calls, &mut 10_000);
-    assert!(matches!(answer, Answer::Unknown { .. }), "{answer:?}");
+    let result = search(&Register { initial: 0 }, &calls, &mut 10_000);
+    assert!(matches!(result, SearchResult::Unknown { .. }), "{result:?}");
 }

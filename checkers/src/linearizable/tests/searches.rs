@@ -1,15 +1,15 @@
-//! Each register algorithm on its own, against brute force and against the others.
+//! Compares each register algorithm with brute force and with the other algorithms.
 
 use proptest::prelude::*;
 
 use super::{CASES, access, brute_force, calls, prefix, sequence};
 use crate::linearizable::models::{Access, Register};
 use crate::linearizable::search::{interleave, search_register};
-use crate::linearizable::{Answer, Call, Model, depth_first, excerpt, keys, search, stale};
+use crate::linearizable::{Call, Model, SearchResult, depth_first, excerpt, keys, search, stale};
 
 const REGISTER: Register = Register { initial: 0 };
 
-/// Clients of a correct register.
+/// A simulated workload against a correct register.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Workload {
     pub operations: usize,
@@ -22,7 +22,7 @@ pub(super) struct Workload {
 
 impl Workload {
     /// Returns a workload that is small enough for brute force.
-    pub fn small(values: Option<u32>) -> Workload {
+    pub(super) fn small(values: Option<u32>) -> Workload {
         Workload {
             operations: 12,
             clients: 3,
@@ -32,7 +32,7 @@ impl Workload {
     }
 
     /// Returns a linearizable history.
-    pub fn run(self, seed: u64) -> Vec<Call<Access>> {
+    pub(super) fn run(self, seed: u64) -> Vec<Call<Access>> {
         let mut state = seed;
         let mut below = |bound: u32| {
             state = state
@@ -41,7 +41,7 @@ impl Workload {
             (state >> 33) as u32 % bound
         };
         let mut calls: Vec<Call<Access>> = Vec::new();
-        // By client: the open call, and whether it has taken effect.
+        // For each client, its open call and `true` if that call has been applied.
         let mut open = vec![None; self.clients as usize];
         let (mut value, mut position) = (0, 0);
         while calls.len() < self.operations || open.iter().any(Option::is_some) {
@@ -63,15 +63,17 @@ impl Workload {
                     });
                 }
                 Some((index, false)) => {
-                    let answered = below(100) >= self.timeouts;
+                    let replied = below(100) >= self.timeouts;
                     let operation = &mut calls[index].operation;
                     match (*operation, REGISTER.step(&value, operation)) {
                         (Access::Read(_), _) => *operation = Access::Read(value),
-                        (Access::Cas(from, _), None) if answered => *operation = Access::Not(from),
-                        (_, Some(next)) if answered || below(2) == 0 => value = next,
+                        (Access::Cas(from, _), None) if replied => {
+                            *operation = Access::FailedCas(from)
+                        }
+                        (_, Some(next)) if replied || below(2) == 0 => value = next,
                         _ => {}
                     }
-                    *client = answered.then_some((index, true));
+                    *client = replied.then_some((index, true));
                 }
                 Some((index, true)) => {
                     position += 1;
@@ -84,13 +86,13 @@ impl Workload {
 
     /// Generates histories in which up to three operations saw the value of an earlier operation.
     /// Unlike random histories, these are close to the boundary between valid and invalid.
-    pub fn corrupted(self) -> impl Strategy<Value = Vec<Call<Access>>> {
+    pub(crate) fn corrupted(self) -> impl Strategy<Value = Vec<Call<Access>>> {
         let changes = proptest::collection::vec((0..self.operations, 0..6_usize), 0..=3);
         (any::<u64>(), changes).prop_map(move |(seed, changes)| {
             let mut calls = self.run(seed);
             for (index, distance) in changes {
                 let earlier = calls[index.saturating_sub(distance)].operation.result();
-                if let Access::Read(seen) | Access::Not(seen) | Access::Cas(seen, _) =
+                if let Access::Read(seen) | Access::FailedCas(seen) | Access::Cas(seen, _) =
                     &mut calls[index].operation
                 {
                     *seen = earlier.unwrap_or(0);
@@ -101,7 +103,7 @@ impl Workload {
     }
 }
 
-fn depth_first(calls: &[Call<Access>], optional: impl Fn(usize) -> bool) -> Answer {
+fn depth_first(calls: &[Call<Access>], optional: impl Fn(usize) -> bool) -> SearchResult {
     let calls = calls.iter().enumerate();
     let search = depth_first::start(0, calls.map(|(index, call)| (call, optional(index))));
     interleave(search, &mut { u64::MAX })
@@ -110,13 +112,17 @@ fn depth_first(calls: &[Call<Access>], optional: impl Fn(usize) -> bool) -> Answ
 /// Asserts that every algorithm agrees with `oracle`, also about the prefix that it blames.
 fn assert_agreement(calls: &[Call<Access>], oracle: impl Fn(&[Call<Access>]) -> bool) {
     const VALUES: usize = 64;
-    let answers = [
+    let results = [
         ("depth-first", depth_first(calls, |_| false)),
         ("breadth-first", search(&REGISTER, calls, &mut { u64::MAX })),
         ("interleaved", search_register(0, calls, &mut { u64::MAX })),
-        ("all", keys::decide(calls, VALUES, &mut { u64::MAX })),
+        (
+            "all",
+            keys::check_register(calls, VALUES, &mut { u64::MAX }),
+        ),
     ];
-    let scan = stale::first_stale_read(calls, VALUES).map(|at| ("scan", Answer::Not { at }));
+    let scan = stale::first_stale_read(calls, VALUES)
+        .map(|prefix_end| ("scan", SearchResult::NotLinearizable { prefix_end }));
     let ends = calls
         .iter()
         .filter_map(|call| call.end)
@@ -124,15 +130,17 @@ fn assert_agreement(calls: &[Call<Access>], oracle: impl Fn(&[Call<Access>]) -> 
         .step_by(4)
         .take(3);
     let local = ends.filter_map(|end| excerpt::refute_locally(calls, end, &mut { u64::MAX }));
-    let local = local.map(|at| ("local", Answer::Not { at }));
+    let local = local.map(|prefix_end| ("local", SearchResult::NotLinearizable { prefix_end }));
     let valid = oracle(calls);
-    for (name, answer) in answers.into_iter().chain(scan).chain(local) {
-        let correct = match answer {
-            Answer::Linearizable => valid,
-            Answer::Not { at } => !valid && !oracle(&prefix(calls, at)),
-            Answer::Unknown { .. } => false,
+    for (name, result) in results.into_iter().chain(scan).chain(local) {
+        let correct = match result {
+            SearchResult::Linearizable => valid,
+            SearchResult::NotLinearizable { prefix_end } => {
+                !valid && !oracle(&prefix(calls, prefix_end))
+            }
+            SearchResult::Unknown { .. } => false,
         };
-        assert!(correct, "{name}: {answer:?} for {calls:#?}");
+        assert!(correct, "{name}: {result:?} for {calls:#?}");
     }
 }
 
@@ -157,7 +165,7 @@ proptest! {
             Workload { operations: 50, clients, values: Some(values), timeouts }.corrupted()
         }),
     ) {
-        let oracle = |calls: &[_]| search(&REGISTER, calls, &mut { u64::MAX }) == Answer::Linearizable;
+        let oracle = |calls: &[_]| search(&REGISTER, calls, &mut { u64::MAX }) == SearchResult::Linearizable;
         assert_agreement(&calls, oracle);
     }
 
@@ -172,7 +180,7 @@ proptest! {
             _ => (Access::Cas(from, to), false),
         });
         let observers = observers.into_iter().map(|(value, kind)| match kind {
-            0 => (Access::Not(value), true),
+            0 => (Access::FailedCas(value), true),
             1 => (Access::Write(value), true),
             _ => (Access::Read(value), true),
         });
@@ -190,8 +198,8 @@ proptest! {
             let kept = (0..calls.len()).filter(|&index| !omitted(index));
             brute_force(&REGISTER, &kept.map(|index| calls[index].clone()).collect::<Vec<_>>())
         });
-        let answer = depth_first(&calls, |index| optional.contains(&index));
-        prop_assert_eq!(answer == Answer::Linearizable, valid);
+        let result = depth_first(&calls, |index| optional.contains(&index));
+        prop_assert_eq!(result == SearchResult::Linearizable, valid);
     }
 }
 
@@ -217,18 +225,21 @@ fn searches_handle_hundreds_of_open_calls() {
 
 #[test]
 fn dominance_scans_are_charged() {
-    // Each refusal needs one of 14 indeterminate writes, and no choice of 7 dominates another. The
-    // search makes fewer than 200,000 moves, but compares each result with hundreds of others.
+    // Each rejection needs one of 14 indeterminate writes, and no choice of 7 dominates another.
+    // The search makes fewer than 200,000 moves, but compares each result with hundreds of others.
     let writes = (2..16).map(|value| (Access::Write(value), false));
-    let rounds = [(Access::Write(1), true), (Access::Not(1), true)].repeat(7);
+    let rounds = [(Access::Write(1), true), (Access::FailedCas(1), true)].repeat(7);
     let calls = sequence(&writes.chain(rounds).collect::<Vec<_>>());
     let mut budget = u64::MAX;
-    assert_eq!(search(&REGISTER, &calls, &mut budget), Answer::Linearizable);
+    assert_eq!(
+        search(&REGISTER, &calls, &mut budget),
+        SearchResult::Linearizable
+    );
     assert!(u64::MAX - budget > 20_000_000, "{}", u64::MAX - budget);
 }
 
 #[test]
-fn failure_for_lack_of_indeterminate_calls_is_retried_with_more() {
+fn backtracks_when_indeterminate_calls_run_out() {
     let mut calls = sequence(&[
         (Access::Write(1), false),
         (Access::Write(1), false),
@@ -246,10 +257,13 @@ fn failure_for_lack_of_indeterminate_calls_is_retried_with_more() {
 }
 
 #[test]
-fn unwritten_and_overwritten_values_need_no_search() {
+fn stale_reads_need_no_search() {
     for value in [0, 1, 3] {
         let accesses = [1, 1, 2].map(|value| (Access::Write(value), true));
         let calls = sequence(&[&accesses[..], &[(Access::Read(value), true)]].concat());
-        assert_eq!(keys::decide(&calls, 4, &mut 0), Answer::Not { at: 9 });
+        assert_eq!(
+            keys::check_register(&calls, 4, &mut 0),
+            SearchResult::NotLinearizable { prefix_end: 9 }
+        );
     }
 }

@@ -42,7 +42,7 @@ pub(super) fn prune(
             &mut targets,
             window,
             budget,
-            |block, target, of_key, budget| {
+            |block, target, same_key, budget| {
                 let later = lifetimes[target.version as usize];
                 let [begins, _, releases] = block.reaching(later.commit);
                 let [_, commits, _] = block.reaching(later.begin);
@@ -50,7 +50,7 @@ pub(super) fn prune(
                     true => begins,
                     false => block.reaching(later.release)[1] & !begins,
                 };
-                let mut missing = of_key & forced & !(commits & releases);
+                let mut missing = same_key & forced & !(commits & releases);
                 while let Some(source) = block.pop(&mut missing) {
                     let commit = source.nodes[1];
                     if commit != later.commit && commit != later.release {

@@ -18,7 +18,7 @@ use rustc_hash::FxHashMap;
 use crate::transactions::budget::{Budget, EDGE, Exhausted, RECORD};
 use crate::transactions::dag::{Label, Link, Node, WriteOrder};
 use crate::transactions::proof::Failure;
-use crate::transactions::versions::Id;
+use crate::transactions::versions::VersionId;
 
 use super::{Polygraph, Refutation};
 
@@ -137,7 +137,7 @@ impl Solver<'_> {
         let edges = self.polygraph.dag.edge_count();
         for (from, to) in self.polygraph.edges(order) {
             let label = Label::Assumed(order);
-            if let Some(mut cycle) = self.make_room(from, to)? {
+            if let Some(mut cycle) = self.reorder(from, to)? {
                 self.polygraph.dag.truncate(edges);
                 cycle.push(Link {
                     from,
@@ -219,7 +219,7 @@ impl Solver<'_> {
     }
 
     /// Reorders the nodes so that `from` precedes `to`, or returns a path from `to` to `from`.
-    fn make_room(&mut self, from: Node, to: Node) -> Result<Option<Vec<Link>>, Exhausted> {
+    fn reorder(&mut self, from: Node, to: Node) -> Result<Option<Vec<Link>>, Exhausted> {
         let dag = &self.polygraph.dag;
         let range = (dag.position(to), dag.position(from));
         if range.0 > range.1 {
@@ -301,19 +301,19 @@ struct Visit {
 /// transitivity all pairs are ordered. Of any other adjacent pair, one version is in `queue`.
 struct Pairs {
     /// The versions, grouped by key.
-    sequence: Vec<Id>,
+    sequence: Vec<VersionId>,
     /// Each version's index in `sequence`.
     slots: Vec<u32>,
     /// The nodes of all lifetimes with their versions, sorted.
-    versions_at: Vec<(Node, Id)>,
+    versions_at: Vec<(Node, VersionId)>,
     /// The versions to compare with their neighbors, by the position of their commit.
-    queue: BinaryHeap<Reverse<(u32, Id)>>,
+    queue: BinaryHeap<Reverse<(u32, VersionId)>>,
     queued: Vec<bool>,
 }
 
 impl Pairs {
     fn new(polygraph: &Polygraph) -> Pairs {
-        let lifetime = |version: Id| polygraph.lifetimes[version as usize];
+        let lifetime = |version: VersionId| polygraph.lifetimes[version as usize];
         let mut sequence = polygraph.unordered.clone();
         sequence.sort_by_cached_key(|&id| {
             (
@@ -346,11 +346,11 @@ impl Pairs {
     /// Returns the version at `slot` and its successor, unless the nodes' order agrees with theirs.
     fn misordered(&self, polygraph: &Polygraph, slot: usize) -> Option<WriteOrder> {
         let order = (self.sequence[slot], *self.sequence.get(slot + 1)?);
-        let key = |version: Id| polygraph.lifetimes[version as usize].key;
+        let key = |version: VersionId| polygraph.lifetimes[version as usize].key;
         (key(order.0) == key(order.1) && displacement(polygraph, order) > 0).then_some(order)
     }
 
-    fn recheck(&mut self, polygraph: &Polygraph, version: Id) {
+    fn recheck(&mut self, polygraph: &Polygraph, version: VersionId) {
         if !std::mem::replace(&mut self.queued[version as usize], true) {
             let commit = polygraph.lifetimes[version as usize].commit;
             (self.queue).push(Reverse((polygraph.dag.position(commit), version)));
@@ -359,7 +359,8 @@ impl Pairs {
 
     fn recheck_node(&mut self, polygraph: &Polygraph, node: Node) {
         let mut index = self.versions_at.partition_point(|&(other, _)| other < node);
-        while let Some(&(_, version)) = self.versions_at.get(index).filter(|at| at.0 == node) {
+        while let Some(&(_, version)) = self.versions_at.get(index).filter(|entry| entry.0 == node)
+        {
             self.recheck(polygraph, version);
             index += 1;
         }

@@ -18,12 +18,12 @@ fn random_polygraph(seed: u64) -> Polygraph {
     let mut lifetimes = Vec::new();
     for version in 0..=2 * KEYS {
         let commit = dag.add_node(version);
-        let release = dag.add_node(NOBODY);
-        dag.add_edge(commit, release, Label::ONWARD);
+        let release = dag.add_node(NO_TRANSACTION);
+        dag.add_edge(commit, release, Label::CONTINUATION);
         let mut begin = commit;
         if rng.random_bool(0.3) {
             begin = dag.add_node(version);
-            dag.add_edge(begin, commit, Label::ONWARD);
+            dag.add_edge(begin, commit, Label::CONTINUATION);
         }
         lifetimes.push(Lifetime {
             key: version % KEYS,
@@ -36,14 +36,14 @@ fn random_polygraph(seed: u64) -> Polygraph {
     for _ in 0..rng.random_range(70..170) {
         let [a, b] = [(); 2].map(|()| lifetimes[rng.random_range(0..lifetimes.len())]);
         if a.key != b.key {
-            dag.add_edge(a.commit, b.release, Label::ONWARD);
+            dag.add_edge(a.commit, b.release, Label::CONTINUATION);
         }
     }
     let times: Vec<u32> = (0..dag.node_count()).map(|_| rng.random()).collect();
     dag.prefer(|node| times[node as usize]);
     Polygraph {
         dag,
-        unordered: (0..lifetimes.len() as Id).collect(),
+        unordered: (0..lifetimes.len() as VersionId).collect(),
         lifetimes,
     }
 }
@@ -51,11 +51,11 @@ fn random_polygraph(seed: u64) -> Polygraph {
 /// Returns every total order of each key's versions, as the pairs that it orders.
 fn choices(polygraph: &Polygraph) -> impl Iterator<Item = Vec<WriteOrder>> {
     let per_key = (0..KEYS).map(|key| {
-        let versions: Vec<Id> = (key..polygraph.lifetimes.len() as Id)
+        let versions: Vec<VersionId> = (key..polygraph.lifetimes.len() as VersionId)
             .step_by(KEYS as usize)
             .collect();
         let orders = versions.iter().copied().permutations(versions.len());
-        let pairs = |order: Vec<Id>| {
+        let pairs = |order: Vec<VersionId>| {
             order
                 .into_iter()
                 .array_combinations()
@@ -86,7 +86,7 @@ fn search_agrees_with_brute_force() {
         polygraph.sort().unwrap();
         match solve::solve(&mut polygraph, &mut Budget(usize::MAX)) {
             Ok(()) => {
-                let position = |id: Id| {
+                let position = |id: VersionId| {
                     polygraph
                         .dag
                         .position(polygraph.lifetimes[id as usize].commit)
@@ -127,7 +127,9 @@ fn pruning_preserves_the_result() {
             let (mut polygraph, mut budget) = (random_polygraph(seed), Budget(usize::MAX));
             // Force one choice, so that there is something to infer.
             let [a, b] = [1, 1 + KEYS as usize].map(|version| polygraph.lifetimes[version]);
-            polygraph.dag.add_edge(a.commit, b.release, Label::ONWARD);
+            polygraph
+                .dag
+                .add_edge(a.commit, b.release, Label::CONTINUATION);
             polygraph.sort().unwrap();
             let edges = polygraph.dag.edge_count();
             let pruned = window.map_or(Ok(()), |window| {

@@ -4,16 +4,16 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::elements::Element;
 use crate::history::Outcome;
 use crate::transactions::decide::{BUDGET, Decider, Status};
-use crate::transactions::log::{Data, TransactionLog};
+use crate::transactions::log::{DataType, TransactionLog};
 use crate::transactions::models::{Method, Model};
-use crate::transactions::{Analysis, forbidden};
+use crate::transactions::{Analysis, is_forbidden};
+use crate::value_table::ValueId;
 
 use super::oracle::Axiom::{self, *};
 use super::oracle::satisfies;
-use super::{model, status, text};
+use super::{format_log, model, status};
 
 const HISTORIES: u64 = 10_000;
 
@@ -39,7 +39,7 @@ const DEFINITIONS: [(&str, &[Axiom]); 18] = [
     ("strict-serializable", &[Atomic, Total, RealTime]),
 ];
 
-/// A key, whether it is written, and the values written or read.
+/// A key, `true` for a write, and the values written or read.
 type Step = (u64, bool, Vec<u64>);
 
 /// Returns the keys of a transaction's steps, and whether each is written.
@@ -58,7 +58,7 @@ fn random_steps(keys: u64, regular: bool, rng: &mut Xoshiro256PlusPlus) -> Vec<(
 }
 
 /// Runs up to six transactions on a store in which each read misses some commits.
-fn random_history(data: Data, seed: u64) -> TransactionLog {
+fn random_history(data: DataType, seed: u64) -> TransactionLog {
     let rng = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
     let regular = rng.random_bool(0.75);
     let count = if regular { 6 } else { rng.random_range(2..=5) };
@@ -104,7 +104,7 @@ fn random_history(data: Data, seed: u64) -> TransactionLog {
                     _ => values.push(rng.random_range(1..=next_value + 2)),
                 }
             }
-            if data == Data::Registers {
+            if data == DataType::Registers {
                 values = values.pop().into_iter().collect();
             }
             steps.push((key, false, values));
@@ -122,7 +122,7 @@ fn random_history(data: Data, seed: u64) -> TransactionLog {
 
 /// Assigns times that roughly follow the commit order, and processes.
 fn schedule(
-    data: Data,
+    data: DataType,
     transactions: &[(Outcome, Vec<Step>)],
     rng: &mut Xoshiro256PlusPlus,
 ) -> TransactionLog {
@@ -143,17 +143,17 @@ fn schedule(
             .iter()
             .filter(|step| step.1 || *outcome == Outcome::Ok)
         {
-            let key = log.elements.intern_int(*key);
-            let values: Vec<Element> = (values.iter())
-                .map(|&value| log.elements.intern_int(value))
+            let key = log.interned.intern_int(*key);
+            let values: Vec<ValueId> = (values.iter())
+                .map(|&value| log.interned.intern_int(value))
                 .collect();
-            log.step(key, *writes, values);
+            log.push_step(key, *writes, values);
         }
     }
     log
 }
 
-fn compare_with_oracle(data: Data) {
+fn compare_with_oracle(data: DataType) {
     // For each model, how often it holds, and how often only its exact check finds a violation.
     let mut counts = [(0, 0); DEFINITIONS.len()];
     for seed in 0..HISTORIES {
@@ -164,7 +164,7 @@ fn compare_with_oracle(data: Data) {
         for (&(name, axioms), (valid, subtle)) in DEFINITIONS.iter().zip(&mut counts) {
             // Like Elle, the read committed check ignores a transaction's reads of its own writes.
             let method = model(name).method();
-            if method == Method::Adya && first_stage.found.0.contains_key("internal") {
+            if method == Method::Adya && first_stage.anomalies.0.contains_key("internal") {
                 continue;
             }
             let (holds, status) = (satisfies(&log, axioms), status_of(model(name)));
@@ -176,14 +176,14 @@ fn compare_with_oracle(data: Data) {
             assert!(
                 status == expected || (status == Status::Undecided && method == Method::Bracket),
                 "{name}, seed {seed}: {status:?}\n{}",
-                text(&log)
+                format_log(&log)
             );
             *valid += u64::from(holds);
             *subtle += u64::from(!holds && !first_stage.rules_out(model(name)));
         }
         for stronger in Model::all().filter(|&model| status_of(model) == Status::Holds) {
             for weaker in Model::all().filter(|&model| stronger.implies(model)) {
-                assert_eq!(status_of(weaker), Status::Holds, "{}", text(&log));
+                assert_eq!(status_of(weaker), Status::Holds, "{}", format_log(&log));
             }
         }
     }
@@ -195,7 +195,7 @@ fn compare_with_oracle(data: Data) {
         );
         let has_exact_check = !matches!(model(name).method(), Method::Adya | Method::Bracket);
         assert!(
-            subtle > 0 || !has_exact_check || data == Data::Lists,
+            subtle > 0 || !has_exact_check || data == DataType::Lists,
             "{name}"
         );
     }
@@ -203,25 +203,25 @@ fn compare_with_oracle(data: Data) {
 
 #[test]
 fn registers_agree_with_oracle() {
-    compare_with_oracle(Data::Registers);
+    compare_with_oracle(DataType::Registers);
 }
 
 #[test]
 fn lists_agree_with_oracle() {
-    compare_with_oracle(Data::Lists);
+    compare_with_oracle(DataType::Lists);
 }
 
 /// Keeps the `cited` transactions, and the writes of those from which they read.
 fn excerpt(log: &TransactionLog, cited: &[u32]) -> TransactionLog {
     let is_cited = |step: usize| cited.contains(&log.transaction_of(step));
     let is_read = |write: usize| {
-        let mut reads = (0..log.steps.len()).filter(|&step| !log.steps[step].writes);
+        let mut reads = (0..log.steps.len()).filter(|&step| !log.steps[step].is_write);
         reads.any(|read| is_cited(read) && log.values(read) == log.values(write))
     };
     let mut excerpt = TransactionLog::new(log.data);
-    excerpt.elements.clone_from(&log.elements);
+    excerpt.interned.clone_from(&log.interned);
     for (index, transaction) in log.transactions.iter().enumerate() {
-        let kept = |&step: &usize| is_cited(step) || (log.steps[step].writes && is_read(step));
+        let kept = |&step: &usize| is_cited(step) || (log.steps[step].is_write && is_read(step));
         let (process, outcome) = (transaction.process, transaction.outcome);
         excerpt.begin(
             index,
@@ -232,17 +232,17 @@ fn excerpt(log: &TransactionLog, cited: &[u32]) -> TransactionLog {
         );
         for step in log.steps_of(index).filter(kept) {
             let values = log.values(step).iter().copied();
-            excerpt.step(log.steps[step].key, log.steps[step].writes, values);
+            excerpt.push_step(log.steps[step].key, log.steps[step].is_write, values);
         }
     }
     excerpt
 }
 
 #[test]
-fn cited_transactions_violate_the_model_on_their_own() {
+fn cited_transactions_are_a_counterexample() {
     let mut proofs = 0;
     for seed in 0..HISTORIES {
-        let log = random_history(Data::Registers, seed);
+        let log = random_history(DataType::Registers, seed);
         // The read of an indeterminate write shows that it committed, and may not be cited.
         if (log.transactions.iter()).any(|transaction| transaction.outcome == Outcome::Info) {
             continue;
@@ -253,15 +253,15 @@ fn cited_transactions_violate_the_model_on_their_own() {
                 continue;
             }
             Decider::new(&mut analysis).decide(model(name), BUDGET);
-            for (kind, findings) in &analysis.found.0 {
-                if forbidden(&[model(name)], kind) {
-                    let evidence = &findings.first[0];
+            for (kind, findings) in &analysis.anomalies.0 {
+                if is_forbidden(&[model(name)], kind) {
+                    let evidence = &findings.examples[0];
                     let excerpt = excerpt(&log, &evidence.transactions);
                     assert!(
                         !satisfies(&excerpt, axioms),
                         "{name}: {}\n{}",
                         evidence.text,
-                        text(&log)
+                        format_log(&log)
                     );
                     proofs += 1;
                 }

@@ -11,16 +11,16 @@ use std::iter::successors;
 
 use itertools::Itertools as _;
 
-use crate::elements::Element;
 use crate::history::Outcome;
-use crate::transactions::log::{Data, TransactionLog};
+use crate::transactions::log::{DataType, TransactionLog};
+use crate::value_table::ValueId;
 
 /// A set of transactions, one bit each.
 type Set = u32;
 
 /// A constraint on visibility or on the commit order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Axiom {
+pub(crate) enum Axiom {
     /// A read sees what the earlier reads of its transaction saw.
     Monotonic,
     /// All reads of a transaction see the same transactions.
@@ -39,13 +39,13 @@ pub enum Axiom {
     RealTime,
 }
 
-/// Returns whether some execution that obeys `axioms` produces `log`.
-pub fn satisfies(log: &TransactionLog, axioms: &[Axiom]) -> bool {
+/// Returns `true` if some execution that obeys `axioms` produces `log`.
+pub(super) fn satisfies(log: &TransactionLog, axioms: &[Axiom]) -> bool {
     let has = |axiom| axioms.contains(&axiom);
     let all = || 0..log.transactions.len();
     let written_keys = |index| {
         let steps = log.steps_of(index).map(|step| log.steps[step]);
-        steps.filter(|step| step.writes).map(|step| step.key)
+        steps.filter(|step| step.is_write).map(|step| step.key)
     };
     let precedes = |earlier: usize, later: usize| {
         let (earlier, later) = (&log.transactions[earlier], &log.transactions[later]);
@@ -74,7 +74,7 @@ pub fn satisfies(log: &TransactionLog, axioms: &[Axiom]) -> bool {
     .extend(0)
 }
 
-/// The start of an execution.
+/// A prefix of an execution.
 struct Execution<'a> {
     log: &'a TransactionLog,
     axioms: &'a [Axiom],
@@ -88,7 +88,7 @@ struct Execution<'a> {
     /// Each committed transaction, with those that are visible wherever it is.
     commits: Vec<(usize, Set)>,
     /// The transaction, key and value of each write, in commit order.
-    writes: Vec<(usize, Element, Element)>,
+    writes: Vec<(usize, ValueId, ValueId)>,
 }
 
 /// Returns the sets between `lower` and `upper`, each before its supersets.
@@ -122,7 +122,7 @@ impl Execution<'_> {
                 _ => 0,
             };
             let (log, length) = (self.log, self.writes.len());
-            let writes = log.steps_of(next).filter(|&step| log.steps[step].writes);
+            let writes = log.steps_of(next).filter(|&step| log.steps[step].is_write);
             (self.writes)
                 .extend(writes.map(|step| (next, log.steps[step].key, log.values(step)[0])));
             self.commits.push((next, implied));
@@ -137,7 +137,7 @@ impl Execution<'_> {
 
     /// Returns the transactions that `index` sees, if its reads can be explained.
     fn visible(&self, index: usize, committed: Set) -> Option<Set> {
-        let mut reads = (self.log.steps_of(index)).filter(|&step| !self.log.steps[step].writes);
+        let mut reads = (self.log.steps_of(index)).filter(|&step| !self.log.steps[step].is_write);
         if self.has(Axiom::Atomic) {
             return between(self.must_see[index] & committed, committed).find(|&seen| {
                 let closed = |&(other, implied): &(usize, Set)| {
@@ -157,23 +157,23 @@ impl Execution<'_> {
         })
     }
 
-    /// Returns whether a read of transaction `index` has its result if it sees `seen`.
+    /// Returns `true` if a read of transaction `index` has its result if it sees `seen`.
     fn returns(&self, index: usize, read: usize, seen: Set) -> bool {
         let (log, key) = (self.log, self.log.steps[read].key);
         let values = |seen: Set| {
             let others = (self.writes.iter())
                 .filter(move |write| write.1 == key && seen >> write.0 & 1 == 1);
             let own = (log.steps_of(index).start..read)
-                .filter(|&step| log.steps[step].writes && log.steps[step].key == key);
+                .filter(|&step| log.steps[step].is_write && log.steps[step].key == key);
             others
                 .map(|write| &write.2)
                 .chain(own.map(|step| &log.values(step)[0]))
         };
         let result = log.values(read);
         match log.data {
-            Data::Registers => values(seen).next_back() == result.first(),
+            DataType::Registers => values(seen).next_back() == result.first(),
             // A read returns a version of the list, so it cannot skip an append.
-            Data::Lists => {
+            DataType::Lists => {
                 values(seen).eq(result) && values(Set::MAX).take(result.len()).eq(result)
             }
         }

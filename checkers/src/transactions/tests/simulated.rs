@@ -1,33 +1,33 @@
-//! A store in memory, at several levels of isolation, and clients whose transactions overlap.
+//! Checks histories from a simulated in-memory store with known isolation levels.
 
-use crate::elements::Element;
 use crate::history::Outcome;
-use crate::transactions::log::{Data, TransactionLog};
+use crate::transactions::log::{DataType, TransactionLog};
+use crate::value_table::ValueId;
 
-use super::{BOTH, Model, Status, model, status, text};
+use super::{DATA_TYPES, Model, Status, format_log, model, status};
 
-/// How the store isolates transactions.
+/// The isolation level of the simulated store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Isolation {
-    /// Each runs alone.
+pub(super) enum Isolation {
+    /// Transactions run serially.
     Strict,
-    /// As above, but those that only read may see how everything was a while ago.
+    /// Transactions run serially, but read-only transactions may see a stale snapshot.
     StaleReads,
-    /// Each sees what was committed when it began; of two that write a key one fails.
+    /// Transactions read from a snapshot. Of two concurrent writers of a key, one aborts.
     Snapshot,
-    /// Each read sees what is committed by then; who writes a key locks it.
+    /// Reads see the latest committed state. Writes take locks.
     ReadCommitted,
-    /// Each read sees everything; who writes a key locks it, and takes it back if it fails.
+    /// Reads see uncommitted writes. Writes take locks, and are rolled back on abort.
     ReadUncommitted,
-    /// Everybody does everything at once.
-    Nothing,
+    /// No isolation: every step takes effect immediately.
+    Unisolated,
 }
 
-/// Random numbers (SplitMix64).
-pub struct Dice(pub u64);
+/// A SplitMix64 random number generator.
+pub(crate) struct SplitMix64(pub u64);
 
-impl Dice {
-    pub fn below(&mut self, bound: usize) -> usize {
+impl SplitMix64 {
+    pub(super) fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -35,78 +35,78 @@ impl Dice {
         ((mixed ^ (mixed >> 31)) % bound as u64) as usize
     }
 
-    fn once_in(&mut self, times: usize) -> bool {
+    fn one_in(&mut self, times: usize) -> bool {
         self.below(times) == 0
     }
 }
 
-/// How large a history is.
+/// The dimensions of a generated history.
 #[derive(Clone, Copy)]
-pub struct Size {
+pub(crate) struct Size {
     pub clients: usize,
     pub transactions: usize,
     pub keys: usize,
     pub steps: usize,
 }
 
-/// What each key holds; a register has one value at most.
+/// The values of each key. A register has at most one.
 type State = Vec<Vec<u32>>;
 
 struct Running {
     number: usize,
     process: u64,
     invoked: u32,
-    /// What was committed when it began.
-    began: usize,
+    /// The index in [`Store::past`] of the state at invocation.
+    snapshot_index: usize,
     plan: Vec<(usize, Option<u32>)>,
-    shown: Vec<Vec<u32>>,
+    results: Vec<Vec<u32>>,
     snapshot: State,
     written: Vec<usize>,
 }
 
 struct Store {
     isolation: Isolation,
-    data: Data,
+    data: DataType,
     committed: State,
-    /// What was committed before, for stale reads.
+    /// All committed states so far, for stale reads.
     past: Vec<State>,
-    /// With what was not committed yet.
+    /// The state including uncommitted writes.
     live: State,
     locked: Vec<Option<u64>>,
 }
 
 impl Store {
-    fn write(data: Data, value: u32, list: &mut Vec<u32>) {
-        if data == Data::Registers {
+    fn write(data: DataType, value: u32, list: &mut Vec<u32>) {
+        if data == DataType::Registers {
             list.clear();
         }
         list.push(value);
     }
 
-    /// Takes one step of a transaction; false if it must fail.
-    fn step(&mut self, running: &mut Running, dice: &mut Dice) -> bool {
-        let first = running.shown.is_empty();
-        let (key, value) = running.plan[running.shown.len()];
+    /// Executes the next step of a transaction. Returns `false` if the transaction must abort.
+    fn step(&mut self, running: &mut Running, rng: &mut SplitMix64) -> bool {
+        let first = running.results.is_empty();
+        let (key, value) = running.plan[running.results.len()];
         match self.isolation {
             Isolation::Strict | Isolation::StaleReads if first => {
                 running.snapshot.clone_from(&self.committed);
                 let reads = running.plan.iter().all(|(_, value)| value.is_none());
                 if reads && self.isolation == Isolation::StaleReads {
                     let recent = self.past.len().saturating_sub(8);
-                    let ago = recent + dice.below(self.past.len() - recent);
-                    running.snapshot.clone_from(&self.past[ago]);
+                    let stale_index = recent + rng.below(self.past.len() - recent);
+                    running.snapshot.clone_from(&self.past[stale_index]);
                 }
             }
             Isolation::ReadCommitted if value.is_none() && !running.written.contains(&key) => {
                 running.snapshot[key].clone_from(&self.committed[key]);
             }
-            Isolation::ReadUncommitted | Isolation::Nothing if value.is_none() => {
+            Isolation::ReadUncommitted | Isolation::Unisolated if value.is_none() => {
                 running.snapshot[key].clone_from(&self.live[key]);
             }
             _ => {}
         }
         let Some(value) = value else {
-            running.shown.push(running.snapshot[key].clone());
+            running.results.push(running.snapshot[key].clone());
             return true;
         };
         let locks = [Isolation::ReadCommitted, Isolation::ReadUncommitted];
@@ -119,19 +119,19 @@ impl Store {
             }
         }
         Store::write(self.data, value, &mut running.snapshot[key]);
-        if [Isolation::ReadUncommitted, Isolation::Nothing].contains(&self.isolation) {
+        if [Isolation::ReadUncommitted, Isolation::Unisolated].contains(&self.isolation) {
             Store::write(self.data, value, &mut self.live[key]);
         }
         running.written.push(key);
-        running.shown.push(vec![value]);
+        running.results.push(vec![value]);
         true
     }
 
-    /// Makes what a transaction wrote visible, or takes it back.
+    /// Commits or rolls back a transaction, and releases its locks.
     fn finish(&mut self, running: &Running, commits: bool) {
         for &key in &running.written {
             match (commits, self.isolation) {
-                (_, Isolation::Nothing) => self.committed[key].clone_from(&self.live[key]),
+                (_, Isolation::Unisolated) => self.committed[key].clone_from(&self.live[key]),
                 (true, _) => self.committed[key].clone_from(&running.snapshot[key]),
                 (false, _) => self.live[key].clone_from(&self.committed[key]),
             }
@@ -147,9 +147,14 @@ impl Store {
     }
 }
 
-/// A history of transactions on a store, and at its end one that reads every key.
-pub fn history(isolation: Isolation, data: Data, size: Size, seed: u64) -> TransactionLog {
-    let mut dice = Dice(seed);
+/// Generates a history of concurrent transactions, followed by a final read of every key.
+pub(super) fn history(
+    isolation: Isolation,
+    data: DataType,
+    size: Size,
+    seed: u64,
+) -> TransactionLog {
+    let mut rng = SplitMix64(seed);
     let empty = vec![Vec::new(); size.keys];
     let mut store = Store {
         isolation,
@@ -162,16 +167,16 @@ pub fn history(isolation: Isolation, data: Data, size: Size, seed: u64) -> Trans
     let mut next_value = vec![0; size.keys];
     let mut clients: Vec<Option<Running>> = (0..size.clients).map(|_| None).collect();
     let mut processes: Vec<u64> = (0..size.clients as u64).collect();
-    let mut ended = Vec::new();
-    let (mut begun, mut clock) = (0, 0);
-    while ended.len() < size.transactions {
-        let client = dice.below(size.clients);
+    let mut finished = Vec::new();
+    let (mut started, mut clock) = (0, 0);
+    while finished.len() < size.transactions {
+        let client = rng.below(size.clients);
         let Some(running) = &mut clients[client] else {
-            if begun < size.transactions {
-                let steps = 1 + dice.below(size.steps);
+            if started < size.transactions {
+                let steps = 1 + rng.below(size.steps);
                 let plan = (0..steps).map(|_| {
-                    let key = dice.below(size.keys);
-                    let value = dice.once_in(2).then(|| {
+                    let key = rng.below(size.keys);
+                    let value = rng.one_in(2).then(|| {
                         next_value[key] += 1;
                         next_value[key]
                     });
@@ -179,69 +184,71 @@ pub fn history(isolation: Isolation, data: Data, size: Size, seed: u64) -> Trans
                 });
                 let plan = plan.collect();
                 clients[client] = Some(Running {
-                    number: begun,
+                    number: started,
                     process: processes[client],
                     invoked: clock,
-                    began: store.past.len() - 1,
+                    snapshot_index: store.past.len() - 1,
                     plan,
-                    shown: Vec::new(),
+                    results: Vec::new(),
                     snapshot: store.committed.clone(),
                     written: Vec::new(),
                 });
-                begun += 1;
+                started += 1;
                 clock += 1;
             }
             continue;
         };
-        let alone = [Isolation::Strict, Isolation::StaleReads].contains(&isolation);
-        let mut fails = !store.step(running, &mut dice);
-        while alone && running.shown.len() < running.plan.len() {
-            fails |= !store.step(running, &mut dice);
+        let serial = [Isolation::Strict, Isolation::StaleReads].contains(&isolation);
+        let mut fails = !store.step(running, &mut rng);
+        while serial && running.results.len() < running.plan.len() {
+            fails |= !store.step(running, &mut rng);
         }
-        if !fails && running.shown.len() < running.plan.len() {
+        if !fails && running.results.len() < running.plan.len() {
             continue;
         }
         if isolation == Isolation::Snapshot {
-            let began = &store.past[running.began];
+            let snapshot = &store.past[running.snapshot_index];
             fails = running
                 .written
                 .iter()
-                .any(|&key| store.committed[key] != began[key]);
+                .any(|&key| store.committed[key] != snapshot[key]);
         }
-        fails |= isolation != Isolation::Nothing && dice.once_in(10);
+        fails |= isolation != Isolation::Unisolated && rng.one_in(10);
         store.finish(running, !fails);
-        let unanswered = dice.once_in(20);
-        let outcome = match (unanswered, fails) {
+        let timed_out = rng.one_in(20);
+        let outcome = match (timed_out, fails) {
             (true, _) => Outcome::Info,
             (_, true) => Outcome::Fail,
             _ => Outcome::Ok,
         };
-        if unanswered {
+        if timed_out {
             processes[client] += size.clients as u64;
         }
-        let running = clients[client].take().expect("it is running");
-        ended.push((running, outcome, clock));
+        let running = clients[client]
+            .take()
+            .expect("the client has a running transaction");
+        finished.push((running, outcome, clock));
         clock += 1;
     }
     let plan = (0..size.keys).map(|key| (key, None)).collect();
     let last = Running {
-        number: begun,
+        number: started,
         process: u64::MAX,
         invoked: clock,
-        began: 0,
+        snapshot_index: 0,
         plan,
-        shown: store.committed.clone(),
+        results: store.committed.clone(),
         snapshot: State::new(),
         written: Vec::new(),
     };
-    ended.push((last, Outcome::Ok, clock + 1));
-    ended.sort_by_key(|(running, _, _)| running.number);
-    write_down(data, &ended)
+    finished.push((last, Outcome::Ok, clock + 1));
+    finished.sort_by_key(|(running, _, _)| running.number);
+    to_log(data, &finished)
 }
 
-fn write_down(data: Data, ended: &[(Running, Outcome, u32)]) -> TransactionLog {
+fn to_log(data: DataType, finished: &[(Running, Outcome, u32)]) -> TransactionLog {
     let mut log = TransactionLog::new(data);
-    for (index, (running, outcome, completed)) in ended.iter().enumerate() {
+    for (index, (running, outcome, completed)) in finished.iter().enumerate() {
         log.begin(
             index,
             running.process,
@@ -249,18 +256,18 @@ fn write_down(data: Data, ended: &[(Running, Outcome, u32)]) -> TransactionLog {
             running.invoked,
             *completed,
         );
-        for (place, &(key, value)) in running.plan.iter().enumerate() {
-            let key: Element = log.elements.intern_int(key as u64);
-            let mut element = |value: u32| log.elements.intern_int(u64::from(value));
-            let values: Vec<Element> = match value {
-                Some(value) => vec![element(value)],
+        for (step, &(key, value)) in running.plan.iter().enumerate() {
+            let key: ValueId = log.interned.intern_int(key as u64);
+            let mut intern = |value: u32| log.interned.intern_int(u64::from(value));
+            let values: Vec<ValueId> = match value {
+                Some(value) => vec![intern(value)],
                 None if *outcome != Outcome::Ok => continue,
-                None => running.shown[place]
+                None => running.results[step]
                     .iter()
-                    .map(|&value| element(value))
+                    .map(|&value| intern(value))
                     .collect(),
             };
-            log.step(key, value.is_some(), values);
+            log.push_step(key, value.is_some(), values);
         }
     }
     log
@@ -273,45 +280,45 @@ const SIZE: Size = Size {
     steps: 4,
 };
 
-/// The strongest model that a store keeps, and the weakest that it does not.
-fn promises(isolation: Isolation) -> (&'static str, Option<&'static str>) {
+/// Returns the strongest model that the store satisfies, and a weak model that it violates.
+fn expected_models(isolation: Isolation) -> (&'static str, Option<&'static str>) {
     match isolation {
         Isolation::Strict => ("strict-serializable", None),
         Isolation::StaleReads => ("serializable", Some("strong-session-snapshot-isolation")),
         Isolation::Snapshot => ("strong-snapshot-isolation", Some("repeatable-read")),
         Isolation::ReadCommitted => ("strong-read-committed", Some("cursor-stability")),
         Isolation::ReadUncommitted => ("strong-read-uncommitted", Some("read-committed")),
-        Isolation::Nothing => ("", Some("read-committed")),
+        Isolation::Unisolated => ("", Some("read-committed")),
     }
 }
 
 #[test]
-fn a_store_is_never_said_to_break_what_it_keeps_and_soon_caught_at_what_it_breaks() {
+fn verdicts_match_the_isolation_level() {
     for isolation in [
         Isolation::Strict,
         Isolation::StaleReads,
         Isolation::Snapshot,
         Isolation::ReadCommitted,
         Isolation::ReadUncommitted,
-        Isolation::Nothing,
+        Isolation::Unisolated,
     ] {
-        for data in BOTH {
-            let (kept, broken) = promises(isolation);
-            let mut caught = 0;
+        for data in DATA_TYPES {
+            let (satisfied, violated) = expected_models(isolation);
+            let mut detected = 0;
             for seed in 0..400 {
                 let log = history(isolation, data, SIZE, seed);
                 assert!(
-                    kept.is_empty() || status(&log, model(kept)) == Status::Holds,
+                    satisfied.is_empty() || status(&log, model(satisfied)) == Status::Holds,
                     "{isolation:?} {data:?} {seed}:\n{}",
-                    text(&log)
+                    format_log(&log)
                 );
                 let violates = |name| status(&log, model(name)) == Status::Violated;
-                caught += usize::from(broken.is_some_and(violates));
+                detected += usize::from(violated.is_some_and(violates));
             }
-            println!("{isolation:?} {data:?}: {caught} of 400");
+            println!("{isolation:?} {data:?}: {detected} of 400");
             assert!(
-                broken.is_none() || caught > 40,
-                "{isolation:?} {data:?}: {caught}"
+                violated.is_none() || detected > 40,
+                "{isolation:?} {data:?}: {detected}"
             );
         }
     }
@@ -330,7 +337,7 @@ fn long_histories_are_checked_completely() {
         (Isolation::StaleReads, "serializable"),
         (Isolation::Snapshot, "strong-snapshot-isolation"),
     ] {
-        let log = history(isolation, Data::Registers, LONG, 1);
+        let log = history(isolation, DataType::Registers, LONG, 1);
         for weaker in Model::all().filter(|&other| model(strongest).implies(other)) {
             let name = weaker.name();
             assert_eq!(status(&log, weaker), Status::Holds, "{isolation:?} {name}");

@@ -1,18 +1,18 @@
-//! The verdicts, metrics, warnings and evidence of whole checks.
+//! Tests the verdicts, metrics, warnings and evidence of complete checks.
 
 use itertools::Itertools as _;
 
 use crate::history::{History, Value};
-use crate::testing::{Story, ok};
-use crate::transactions::{Data, check, check_within};
-use crate::verdict::{Figure, Validity, Verdict};
+use crate::testing::{HistoryBuilder, ok};
+use crate::transactions::{DataType, check, check_with_budget};
+use crate::verdict::{Metric, Validity, Verdict};
 
 use super::model;
 
 /// Builds a history of concurrent register transactions, separated by `|`.
 /// `x+1` writes 1 to x, `x=1` reads it, and `x=null` reads the initial value.
 fn history(transactions: &str) -> History {
-    let mut story = Story::new(1);
+    let mut builder = HistoryBuilder::new(1);
     for transaction in transactions.split('|') {
         let steps = transaction.split_whitespace().map(|step| {
             let (key, value) = step.split_once(['+', '=']).unwrap();
@@ -20,17 +20,17 @@ fn history(transactions: &str) -> History {
             format!(r#"["{name}","{key}",{value}]"#)
         });
         let steps = Value::Json(format!("[{}]", steps.format(",")).into());
-        story.operation(0, "txn", steps.clone(), ok(0, 1), steps);
+        builder.operation(0, "txn", steps.clone(), ok(0, 1), steps);
     }
-    story.history()
+    builder.build()
 }
 
 fn verdict(transactions: &str, name: &str) -> Verdict {
-    check(&history(transactions), Data::Registers, &[model(name)])
+    check(&history(transactions), DataType::Registers, &[model(name)])
 }
 
 fn is_complete(verdict: &Verdict) -> bool {
-    verdict.figures.get("txn.complete") == Some(Figure::Count(1))
+    verdict.metrics.get("txn.complete") == Some(Metric::Count(1))
 }
 
 fn warnings(verdict: &Verdict) -> Vec<&str> {
@@ -73,7 +73,8 @@ fn reports_the_weakest_violated_model() {
 #[test]
 fn exhausted_budget_is_valid_but_incomplete() {
     for name in ["serializable", "update-serializable", "causal"] {
-        let verdict = check_within(&history(WRITE_SKEW), Data::Registers, &[model(name)], 0);
+        let verdict =
+            check_with_budget(&history(WRITE_SKEW), DataType::Registers, &[model(name)], 0);
         assert_eq!(verdict.validity, Validity::Valid, "{name}");
         assert_eq!(warnings(&verdict), ["incomplete-check"]);
         assert!(!is_complete(&verdict));
@@ -84,7 +85,7 @@ fn exhausted_budget_is_valid_but_incomplete() {
 }
 
 #[test]
-fn models_without_an_exact_check_are_bracketed() {
+fn inexact_models_are_bracketed() {
     for (transactions, expected) in [
         (WRITE_SKEW, Validity::Valid),
         ("x+1 | y+1 | x=1 y=null | x=null y=1", Validity::Unknown),
@@ -97,15 +98,15 @@ fn models_without_an_exact_check_are_bracketed() {
 }
 
 #[test]
-fn warns_if_no_transaction_reads_from_another() {
-    let forgetful = verdict("x+1 x=1 | x=null | x=0", "read-committed");
-    assert_eq!(warnings(&forgetful), ["no-read-dependencies"]);
+fn warns_without_read_dependencies() {
+    let stores_nothing = verdict("x+1 x=1 | x=null | x=0", "read-committed");
+    assert_eq!(warnings(&stores_nothing), ["no-read-dependencies"]);
     assert!(verdict("x+1 | x=1", "read-committed").warnings.is_empty());
 }
 
 #[test]
 fn finds_violations_between_distant_transactions() {
-    // Each part is further from the next than the first window reaches.
+    // The padding puts consecutive transactions further apart than the first window reaches.
     let padding = |key: char| (1..=3_000).map(|value| format!("{key}+{value}")).join("|");
     let [p, q, r] = ['p', 'q', 'r'].map(padding);
     let causality = format!("x+1 y+1 |{p}| y=1 x+2 z+1 |{q}| z=1 w+1 |{r}| w=1 x=1");
@@ -121,13 +122,13 @@ fn finds_violations_between_distant_transactions() {
 }
 
 #[test]
-fn many_reads_in_one_transaction_need_linear_work() {
+fn many_reads_need_linear_work() {
     let writes = (1..=2_000).map(|value| format!("x+{value}")).join("|");
     let reads = (1..=2_000).map(|value| format!("x={value}")).join(" ");
     let models = [model("monotonic-atomic-view")];
     let check = |last| {
         let history = history(&format!("{writes} | {reads} x={last}"));
-        check_within(&history, Data::Registers, &models, 2_000_000)
+        check_with_budget(&history, DataType::Registers, &models, 2_000_000)
     };
     assert!(check(2_000).validity == Validity::Valid && is_complete(&check(2_000)));
     assert_eq!(check(1_000).validity, Validity::Invalid);

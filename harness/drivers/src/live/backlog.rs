@@ -1,12 +1,13 @@
-//! Who does not read, and who wrote what waits for it.
+//! Tracks the bytes queued for each node and their senders, in order to apply backpressure.
 //!
 //! ```text
-//!   bytes for a node   0 ······ tracked ······ limit ─────────── tracked again
-//!                               (who writes?)  writers are slowed … until here
+//!   bytes queued   0 ──── limit/4 ──────────── limit/2 ──────────── limit ────►
+//!                         senders are tracked  throttling stops     throttling starts
 //! ```
 //!
-//! Below a quarter of the limit nothing is recorded per writer, so the usual case costs
-//! one addition per message. A writer is slowed from the limit on, until half of it.
+//! Below a quarter of the limit, nothing is recorded per sender, so the common case costs one
+//! addition per message. Senders are throttled from when the backlog exceeds the limit until it has
+//! fallen to half of the limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -15,24 +16,24 @@ use rustc_hash::FxHashMap;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::units::short_size;
 
-/// The bytes that wait for nodes.
+/// The number of bytes queued for the stdin of each node.
 pub(super) struct Backlog {
     limit: u64,
     total: u64,
-    /// Whether a backlog has crossed the limit since [`Backlog::take_overflow`].
+    /// `true` if a backlog has crossed the limit since the last [`Backlog::take_overflow`].
     overflowed: bool,
-    nodes: Vec<Waiting>,
+    nodes: Vec<NodeBacklog>,
     names: Vec<NodeId>,
     index: FxHashMap<NodeId, usize>,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct NodeBacklog {
     bytes: u64,
-    /// Whether its writers are slowed.
-    over: bool,
-    /// By sender, what was queued since the backlog began.
-    writers: BTreeMap<NodeId, u64>,
+    /// `true` if the senders to this node are throttled.
+    over_limit: bool,
+    /// Bytes queued per sender since the backlog exceeded a quarter of the limit.
+    senders: BTreeMap<NodeId, u64>,
 }
 
 impl Backlog {
@@ -41,107 +42,104 @@ impl Backlog {
             limit,
             total: 0,
             overflowed: false,
-            nodes: names.iter().map(|_| Waiting::default()).collect(),
+            nodes: names.iter().map(|_| NodeBacklog::default()).collect(),
             index: names.iter().cloned().zip(0..).collect(),
             names,
         }
     }
 
-    /// Bytes that wait, for all nodes.
+    /// Returns the number of bytes queued for all nodes.
     pub(super) fn total(&self) -> u64 {
         self.total
     }
 
-    /// A message was queued for a node.
-    pub(super) fn queued(&mut self, node: usize, src: &NodeId, bytes: u64) {
+    /// Records that a message of `bytes` bytes from `src` was queued for `node`.
+    pub(super) fn add(&mut self, node: usize, src: &NodeId, bytes: u64) {
         self.total += bytes;
-        let waiting = &mut self.nodes[node];
-        waiting.bytes += bytes;
-        if waiting.bytes > self.limit / 4 {
-            if let Some(written) = waiting.writers.get_mut(src) {
-                *written += bytes;
+        let backlog = &mut self.nodes[node];
+        backlog.bytes += bytes;
+        if backlog.bytes > self.limit / 4 {
+            if let Some(sent) = backlog.senders.get_mut(src) {
+                *sent += bytes;
             } else {
-                waiting.writers.insert(src.clone(), bytes);
+                backlog.senders.insert(src.clone(), bytes);
             }
         }
-        if !waiting.over && waiting.bytes > self.limit {
-            waiting.over = true;
+        if !backlog.over_limit && backlog.bytes > self.limit {
+            backlog.over_limit = true;
             self.overflowed = true;
         }
     }
 
-    /// Returns whether some node's backlog has crossed the limit since the last call.
+    /// Returns `true` if the backlog of any node has crossed the limit since the last call.
     pub(super) fn take_overflow(&mut self) -> bool {
         std::mem::take(&mut self.overflowed)
     }
 
-    /// A node took some of it, or it was thrown away.
-    pub(super) fn gone(&mut self, node: usize, bytes: u64) {
+    /// Records that `bytes` queued bytes were written to `node` or discarded.
+    pub(super) fn remove(&mut self, node: usize, bytes: u64) {
         self.total -= bytes;
-        let waiting = &mut self.nodes[node];
-        waiting.bytes -= bytes;
-        waiting.over &= waiting.bytes > self.limit / 2;
-        if waiting.bytes <= self.limit / 4 {
-            waiting.writers.clear();
+        let backlog = &mut self.nodes[node];
+        backlog.bytes -= bytes;
+        backlog.over_limit &= backlog.bytes > self.limit / 2;
+        if backlog.bytes <= self.limit / 4 {
+            backlog.senders.clear();
         }
     }
 
-    /// The nodes that write to somebody who does not keep up.
-    pub(super) fn writers_to_slow(&self) -> BTreeSet<usize> {
-        let over = self.nodes.iter().filter(|waiting| waiting.over);
-        over.flat_map(|waiting| waiting.writers.keys())
+    /// Returns the nodes that have sent to a node whose backlog is over the limit.
+    pub(super) fn senders_to_throttle(&self) -> BTreeSet<usize> {
+        let over_limit = self.nodes.iter().filter(|backlog| backlog.over_limit);
+        over_limit
+            .flat_map(|backlog| backlog.senders.keys())
             .filter_map(|name| self.index.get(name).copied())
             .collect()
     }
 
-    /// Who does not read, who wrote, how much. For an overload.
-    pub(super) fn story(&self, in_network: u64, limit: u64) -> String {
+    /// Describes an overload, naming the slowest readers and their largest senders.
+    pub(super) fn describe_overload(&self, in_flight: u64, limit: u64) -> String {
         let mut slowest: Vec<usize> = (0..self.nodes.len()).collect();
         slowest.sort_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
         let mut text = format!(
-            "{} wait to be delivered, more than the queue limit of {}",
-            short_size(self.total + in_network),
+            "{} queued for delivery, which exceeds the queue limit of {}",
+            short_size(self.total + in_flight),
             short_size(limit)
         );
-        if in_network > 0 {
-            let _ = write!(
-                text,
-                "; {} are in flight in the network",
-                short_size(in_network)
-            );
+        if in_flight > 0 {
+            let _ = write!(text, "; {} in flight in the network", short_size(in_flight));
         }
         let readers = slowest
             .iter()
             .filter(|&&node| self.nodes[node].bytes > self.total / 20);
         for &node in readers.take(3) {
-            let waiting = &self.nodes[node];
+            let backlog = &self.nodes[node];
             let _ = write!(
                 text,
-                "; {} does not read fast enough, {} wait for it",
+                "; {} is not reading fast enough and has {} queued",
                 self.names[node].as_str().escape_debug(),
-                short_size(waiting.bytes)
+                short_size(backlog.bytes)
             );
-            if !waiting.writers.is_empty() {
-                let _ = write!(text, ", written by {}", waiting.top_writers());
+            if !backlog.senders.is_empty() {
+                let _ = write!(text, ", sent by {}", backlog.top_senders());
             }
         }
         text
     }
 }
 
-impl Waiting {
-    /// `n1 (3.0 GiB) and n2 (1.0 MiB)`, the three who wrote most since the backlog began.
-    fn top_writers(&self) -> String {
-        let mut writers: Vec<_> = self.writers.iter().collect();
-        writers.sort_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
-        let named = writers.iter().take(3).map(|(name, bytes)| {
+impl NodeBacklog {
+    /// Formats the three largest senders, for example `n1 (3.0 GiB), n2 (1.0 MiB)`.
+    fn top_senders(&self) -> String {
+        let mut senders: Vec<_> = self.senders.iter().collect();
+        senders.sort_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
+        let entries = senders.iter().take(3).map(|(name, bytes)| {
             format!("{} ({})", name.as_str().escape_debug(), short_size(**bytes))
         });
-        let mut named: Vec<String> = named.collect();
-        if writers.len() > named.len() {
-            named.push(format!("{} more", writers.len() - named.len()));
+        let mut entries: Vec<String> = entries.collect();
+        if senders.len() > entries.len() {
+            entries.push(format!("{} more", senders.len() - entries.len()));
         }
-        named.join(", ")
+        entries.join(", ")
     }
 }
 
@@ -154,37 +152,37 @@ mod tests {
     }
 
     #[test]
-    fn writers_are_slowed_from_the_limit_until_half_of_it() {
+    fn throttles_until_backlog_halves() {
         let mut backlog = backlog();
-        backlog.queued(1, &"n0".into(), 900);
-        assert!(backlog.writers_to_slow().is_empty());
-        backlog.queued(1, &"n2".into(), 200);
-        assert_eq!(backlog.writers_to_slow(), BTreeSet::from([0, 2]));
-        backlog.gone(1, 500);
-        assert_eq!(backlog.writers_to_slow(), BTreeSet::from([0, 2]));
-        backlog.gone(1, 101);
-        assert!(backlog.writers_to_slow().is_empty());
+        backlog.add(1, &"n0".into(), 900);
+        assert!(backlog.senders_to_throttle().is_empty());
+        backlog.add(1, &"n2".into(), 200);
+        assert_eq!(backlog.senders_to_throttle(), BTreeSet::from([0, 2]));
+        backlog.remove(1, 500);
+        assert_eq!(backlog.senders_to_throttle(), BTreeSet::from([0, 2]));
+        backlog.remove(1, 101);
+        assert!(backlog.senders_to_throttle().is_empty());
         assert_eq!(backlog.total(), 499);
     }
 
     #[test]
-    fn a_client_that_writes_too_much_slows_no_node() {
+    fn clients_are_not_throttled() {
         let mut backlog = backlog();
-        backlog.queued(0, &"c1".into(), 2000);
-        assert!(backlog.writers_to_slow().is_empty());
+        backlog.add(0, &"c1".into(), 2000);
+        assert!(backlog.senders_to_throttle().is_empty());
     }
 
     #[test]
-    fn the_story_names_who_does_not_read_and_who_wrote_how_much() {
+    fn overload_names_readers_and_senders() {
         let mut backlog = backlog();
-        backlog.queued(1, &"n0".into(), 3 << 20);
-        backlog.queued(1, &"n2".into(), 1 << 20);
-        backlog.queued(2, &"n0".into(), 10);
+        backlog.add(1, &"n0".into(), 3 << 20);
+        backlog.add(1, &"n2".into(), 1 << 20);
+        backlog.add(2, &"n0".into(), 10);
         assert_eq!(
-            backlog.story(1 << 20, 2 << 20),
-            "5.0 MiB wait to be delivered, more than the queue limit of 2.0 MiB; \
-             1.0 MiB are in flight in the network; n1 does not read fast enough, \
-             4.0 MiB wait for it, written by n0 (3.0 MiB), n2 (1.0 MiB)"
+            backlog.describe_overload(1 << 20, 2 << 20),
+            "5.0 MiB queued for delivery, which exceeds the queue limit of 2.0 MiB; \
+             1.0 MiB in flight in the network; n1 is not reading fast enough \
+             and has 4.0 MiB queued, sent by n0 (3.0 MiB), n2 (1.0 MiB)"
         );
     }
 }

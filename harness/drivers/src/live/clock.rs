@@ -1,83 +1,84 @@
-//! The clock of a run. It stands still while the harness does: what nodes do, or cannot
-//! do, unwatched is not held against them.
+//! The clock of a live run. It pauses while the harness is not running, so that nodes are not
+//! blamed for time during which they were not observed.
 //!
 //! ```text
-//!   real time   ─── 3.2 s ┤ stopped, suspended, frozen ├ 9.8 s, reads what waits ├──►
-//!   the run's   ─── 3.2 s ┤ · · · · · · · · · · · · · · · · · · · · · · · · · · · ├ 3.2 s ──►
+//!   real time   ─── 3.2 s ┤ stopped, suspended, frozen ├ 9.8 s, drains the pipes ├──►
+//!   run time    ─── 3.2 s ┤ · · · · · · · · · · · · · · · · · · · · · · · · · · ·├ 3.2 s ──►
 //! ```
 //!
-//! So no wait runs out before the replies that came meanwhile are read, and nodes that
-//! were frozen as well have as much time to answer as they had left.
+//! As a result, no timeout expires before the replies that arrived during the stall have been read.
+//! Nodes that were frozen together with the harness keep the time they had left to reply.
 
 use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use super::driver::CHUNK;
-use super::process::LARGE_PIPE;
+use super::driver::READ_SIZE;
+use super::process::LARGE_PIPE_SIZE;
 use crate::platform;
 
-/// The driver reads the clock far more often, at least every 200 ms, unless it is kept from it.
-const LONGEST: Duration = Duration::from_millis(500);
-/// After so many looks at the nodes a pipe that was full is read, whatever comes in meanwhile.
-const LOOKS: usize = LARGE_PIPE / CHUNK + 1;
+/// A longer gap between two clock reads counts as a stall. The driver normally reads the clock at
+/// least every 200 ms.
+const STALL_THRESHOLD: Duration = Duration::from_millis(500);
+/// The number of polls needed to drain a full pipe, even if more data keeps arriving.
+const CATCH_UP_POLLS: usize = LARGE_PIPE_SIZE / READ_SIZE + 1;
 
-/// See the module's page.
+/// A real-time clock that excludes stalls. See the [module documentation](self).
 pub(super) struct WallClock {
-    /// The real time at which the run's was zero, later by what does not count.
-    zero: Duration,
+    /// The system uptime at the start of the run, plus the duration of all stalls.
+    origin: Duration,
     now: Time,
-    /// For how many more looks it stands still.
-    catching_up: usize,
-    absence: Option<Duration>,
+    /// The number of polls for which the clock remains paused.
+    catch_up_polls: usize,
+    stall: Option<Duration>,
 }
 
 impl WallClock {
-    /// A clock that stands at zero now.
+    /// Starts a clock at time zero.
     pub(super) fn start() -> WallClock {
         WallClock::start_at(platform::uptime())
     }
 
-    fn start_at(real: Duration) -> WallClock {
+    fn start_at(uptime: Duration) -> WallClock {
         WallClock {
-            zero: real,
+            origin: uptime,
             now: Time::ZERO,
-            catching_up: 0,
-            absence: None,
+            catch_up_polls: 0,
+            stall: None,
         }
     }
 
-    /// The run's time.
+    /// Returns the time since the start of the run, excluding stalls.
     pub(super) fn now(&mut self) -> Time {
-        self.at(platform::uptime())
+        self.advance_to(platform::uptime())
     }
 
-    fn at(&mut self, real: Duration) -> Time {
-        let now = Time::ZERO + real.saturating_sub(self.zero);
+    fn advance_to(&mut self, uptime: Duration) -> Time {
+        let now = Time::ZERO + uptime.saturating_sub(self.origin);
         let gap = now - self.now;
-        if gap > LONGEST {
-            *self.absence.get_or_insert_default() += gap;
-            self.catching_up = LOOKS;
+        if gap > STALL_THRESHOLD {
+            *self.stall.get_or_insert_default() += gap;
+            self.catch_up_polls = CATCH_UP_POLLS;
         }
-        if self.catching_up > 0 {
-            self.zero += gap;
+        if self.catch_up_polls > 0 {
+            self.origin += gap;
         } else {
             self.now = now;
         }
         self.now
     }
 
-    /// The driver has waited for the nodes: whether one of them had something.
-    pub(super) fn looked(&mut self, found: bool) {
-        self.catching_up = match found {
-            true => self.catching_up.saturating_sub(1),
+    /// Records a poll of the nodes. `had_events` is `true` if any file descriptor was ready.
+    pub(super) fn record_poll(&mut self, had_events: bool) {
+        self.catch_up_polls = match had_events {
+            true => self.catch_up_polls.saturating_sub(1),
             false => 0,
         };
     }
 
-    /// How long the harness was away, once.
-    pub(super) fn take_absence(&mut self) -> Option<Duration> {
-        self.absence.take()
+    /// Takes the total duration of the stalls since the last call, if there were any.
+    pub(super) fn take_stall(&mut self) -> Option<Duration> {
+        self.stall.take()
     }
 }
 
@@ -90,29 +91,34 @@ mod tests {
     }
 
     #[test]
-    fn it_stands_still_while_nobody_looks_and_until_all_that_waited_is_read() {
+    fn pauses_until_pipes_are_drained() {
         let boot = ms(1_000_000);
         let mut clock = WallClock::start_at(boot);
-        let at = |clock: &mut WallClock, millis| clock.at(boot + ms(millis)) - Time::ZERO;
-        assert_eq!(at(&mut clock, 400), ms(400));
-        clock.looked(false);
-        assert_eq!(at(&mut clock, 7000), ms(400));
-        assert_eq!(clock.take_absence(), Some(ms(6600)));
-        clock.looked(true);
-        assert_eq!(at(&mut clock, 7050), ms(400), "more may wait");
-        clock.looked(false);
-        assert_eq!(at(&mut clock, 7060), ms(410));
-        assert_eq!(clock.take_absence(), None);
+        let time_at =
+            |clock: &mut WallClock, millis| clock.advance_to(boot + ms(millis)) - Time::ZERO;
+        assert_eq!(time_at(&mut clock, 400), ms(400));
+        clock.record_poll(false);
+        assert_eq!(time_at(&mut clock, 7000), ms(400));
+        assert_eq!(clock.take_stall(), Some(ms(6600)));
+        clock.record_poll(true);
+        assert_eq!(
+            time_at(&mut clock, 7050),
+            ms(400),
+            "the pipes may not be drained yet"
+        );
+        clock.record_poll(false);
+        assert_eq!(time_at(&mut clock, 7060), ms(410));
+        assert_eq!(clock.take_stall(), None);
     }
 
     #[test]
-    fn nodes_that_never_stop_writing_do_not_stop_it_for_ever() {
+    fn resumes_despite_continuous_output() {
         let mut clock = WallClock::start_at(ms(0));
-        clock.at(ms(1000));
-        for look in 0..LOOKS as u64 {
-            assert_eq!(clock.at(ms(1000 + look)), Time::ZERO);
-            clock.looked(true);
+        clock.advance_to(ms(1000));
+        for poll in 0..CATCH_UP_POLLS as u64 {
+            assert_eq!(clock.advance_to(ms(1000 + poll)), Time::ZERO);
+            clock.record_poll(true);
         }
-        assert!(clock.at(ms(2000 - 600)) > Time::ZERO);
+        assert!(clock.advance_to(ms(2000 - 600)) > Time::ZERO);
     }
 }

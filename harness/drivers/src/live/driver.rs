@@ -1,4 +1,4 @@
-//! The loop: wait, take what came, let the core answer, carry it out, write.
+//! The event loop: polls, passes inputs to the core, executes its outputs and flushes the outboxes.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::ErrorKind;
@@ -13,19 +13,22 @@ use super::clock::WallClock;
 use super::process::{LiveNode, LiveProcess};
 use super::{Core, LiveReport};
 use crate::platform::{self, Poller, PreciseTimers, Ready};
-use crate::programs::{Error, Hooks, Places, ProgramSettings, make_data_dir, open_homes};
-use crate::supervisor::{Life, ProcessEvent, Signal, Supervisor};
+use crate::programs::{
+    Error, Hooks, NodePaths, ProgramSettings, create_data_dir, create_node_files,
+};
+use crate::supervisor::{IncarnationId, ProcessEvent, Signal, Supervisor};
 
-/// How long it looks for more before it sleeps.
-const SPIN: Duration = Duration::from_micros(20);
-/// How often the caller's hook is called, at least.
-const TICK: Duration = Duration::from_millis(100);
-/// A pass longer than this writes in between: nobody waits for a flood to be read.
-const LONG_PASS: Duration = Duration::from_millis(1);
-/// How much is read at once.
-pub(super) const CHUNK: usize = 64 * 1024;
+/// The time spent busy-polling before blocking.
+const SPIN_DURATION: Duration = Duration::from_micros(20);
+/// The maximum interval between calls of the tick hook.
+const TICK_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval at which a long iteration flushes the outboxes, so that a flood from one node does
+/// not delay delivery to the others.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(1);
+/// The size of one read in bytes.
+pub(super) const READ_SIZE: usize = 64 * 1024;
 
-/// What a ready descriptor is.
+/// The origin of a readiness event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EventSource {
     Stdout(usize),
@@ -45,7 +48,7 @@ impl EventSource {
         (index as u64) << 3 | kind
     }
 
-    pub(super) fn of(token: u64) -> EventSource {
+    pub(super) fn from_token(token: u64) -> EventSource {
         let index = (token >> 3) as usize;
         match token & 7 {
             0 => EventSource::Stdout(index),
@@ -64,30 +67,30 @@ pub(super) struct Driver<'a, C> {
     pub(super) supervisor: Supervisor,
     pub(super) poller: Poller,
     pub(super) nodes: Vec<LiveNode>,
-    /// The directory that all nodes share.
-    shared: PathBuf,
+    /// The directory shared by all nodes.
+    shared_dir: PathBuf,
     pub(super) backlog: Backlog,
-    /// Nodes whose outbox is to be written at the end of the pass.
+    /// Nodes whose outbox must be flushed at the end of the iteration.
     pub(super) dirty: Vec<usize>,
-    /// Nodes whose stdout is read once per 10 ms.
-    pub(super) slowed: BTreeSet<usize>,
-    /// Slowed because of what is in the network.
+    /// Throttled nodes, whose stdout is read only once every 10 ms.
+    pub(super) throttled: BTreeSet<usize>,
+    /// `true` if all nodes are throttled because too many bytes are in flight.
     pub(super) network_full: bool,
-    pub(super) next_pace: Time,
-    /// When to look again at nodes with closed pipes.
-    pub(super) settling: BTreeSet<(Time, usize)>,
-    /// Inputs that came up while outputs were carried out.
-    pub(super) later: VecDeque<Input>,
+    pub(super) next_throttle_update: Time,
+    /// The deadlines of the grace periods of nodes that have closed a pipe or exited.
+    pub(super) grace_periods: BTreeSet<(Time, usize)>,
+    /// Inputs that were produced while executing outputs.
+    pub(super) pending_inputs: VecDeque<Input>,
     pub(super) overloaded: bool,
     pub(super) finished: bool,
-    /// Where chunks are read to.
-    pub(super) chunk: Vec<u8>,
-    /// The first log that could not be written, and why.
-    pub(super) unlogged: Option<String>,
+    /// The read buffer.
+    pub(super) read_buffer: Vec<u8>,
+    /// The first error that occurred while writing a log.
+    pub(super) log_error: Option<String>,
     supervisor_blocked: bool,
     next_tick: Time,
-    /// Something was ready when it waited last.
-    awake: bool,
+    /// `true` if the previous poll returned events.
+    had_events: bool,
     _timers: PreciseTimers,
 }
 
@@ -97,16 +100,18 @@ impl<'a, C: Core> Driver<'a, C> {
         settings: &'a ProgramSettings,
         hooks: Hooks<'a, C>,
     ) -> Result<Driver<'a, C>, Error> {
-        let scratch = settings.temporary.then_some(&*settings.run_dir);
-        let broken = |error| Error::new("starting the supervisor of the node processes", error);
-        let supervisor = Supervisor::start(scratch, None).map_err(broken)?;
-        // After it: should this fail, the supervisor removes what there is.
-        let (homes, shared) = open_homes(settings)?;
-        let nodes: Vec<LiveNode> = homes.into_iter().map(LiveNode::new).collect();
-        let poller = Poller::new().map_err(polling)?;
+        let temp_dir = settings.temporary.then_some(&*settings.run_dir);
+        let start_error = |error| Error::new("failed to start the node supervisor", error);
+        let supervisor = Supervisor::start(temp_dir, None).map_err(start_error)?;
+        // The supervisor starts first, so that it removes the temporary directory if this fails.
+        let (node_files, shared_dir) = create_node_files(settings)?;
+        let nodes: Vec<LiveNode> = node_files.into_iter().map(LiveNode::new).collect();
+        let poller = Poller::new().map_err(poll_error)?;
         let token = EventSource::Supervisor.token();
-        poller.add_reader(supervisor.fd(), token).map_err(polling)?;
-        let names = nodes.iter().map(|node| node.home.name.clone()).collect();
+        poller
+            .add_reader(supervisor.fd(), token)
+            .map_err(poll_error)?;
+        let names = nodes.iter().map(|node| node.files.name.clone()).collect();
         Ok(Driver {
             core,
             settings,
@@ -115,120 +120,124 @@ impl<'a, C: Core> Driver<'a, C> {
             supervisor,
             poller,
             nodes,
-            shared,
-            backlog: Backlog::new(settings.backlog, names),
+            shared_dir,
+            backlog: Backlog::new(settings.backlog_limit, names),
             dirty: Vec::new(),
-            slowed: BTreeSet::new(),
+            throttled: BTreeSet::new(),
             network_full: false,
-            next_pace: Time::ZERO,
-            settling: BTreeSet::new(),
-            later: VecDeque::new(),
+            next_throttle_update: Time::ZERO,
+            grace_periods: BTreeSet::new(),
+            pending_inputs: VecDeque::new(),
             overloaded: false,
             finished: false,
-            chunk: vec![0; CHUNK],
-            unlogged: None,
+            read_buffer: vec![0; READ_SIZE],
+            log_error: None,
             supervisor_blocked: false,
             next_tick: Time::ZERO,
-            awake: false,
-            _timers: PreciseTimers::begin(),
+            had_events: false,
+            _timers: PreciseTimers::enable(),
         })
     }
 
     pub(super) fn run(mut self) -> Result<LiveReport, Error> {
-        let result = self.serve().and_then(|()| self.finish());
+        let result = self.event_loop().and_then(|()| self.shut_down());
         if result.is_err() {
-            self.abandon();
+            self.abort();
         }
         result
     }
 
-    fn serve(&mut self) -> Result<(), Error> {
+    fn event_loop(&mut self) -> Result<(), Error> {
         let mut ready = Vec::new();
         let now = self.clock.now();
         self.input(now, Input::Deadline)?;
         while !self.finished {
             self.flush()?;
             let timeout = self.timeout();
-            self.wait(timeout, &mut ready)?;
-            self.pass(&ready)?;
+            self.poll(timeout, &mut ready)?;
+            self.run_iteration(&ready)?;
         }
         Ok(())
     }
 
-    pub(super) fn wait(&mut self, timeout: Duration, ready: &mut Vec<Ready>) -> Result<(), Error> {
+    pub(super) fn poll(&mut self, timeout: Duration, ready: &mut Vec<Ready>) -> Result<(), Error> {
         if self.supervisor.has_unsent() != self.supervisor_blocked {
             self.supervisor_blocked = !self.supervisor_blocked;
             let (fd, token) = (self.supervisor.fd(), EventSource::Supervisor.token());
-            let changed = self.poller.also_writer(fd, token, self.supervisor_blocked);
-            changed.map_err(polling)?;
+            let changed = self
+                .poller
+                .set_write_interest(fd, token, self.supervisor_blocked);
+            changed.map_err(poll_error)?;
         }
-        // After something happened the next thing is often microseconds away, and to
-        // be woken from sleep costs more than that: look a few times first.
+        // After an event, the next one is often only microseconds away. Sleeping and waking up
+        // would take longer than that, so busy-poll briefly first.
         ready.clear();
-        if self.awake {
-            let begin = platform::uptime();
-            while ready.is_empty() && platform::uptime() - begin < SPIN.min(timeout) {
-                self.poller.wait(Duration::ZERO, ready).map_err(polling)?;
+        if self.had_events {
+            let start = platform::uptime();
+            while ready.is_empty() && platform::uptime() - start < SPIN_DURATION.min(timeout) {
+                self.poller
+                    .wait(Duration::ZERO, ready)
+                    .map_err(poll_error)?;
             }
         }
         if ready.is_empty() {
-            self.poller.wait(timeout, ready).map_err(polling)?;
+            self.poller.wait(timeout, ready).map_err(poll_error)?;
         }
-        self.awake = !ready.is_empty();
-        self.clock.looked(self.awake);
+        self.had_events = !ready.is_empty();
+        self.clock.record_poll(self.had_events);
         Ok(())
     }
 
     fn timeout(&mut self) -> Duration {
-        let mut until = self.next_tick;
-        until = until.min(self.core.next_deadline().unwrap_or(Time::MAX));
-        if let Some(&(at, _)) = self.settling.first() {
-            until = until.min(at);
+        let mut deadline = self.next_tick;
+        deadline = deadline.min(self.core.next_deadline().unwrap_or(Time::MAX));
+        if let Some(&(grace_deadline, _)) = self.grace_periods.first() {
+            deadline = deadline.min(grace_deadline);
         }
-        if !self.slowed.is_empty() {
-            until = until.min(self.next_pace);
+        if !self.throttled.is_empty() {
+            deadline = deadline.min(self.next_throttle_update);
         }
-        until - self.clock.now()
+        deadline - self.clock.now()
     }
 
-    fn pass(&mut self, ready: &[Ready]) -> Result<(), Error> {
-        let mut written_at = self.clock.now();
+    fn run_iteration(&mut self, ready: &[Ready]) -> Result<(), Error> {
+        let mut flushed_at = self.clock.now();
         for ready in ready {
-            let now = self.take(EventSource::of(ready.token))?;
+            let now = self.handle_event(EventSource::from_token(ready.token))?;
             if self.finished {
                 return Ok(());
             }
-            if now - written_at > LONG_PASS {
-                self.meet_deadline(now)?;
+            if now - flushed_at > FLUSH_INTERVAL {
+                self.handle_deadline(now)?;
                 self.flush()?;
-                written_at = now;
+                flushed_at = now;
             }
         }
         let now = self.clock.now();
-        self.settle(now)?;
-        self.keep_pace(now)?;
-        self.meet_deadline(now)?;
+        self.expire_grace_periods(now)?;
+        self.apply_backpressure(now)?;
+        self.handle_deadline(now)?;
         self.flush()?;
         if self.next_tick <= now || self.core.wants_tick() {
-            self.next_tick = now + TICK;
-            self.supervisor.keep_awake();
-            self.tell_unfinished(now)?;
+            self.next_tick = now + TICK_INTERVAL;
+            self.supervisor.resume_guard();
+            self.report_stalled_lines(now)?;
             self.tick(now)?;
         }
         Ok(())
     }
 
     pub(super) fn tick(&mut self, now: Time) -> Result<(), Error> {
-        let done = (self.hooks.tick)(self.core, now);
-        done.map_err(|error| Error::new("writing the run's results", error))?;
-        // It may have told the core to end.
+        let result = (self.hooks.tick)(self.core, now);
+        result.map_err(|error| Error::new("failed to write the results", error))?;
+        // The hook may have interrupted the core.
         if self.finished {
             return Ok(());
         }
         self.drain_all(now)
     }
 
-    fn meet_deadline(&mut self, now: Time) -> Result<(), Error> {
+    fn handle_deadline(&mut self, now: Time) -> Result<(), Error> {
         if self
             .core
             .next_deadline()
@@ -239,8 +248,8 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(())
     }
 
-    /// Takes what one descriptor has; returns the time at which it was taken.
-    pub(super) fn take(&mut self, source: EventSource) -> Result<Time, Error> {
+    /// Handles one readiness event and returns the time at which it was handled.
+    pub(super) fn handle_event(&mut self, source: EventSource) -> Result<Time, Error> {
         let now = self.clock.now();
         match source {
             EventSource::Stdout(node) => {
@@ -250,51 +259,62 @@ impl<'a, C: Core> Driver<'a, C> {
                 self.read_stderr(node)?;
             }
             EventSource::Stdin(node) => self.mark_dirty(node),
-            EventSource::Supervisor => self.hear_supervisor(now)?,
+            EventSource::Supervisor => self.handle_supervisor_events(now)?,
         }
         Ok(now)
     }
 
-    pub(super) fn hear_supervisor(&mut self, now: Time) -> Result<(), Error> {
-        self.supervisor.flush().map_err(lost)?;
+    pub(super) fn handle_supervisor_events(&mut self, now: Time) -> Result<(), Error> {
+        self.supervisor.flush().map_err(supervisor_error)?;
         loop {
             match self.supervisor.poll_event() {
-                Ok(Some(ProcessEvent::Spawned { life, pid })) => self.started(life, pid, now)?,
-                Ok(Some(ProcessEvent::SpawnFailed { life, error })) => {
-                    self.not_started(life, error, now)?;
+                Ok(Some(ProcessEvent::Spawned {
+                    incarnation_id,
+                    pid,
+                })) => self.handle_spawned(incarnation_id, pid, now)?,
+                Ok(Some(ProcessEvent::SpawnFailed {
+                    incarnation_id,
+                    error,
+                })) => {
+                    self.handle_spawn_failure(incarnation_id, error, now)?;
                 }
-                Ok(Some(ProcessEvent::Exited { life, exit })) => self.ended(life, exit, now)?,
+                Ok(Some(ProcessEvent::Exited {
+                    incarnation_id,
+                    exit,
+                })) => self.handle_exit(incarnation_id, exit, now)?,
                 Ok(None) => return Ok(()),
-                Err(error) if error.kind() == ErrorKind::BrokenPipe => return self.orphaned(now),
-                Err(error) => return Err(lost(error)),
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => {
+                    return self.handle_supervisor_exit(now);
+                }
+                Err(error) => return Err(supervisor_error(error)),
             }
         }
     }
 
-    /// Somebody ended the supervisor, so that no node can be started or signalled any more.
-    fn orphaned(&mut self, now: Time) -> Result<(), Error> {
+    /// Handles the death of the supervisor, after which no node can be started or signaled.
+    fn handle_supervisor_exit(&mut self, now: Time) -> Result<(), Error> {
         self.supervisor_blocked = false;
-        let exit = self.abandon();
-        self.input(now, Input::Orphaned { exit })
+        let exit = self.abort();
+        self.input(now, Input::ReaperExited { exit })
     }
 
-    /// Hands an input to the core and carries out what it asks for.
+    /// Passes an input to the core and executes the resulting outputs.
     pub(super) fn input(&mut self, now: Time, input: Input) -> Result<(), Error> {
         if self.finished {
             return Ok(());
         }
-        if let Some(lasted) = self.clock.take_absence() {
-            self.core.handle(now, Input::Away { lasted });
+        if let Some(duration) = self.clock.take_stall() {
+            self.core.handle(now, Input::Suspended { duration });
             self.drain_all(now)?;
         }
         self.core.handle(now, input);
         self.drain_all(now)
     }
 
-    /// Does what the core asks for, and hands in what comes up meanwhile.
+    /// Executes the core's outputs, and passes it any inputs that this produces.
     fn drain_all(&mut self, now: Time) -> Result<(), Error> {
         self.drain()?;
-        while let Some(input) = self.later.pop_front() {
+        while let Some(input) = self.pending_inputs.pop_front() {
             self.core.handle(now, input);
             self.drain()?;
         }
@@ -310,36 +330,36 @@ impl<'a, C: Core> Driver<'a, C> {
                     src,
                     body,
                 } => self.deliver(node, id, &src, &body),
-                other => self.carry_out(other)?,
+                other => self.execute(other)?,
             }
         }
         Ok(())
     }
 
-    pub(super) fn carry_out(&mut self, output: Output) -> Result<(), Error> {
+    pub(super) fn execute(&mut self, output: Output) -> Result<(), Error> {
         let node = match output {
             Output::Start { node, .. }
             | Output::Kill { node, .. }
-            | Output::Close { node }
+            | Output::CloseStdin { node }
             | Output::Terminate { node }
             | Output::Pause { node }
             | Output::Resume { node }
             | Output::Deliver { node, .. } => node,
-            // The clocks of real processes are the machine's.
-            Output::Clock { .. } => return Ok(()),
+            // Live processes use the system clock, which cannot be skewed.
+            Output::SetClock { .. } => return Ok(()),
             Output::Finished => {
                 self.finished = true;
                 return Ok(());
             }
         };
-        if self.must_wait(node, &output) {
-            self.nodes[node].waiting.push(output);
+        if self.must_defer(node, &output) {
+            self.nodes[node].deferred.push(output);
             return Ok(());
         }
-        if let Output::Close { .. } = output {
+        if let Output::CloseStdin { .. } = output {
             if let Some(process) = &mut self.nodes[node].process {
                 process.stdin = None;
-                process.told_deaf = true;
+                process.stdin_close_reported = true;
             }
             return Ok(());
         }
@@ -347,28 +367,32 @@ impl<'a, C: Core> Driver<'a, C> {
             Output::Start {
                 incarnation, wipe, ..
             } => {
-                return self.start_node(Life { node, incarnation }, wipe);
+                return self.start_node(IncarnationId { node, incarnation }, wipe);
             }
             Output::Kill { .. } => Signal::Kill,
             Output::Terminate { .. } => Signal::Terminate,
             Output::Pause { .. } => Signal::Stop,
             Output::Resume { .. } => Signal::Continue,
             Output::Deliver { .. }
-            | Output::Close { .. }
-            | Output::Clock { .. }
+            | Output::CloseStdin { .. }
+            | Output::SetClock { .. }
             | Output::Finished => return Ok(()),
         };
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(());
         };
         process.killed |= signal == Signal::Kill;
-        process.ended_by_us |= matches!(signal, Signal::Kill | Signal::Terminate);
-        self.supervisor.signal(process.life, signal).map_err(lost)
+        process.signaled |= matches!(signal, Signal::Kill | Signal::Terminate);
+        self.supervisor
+            .signal(process.incarnation_id, signal)
+            .map_err(supervisor_error)
     }
 
-    /// Whether the output is for a life that cannot begin yet. A kill that finds the
-    /// earlier life alive, having been asked to end, is for that one.
-    fn must_wait(&self, node: usize, output: &Output) -> bool {
+    /// Returns `true` if `output` must wait until the node's previous incarnation has exited.
+    ///
+    /// A kill is not deferred if the previous incarnation has not been sent SIGKILL yet, for
+    /// example because it was only sent SIGTERM. The kill then applies to that incarnation.
+    fn must_defer(&self, node: usize, output: &Output) -> bool {
         let node = &self.nodes[node];
         let Some(process) = &node.process else {
             return false;
@@ -376,32 +400,40 @@ impl<'a, C: Core> Driver<'a, C> {
         match output {
             Output::Start { .. } => true,
             Output::Kill { .. } if !process.killed => false,
-            _ => !node.waiting.is_empty(),
+            _ => !node.deferred.is_empty(),
         }
     }
 
-    fn start_node(&mut self, life: Life, wipe: bool) -> Result<(), Error> {
+    fn start_node(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
         let count = self.nodes.len();
-        let node = &mut self.nodes[life.node];
-        node.home.stderr.begin_life();
-        let command = &self.settings.nodes[life.node].command;
-        let places = Places {
-            data: &node.home.data,
-            shared: &self.shared,
+        let node = &mut self.nodes[incarnation_id.node];
+        node.files.stderr.start_incarnation();
+        let command = &self.settings.nodes[incarnation_id.node].command;
+        let paths = NodePaths {
+            data_dir: &node.files.data_dir,
+            shared_dir: &self.shared_dir,
             trace: self.settings.trace.as_ref(),
         };
-        let spawn = command.spawn(life, &node.home.name, places, self.settings.seed);
-        // No directory, no pipes: that is ours or the machine's to answer for, not the node's.
-        let ours = |error| Error::at("making a place to work in at", &node.home.data, error);
-        make_data_dir(&node.home.data, wipe).map_err(ours)?;
-        let prepared = LiveProcess::prepare(life, self.settings.line_limit, count);
-        let (process, stdio) = prepared.map_err(|error| Error::new("making pipes", error))?;
+        let spawn =
+            command.spawn_request(incarnation_id, &node.files.name, paths, self.settings.seed);
+        // A failure to create the directory or the pipes is a harness error, not a node failure.
+        let data_dir_error = |error| {
+            Error::with_path(
+                "failed to create the data directory",
+                &node.files.data_dir,
+                error,
+            )
+        };
+        create_data_dir(&node.files.data_dir, wipe).map_err(data_dir_error)?;
+        let prepared = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit, count);
+        let (process, stdio) =
+            prepared.map_err(|error| Error::new("failed to create pipes", error))?;
         let Err(error) = self.supervisor.spawn(spawn, stdio) else {
             node.process = Some(process);
             return Ok(());
         };
-        let (Life { node, incarnation }, error) = (life, error.to_string());
-        self.later.push_back(Input::SpawnFailed {
+        let (IncarnationId { node, incarnation }, error) = (incarnation_id, error.to_string());
+        self.pending_inputs.push_back(Input::SpawnFailed {
             node,
             incarnation,
             error,
@@ -409,29 +441,39 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(())
     }
 
-    fn started(&mut self, life: Life, pid: i32, now: Time) -> Result<(), Error> {
-        let Life { node, incarnation } = life;
+    fn handle_spawned(
+        &mut self,
+        incarnation_id: IncarnationId,
+        pid: i32,
+        now: Time,
+    ) -> Result<(), Error> {
+        let IncarnationId { node, incarnation } = incarnation_id;
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(());
         };
         process.pid = Some(pid);
         if let Some(stdout) = &process.stdout {
             let token = EventSource::Stdout(node).token();
-            self.poller.add_reader(stdout, token).map_err(polling)?;
+            self.poller.add_reader(stdout, token).map_err(poll_error)?;
         }
         if let Some(stderr) = &process.stderr {
             let token = EventSource::Stderr(node).token();
-            self.poller.add_reader(stderr, token).map_err(polling)?;
+            self.poller.add_reader(stderr, token).map_err(poll_error)?;
         }
         self.input(now, Input::Started { node, incarnation })
     }
 
-    fn not_started(&mut self, life: Life, error: String, now: Time) -> Result<(), Error> {
-        let Life { node, incarnation } = life;
+    fn handle_spawn_failure(
+        &mut self,
+        incarnation_id: IncarnationId,
+        error: String,
+        now: Time,
+    ) -> Result<(), Error> {
+        let IncarnationId { node, incarnation } = incarnation_id;
         if let Some(process) = self.nodes[node].process.take() {
-            self.backlog.gone(node, process.outbox.len());
+            self.backlog.remove(node, process.outbox.len());
         }
-        let waiting = std::mem::take(&mut self.nodes[node].waiting);
+        let deferred = std::mem::take(&mut self.nodes[node].deferred);
         self.input(
             now,
             Input::SpawnFailed {
@@ -440,25 +482,25 @@ impl<'a, C: Core> Driver<'a, C> {
                 error,
             },
         )?;
-        self.resume_waiting(waiting)
+        self.execute_deferred(deferred)
     }
 
-    /// Carries out what waited for the end of a life.
-    pub(super) fn resume_waiting(&mut self, waiting: Vec<Output>) -> Result<(), Error> {
-        for output in waiting {
-            self.carry_out(output)?;
+    /// Executes the outputs that were deferred until an incarnation exited.
+    pub(super) fn execute_deferred(&mut self, deferred: Vec<Output>) -> Result<(), Error> {
+        for output in deferred {
+            self.execute(output)?;
         }
         Ok(())
     }
 }
 
-pub(super) fn polling(error: std::io::Error) -> Error {
-    Error::new("waiting for the nodes", error)
+pub(super) fn poll_error(error: std::io::Error) -> Error {
+    Error::new("failed to poll the nodes", error)
 }
 
-/// The supervisor cannot be talked to: the run is over, and its socket's end kills the nodes.
-pub(super) fn lost(error: std::io::Error) -> Error {
-    Error::new("talking to the supervisor of the node processes", error)
+/// Wraps an error on the supervisor's socket. It ends the run; closing the socket kills the nodes.
+pub(super) fn supervisor_error(error: std::io::Error) -> Error {
+    Error::new("failed to communicate with the node supervisor", error)
 }
 
 #[cfg(test)]
@@ -466,14 +508,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_source_survives_its_token() {
+    fn token_round_trips() {
         for source in [
             EventSource::Stdout(0),
             EventSource::Stderr(999),
             EventSource::Stdin(3),
             EventSource::Supervisor,
         ] {
-            assert_eq!(EventSource::of(source.token()), source);
+            assert_eq!(EventSource::from_token(source.token()), source);
         }
     }
 }

@@ -1,35 +1,34 @@
-//! The live driver: real node processes under the engine, on the wall clock.
+//! The live driver: runs nodes as child processes in real time.
 //!
-//! One thread, one epoll loop, no thread per node. To the engine it is what any
-//! driver is: it hands in what nodes write and how they end, and carries out what
-//! the engine asks for. Everything a node is told goes through one outbox, written
-//! at the end of each pass of the loop, whole lines, one write per node, nothing
-//! held back longer than that.
+//! The driver is a single-threaded epoll loop. It passes the nodes' output and exits to the engine,
+//! and executes the engine's outputs. Messages for a node are queued in its outbox as complete
+//! lines. The outboxes are flushed no later than the end of each iteration, with one write per
+//! node.
 //!
 //! ```text
-//!             ┌────────────────────── one pass ──────────────────────┐
+//!             ┌─────────────────── one iteration ────────────────────┐
 //!   epoll ──► read a chunk ─► lines ─► core ─► outputs ─► outboxes ──► write, once per node
 //!             exits, signals, deadlines ─┘           └─► supervisor: spawn, kill, stop, continue
 //! ```
 //!
-//! Contract
-//! - [`Input::Exited`] comes after everything the process wrote. If a child of it
-//!   holds the pipe open it comes 100 ms later all the same, and the rest is killed.
-//! - The half line a node was writing when *we* ended it (kill or terminate) is not
-//!   handed in. A line longer than the limit is, always, once, as a fragment.
-//! - A [`Output::Start`] waits until the node's earlier life has been handed in as exited.
-//! - While this process does not run (stopped, suspended, frozen) the run's time stands
-//!   still, and until what nodes wrote meanwhile has been handed in: [`Input::Away`].
-//! - A destination with a backlog slows those who write to it and never stops them.
-//! - Whatever happens to this process, the supervisor leaves no node running.
+//! # Guarantees
+//! - [`Input::Exited`] follows all output of the process. If a descendant keeps the pipe open, the
+//!   exit is reported after 100 ms regardless, and the descendants are killed.
+//! - If the harness kills or terminates a node in the middle of a line, the incomplete line is
+//!   discarded. A line that exceeds the limit is always reported exactly once, as a fragment.
+//! - An [`Output::Start`] is deferred until the exit of the previous incarnation has been reported.
+//! - The run's clock pauses while the harness is stopped, suspended or frozen, and until the output
+//!   that nodes wrote in the meantime has been read. The stall is reported as [`Input::Suspended`].
+//! - Nodes that send to a node with a large backlog are throttled, but never blocked completely.
+//! - The supervisor kills all nodes when the harness exits, for whatever reason.
 
 mod backlog;
 mod clock;
 mod driver;
-mod ending;
 mod outbox;
 mod process;
 mod reading;
+mod shutdown;
 mod writing;
 
 use swelkie_engine::{Engine, Input, Output};
@@ -37,18 +36,18 @@ use swelkie_protocol::Time;
 
 use crate::programs::{Error, Hooks, ProgramSettings};
 
-/// What the driver drives: the engine, or a scripted stand-in in a test. The
-/// methods are the [engine's](swelkie_engine) and so is the contract.
+/// The state machine that the driver runs: the [`Engine`], or a scripted replacement in tests. The
+/// methods follow the [engine's contract](swelkie_engine).
 pub trait Core {
-    /// Something happened.
+    /// Handles an input that occurred at time `now`.
     fn handle(&mut self, now: Time, input: Input);
-    /// What is to be done, until there is nothing more.
+    /// Returns the next output to execute, or `None` if there are no more.
     fn poll_output(&mut self) -> Option<Output>;
-    /// When the next [`Input::Deadline`] is due.
+    /// Returns the time at which the next [`Input::Deadline`] is due.
     fn next_deadline(&mut self) -> Option<Time>;
-    /// Bytes of bodies that are under way or held in the network. Called often.
+    /// Returns the total size in bytes of the message bodies in the network. Must be cheap.
     fn in_flight_bytes(&self) -> u64;
-    /// Whether [`Hooks::tick`] should be called before its time: there is much to record.
+    /// Returns `true` if [`Hooks::tick`] should be called early, because the journal is full.
     fn wants_tick(&mut self) -> bool {
         false
     }
@@ -72,32 +71,31 @@ impl Core for Engine {
     }
 
     fn wants_tick(&mut self) -> bool {
-        self.journal().is_full()
+        self.journal().should_flush()
     }
 }
 
-/// How a live run went, apart from what the engine knows.
+/// The driver's observations of a live run, which complement the engine's results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LiveReport {
-    /// When the engine was finished.
+    /// The time at which the engine finished.
     pub finished: Time,
-    /// The nodes that had not ended 200 ms after their stdin was closed.
+    /// The indices of the nodes that were still running 200 ms after their stdin was closed.
     pub survivors: Vec<usize>,
-    /// Why something that a node wrote to stderr is not in its log, the first time.
-    pub unlogged: Option<String>,
+    /// The first error that occurred while writing a node's stderr to its log.
+    pub log_error: Option<String>,
     /// The first panic in the stderr of each node's last incarnation.
     pub panics: Vec<Option<String>>,
 }
 
-/// Runs the engine with real processes until it is [`Output::Finished`]; when it
-/// returns, in whatever way, no process of the run is left.
+/// Runs `core` against child processes until it returns [`Output::Finished`].
 ///
-/// Blocks the calling thread. Several runs may go on in one process, each on a
-/// thread of its own.
+/// Blocks the calling thread. No process of the run remains when this function returns or panics.
+/// Several runs can execute concurrently in one process, each on its own thread.
 ///
 /// # Errors
-/// If the supervisor cannot be started or dies, the run's directory cannot be
-/// written, or a hook fails.
+/// Returns an error if the supervisor cannot be started or fails, if the run directory cannot be
+/// written, or if a hook fails.
 pub fn run<'a, C: Core>(
     core: &'a mut C,
     settings: &'a ProgramSettings,

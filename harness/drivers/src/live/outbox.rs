@@ -1,4 +1,4 @@
-//! What waits to be written to one node's stdin.
+//! The write buffer for a node's stdin.
 
 use std::collections::VecDeque;
 use std::io;
@@ -9,35 +9,35 @@ use swelkie_protocol::{Body, NodeId};
 use crate::platform;
 use crate::programs::push_line;
 
-/// Lines are gathered in segments of about this size: a long queue is never moved.
-const SEGMENT: usize = 64 * 1024;
+/// The approximate segment size in bytes. Segments avoid copying a long queue when it grows.
+const SEGMENT_SIZE: usize = 64 * 1024;
 
-/// Whole lines in segments; a node that reads gets them in one write.
+/// A queue of complete lines, stored in segments. Each segment is written with one system call.
 #[derive(Default)]
 pub(super) struct Outbox {
     segments: VecDeque<Vec<u8>>,
-    /// How much of the first segment is written.
+    /// The number of bytes of the first segment that have been written.
     written: usize,
     len: u64,
 }
 
 impl Outbox {
-    /// Bytes that wait.
+    /// Returns the number of queued bytes.
     pub(super) fn len(&self) -> u64 {
         self.len
     }
 
-    /// Adds `{"id":…,"src":…,"dest":…,"body":…}` and a newline; returns how many
-    /// bytes.
+    /// Queues `{"id":…,"src":…,"dest":…,"body":…}` and a newline. Returns the number of bytes
+    /// added.
     pub(super) fn push(&mut self, id: u64, src: &NodeId, dest: &NodeId, body: &Body) -> u64 {
         if self
             .segments
             .back()
-            .is_none_or(|last| last.len() >= SEGMENT)
+            .is_none_or(|last| last.len() >= SEGMENT_SIZE)
         {
             self.segments.push_back(Vec::new());
         }
-        let last = self.segments.back_mut().expect("just made sure");
+        let last = self.segments.back_mut().expect("the queue has a segment");
         let before = last.len();
         push_line(last, id, src, dest, body);
         let bytes = (last.len() - before) as u64;
@@ -45,10 +45,10 @@ impl Outbox {
         bytes
     }
 
-    /// Writes until nothing is left or nothing fits; returns how many bytes.
+    /// Writes until the outbox is empty or the pipe is full. Returns the number of bytes written.
     ///
     /// # Errors
-    /// `BrokenPipe` if nobody reads any more.
+    /// Returns `BrokenPipe` if the read end has been closed.
     pub(super) fn write_to(&mut self, fd: impl AsFd) -> io::Result<u64> {
         let before = self.len;
         let mut segments = self.segments.len();
@@ -65,7 +65,7 @@ impl Outbox {
                 }
             }
             self.written = 0;
-            if segments > 1 || first.capacity() > 4 * SEGMENT {
+            if segments > 1 || first.capacity() > 4 * SEGMENT_SIZE {
                 segments -= 1;
                 self.segments.pop_front();
             } else {
@@ -92,17 +92,17 @@ mod tests {
     fn drain(outbox: &mut Outbox) -> Vec<u8> {
         let (reader, writer) = platform::pipe().unwrap();
         platform::set_nonblocking(&writer).unwrap();
-        let (mut all, mut chunk) = (Vec::new(), vec![0; 1 << 20]);
+        let (mut output, mut chunk) = (Vec::new(), vec![0; 1 << 20]);
         while outbox.len() > 0 {
             outbox.write_to(&writer).unwrap();
             let bytes = platform::read(&reader, &mut chunk).unwrap().unwrap();
-            all.extend_from_slice(&chunk[..bytes]);
+            output.extend_from_slice(&chunk[..bytes]);
         }
-        all
+        output
     }
 
     #[test]
-    fn a_line_is_one_json_object_with_its_body_as_it_was() {
+    fn body_is_copied_verbatim() {
         let mut outbox = Outbox::default();
         let body = r#"{"type":"x", "n":12345678901234567890123}"#;
         push(&mut outbox, 7, "c1", "n0", body);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_need_it_are_escaped() {
+    fn escapes_node_ids() {
         let mut outbox = Outbox::default();
         push(&mut outbox, u64::MAX, "a\"b\\\n", "né", "{}");
         let line: Value = serde_json::from_slice(&drain(&mut outbox)).unwrap();
@@ -120,16 +120,16 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_far_larger_than_the_pipe_comes_out_in_order_and_to_the_byte() {
+    fn large_queue_is_written_in_order() {
         let mut outbox = Outbox::default();
         let lines: u64 = 20_000;
         let pushed: u64 = (0..lines)
             .map(|id| push(&mut outbox, id, "n1", "n2", "{}"))
             .sum();
         assert_eq!(outbox.len(), pushed);
-        let all = drain(&mut outbox);
-        assert_eq!(all.len() as u64, pushed);
-        for (id, line) in all
+        let output = drain(&mut outbox);
+        assert_eq!(output.len() as u64, pushed);
+        for (id, line) in output
             .split(|&byte| byte == b'\n')
             .take(lines as usize)
             .enumerate()

@@ -1,4 +1,4 @@
-//! One node: its current process, if any, and what outlives it.
+//! The state of a live node and of its current process.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -8,69 +8,71 @@ use swelkie_protocol::Time;
 
 use super::outbox::Outbox;
 use crate::platform;
-use crate::programs::{Home, LineReader};
-use crate::supervisor::Life;
+use crate::programs::{LineReader, NodeFiles};
+use crate::supervisor::IncarnationId;
 
-/// Pipes this large save switches between harness and nodes, but count against a
-/// limit per user (64 MiB where it was not changed): only for few nodes.
-pub(super) const LARGE_PIPE: usize = 1 << 20;
-const FEW_NODES: usize = 16;
+/// The pipe capacity for small clusters. Large pipes reduce context switches, but count toward a
+/// per-user limit (`pipe-user-pages-soft`, 64 MiB by default).
+pub(super) const LARGE_PIPE_SIZE: usize = 1 << 20;
+const MAX_NODES_WITH_LARGE_PIPES: usize = 16;
 
-/// A node over all its lives.
+/// The state of a node across all of its incarnations.
 pub(super) struct LiveNode {
-    pub(super) home: Home,
+    pub(super) files: NodeFiles,
     pub(super) process: Option<LiveProcess>,
-    /// What is to be done once the earlier life has been handed in as exited.
-    pub(super) waiting: Vec<Output>,
+    /// Outputs that are deferred until the previous incarnation's exit has been reported.
+    pub(super) deferred: Vec<Output>,
 }
 
 impl LiveNode {
-    pub(super) fn new(home: Home) -> LiveNode {
-        let (process, waiting) = (None, Vec::new());
+    pub(super) fn new(files: NodeFiles) -> LiveNode {
+        let (process, deferred) = (None, Vec::new());
         LiveNode {
-            home,
+            files,
             process,
-            waiting,
+            deferred,
         }
     }
 }
 
-/// One life of a node, from the request to start it until its exit is handed in.
+/// One incarnation of a node, from the spawn request until its exit is reported.
 pub(super) struct LiveProcess {
-    pub(super) life: Life,
-    /// None until it runs.
+    pub(super) incarnation_id: IncarnationId,
+    /// `None` until the process has been spawned.
     pub(super) pid: Option<i32>,
-    /// None when the node does not read it any more.
+    /// `None` once either end of the pipe has been closed.
     pub(super) stdin: Option<OwnedFd>,
-    /// None after its end.
+    /// `None` after EOF.
     pub(super) stdout: Option<OwnedFd>,
     pub(super) stderr: Option<OwnedFd>,
     pub(super) lines: LineReader,
     pub(super) outbox: Outbox,
-    /// The poller tells when stdin can be written.
+    /// `true` if stdin is full and registered with the poller.
     pub(super) blocked: bool,
-    /// The outbox is to be written at the end of this pass.
+    /// `true` if the outbox must be flushed at the end of this iteration.
     pub(super) dirty: bool,
-    /// We sent SIGKILL.
+    /// `true` if the harness has sent SIGKILL.
     pub(super) killed: bool,
-    /// We sent SIGKILL or SIGTERM: half a line is no anomaly.
-    pub(super) ended_by_us: bool,
-    /// It ended; what it wrote may not all be read.
+    /// `true` if the harness has sent SIGKILL or SIGTERM. An incomplete line is then not an
+    /// anomaly.
+    pub(super) signaled: bool,
+    /// The exit status, once known. The pipes may still contain output.
     pub(super) exit: Option<Exit>,
-    /// When to look at what its closed pipes mean.
-    pub(super) settle_at: Option<Time>,
-    /// `Input::Closed` was handed in.
-    pub(super) told_closed: bool,
-    /// `Input::Deaf` was handed in.
-    pub(super) told_deaf: bool,
+    /// The end of the grace period that follows a closed pipe or an exit.
+    pub(super) grace_deadline: Option<Time>,
+    /// `true` if the core has been notified that stdout is closed.
+    pub(super) stdout_close_reported: bool,
+    /// `true` if the core knows that stdin is closed.
+    pub(super) stdin_close_reported: bool,
 }
 
 impl LiveProcess {
-    /// A process that is about to be started, and its own ends of stdin, stdout, stderr.
-    pub(super) fn prepare(
-        life: Life,
+    /// Creates the pipes for a process that is about to be spawned. Also returns the child's ends
+    /// of stdin, stdout and stderr.
+    pub(super) fn with_pipes(
+        incarnation_id: IncarnationId,
         line_limit: usize,
-        nodes: usize,
+        node_count: usize,
     ) -> io::Result<(LiveProcess, [OwnedFd; 3])> {
         let (child_stdin, stdin) = platform::pipe()?;
         let (stdout, child_stdout) = platform::pipe()?;
@@ -78,12 +80,12 @@ impl LiveProcess {
         for end in [&stdin, &stdout, &stderr] {
             platform::set_nonblocking(end)?;
         }
-        if nodes <= FEW_NODES {
-            platform::grow_pipe(&stdin, LARGE_PIPE);
-            platform::grow_pipe(&stdout, LARGE_PIPE);
+        if node_count <= MAX_NODES_WITH_LARGE_PIPES {
+            platform::grow_pipe(&stdin, LARGE_PIPE_SIZE);
+            platform::grow_pipe(&stdout, LARGE_PIPE_SIZE);
         }
         let process = LiveProcess {
-            life,
+            incarnation_id,
             pid: None,
             stdin: Some(stdin),
             stdout: Some(stdout),
@@ -93,11 +95,11 @@ impl LiveProcess {
             blocked: false,
             dirty: false,
             killed: false,
-            ended_by_us: false,
+            signaled: false,
             exit: None,
-            settle_at: None,
-            told_closed: false,
-            told_deaf: false,
+            grace_deadline: None,
+            stdout_close_reported: false,
+            stdin_close_reported: false,
         };
         Ok((process, [child_stdin, child_stdout, child_stderr]))
     }

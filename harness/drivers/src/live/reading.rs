@@ -1,9 +1,9 @@
-//! What nodes write, and how they end.
+//! Reads the output of nodes and handles their exits.
 //!
 //! ```text
-//!   the process ends ─► what is in its pipes is read ─► both ended?  ─► Exited
-//!                                                    └─ stdout held ─► 100 ms ─► Exited, the rest is killed
-//!   stdout ends ─► half a line? ─► Fragment ─► 100 ms ─► process lives? ─► Closed
+//!   process exits ─► drain its pipes ─┬─ EOF on stdout ─► report the exit
+//!                                     └─ stdout open ─► 100 ms ─► report it, kill descendants
+//!   EOF on stdout ─► incomplete line? ─► Fragment ─► 100 ms ─► still running? ─► report the EOF
 //! ```
 
 use std::time::Duration;
@@ -13,26 +13,26 @@ use swelkie_engine::{Exit, Input};
 use swelkie_protocol::Time;
 
 use super::Core;
-use super::driver::{Driver, lost};
+use super::driver::{Driver, supervisor_error};
 use crate::platform;
 use crate::programs::{Error, Fragment};
-use crate::supervisor::{Life, Signal};
+use crate::supervisor::{IncarnationId, Signal};
 
-/// How long a closed pipe may be the first sign of an exit, and how long somebody
-/// else may hold a pipe open after one.
-const GRACE: Duration = Duration::from_millis(100);
+/// The time to wait for an exit after a pipe is closed, and for a descendant to close a pipe after
+/// an exit.
+const GRACE_PERIOD: Duration = Duration::from_millis(100);
 
-/// After so many lines of a chunk what they caused is written, so that a node on
-/// another core begins with it while the rest is read: soon at first, for a few
-/// clients in step, then for every so many of a long chunk.
+/// The outboxes are flushed after the first `FIRST_BURST` lines of a chunk, and then every `BURST`
+/// lines. A node on another CPU can then start working while the rest of the chunk is processed.
+/// The early flush helps workloads with a few clients in lockstep.
 const FIRST_BURST: usize = 4;
 const BURST: usize = 64;
 
 impl<C: Core> Driver<'_, C> {
-    /// Reads a chunk of a node's stdout; returns how many bytes, none if there is
-    /// nothing now or the stream has ended.
+    /// Reads one chunk from a node's stdout. Returns the number of bytes, or `None` if the read
+    /// would block or the stream is at EOF.
     pub(super) fn read_stdout(&mut self, node: usize, now: Time) -> Result<Option<usize>, Error> {
-        // What was ready may have been an earlier life: nobody writes before it has started.
+        // The event may belong to the previous incarnation. Do not read until this one has started.
         let process = self.nodes[node].process.as_mut();
         let Some(process) = process.filter(|process| process.pid.is_some()) else {
             return Ok(None);
@@ -40,21 +40,21 @@ impl<C: Core> Driver<'_, C> {
         let Some(stdout) = &process.stdout else {
             return Ok(None);
         };
-        // An error on a pipe is its end.
-        match platform::read(stdout, &mut self.chunk).unwrap_or(Some(0)) {
+        // Treat a read error as EOF.
+        match platform::read(stdout, &mut self.read_buffer).unwrap_or(Some(0)) {
             None => Ok(None),
-            Some(0) => self.end_stdout(node, now).map(|()| None),
+            Some(0) => self.handle_stdout_eof(node, now).map(|()| None),
             Some(bytes) if self.finished => Ok(Some(bytes)),
             Some(bytes) => {
-                let life = process.life;
-                let completed = process.lines.feed(&self.chunk[..bytes]);
+                let incarnation_id = process.incarnation_id;
+                let completed = process.lines.feed(&self.read_buffer[..bytes]);
                 let lines = process.lines.split(completed.lines);
                 if let Some(fragment) = completed.overlong {
-                    self.hand_in(life, Err(fragment), now)?;
+                    self.report_line(incarnation_id, Err(fragment), now)?;
                 }
-                for (number, line) in (1..).zip(lines) {
-                    self.hand_in(life, line, now)?;
-                    if number == FIRST_BURST || number % BURST == 0 {
+                for (count, line) in (1..).zip(lines) {
+                    self.report_line(incarnation_id, line, now)?;
+                    if count == FIRST_BURST || count % BURST == 0 {
                         self.flush()?;
                     }
                 }
@@ -63,13 +63,13 @@ impl<C: Core> Driver<'_, C> {
         }
     }
 
-    fn hand_in(
+    fn report_line(
         &mut self,
-        life: Life,
+        incarnation_id: IncarnationId,
         line: Result<Bytes, Fragment>,
         now: Time,
     ) -> Result<(), Error> {
-        let Life { node, incarnation } = life;
+        let IncarnationId { node, incarnation } = incarnation_id;
         let input = match line {
             Ok(line) => Input::Line {
                 node,
@@ -77,13 +77,13 @@ impl<C: Core> Driver<'_, C> {
                 line,
             },
             Err(Fragment {
-                start,
+                prefix,
                 len,
                 too_long,
-            }) => Input::Fragment {
+            }) => Input::DiscardedLine {
                 node,
                 incarnation,
-                start,
+                prefix,
                 len,
                 too_long,
             },
@@ -91,7 +91,7 @@ impl<C: Core> Driver<'_, C> {
         self.input(now, input)
     }
 
-    /// Reads a chunk of a node's stderr to its log; returns how many bytes.
+    /// Copies one chunk from a node's stderr to its log. Returns the number of bytes.
     pub(super) fn read_stderr(&mut self, node: usize) -> Result<Option<usize>, Error> {
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(None);
@@ -99,119 +99,126 @@ impl<C: Core> Driver<'_, C> {
         let Some(stderr) = &process.stderr else {
             return Ok(None);
         };
-        match platform::read(stderr, &mut self.chunk).unwrap_or(Some(0)) {
+        match platform::read(stderr, &mut self.read_buffer).unwrap_or(Some(0)) {
             None => Ok(None),
             Some(0) => {
                 process.stderr = None;
                 Ok(None)
             }
             Some(bytes) => {
-                let chunk = &self.chunk[..bytes];
-                let log = &mut self.nodes[node].home.stderr;
+                let chunk = &self.read_buffer[..bytes];
+                let log = &mut self.nodes[node].files.stderr;
                 if let Some(hook) = &mut self.hooks.stderr {
-                    log.lines(chunk, &mut |line| hook(node, line));
+                    log.for_each_line(chunk, &mut |line| hook(node, line));
                 }
                 if let Err(error) = log.write(chunk) {
-                    let text = Error::at("writing", log.path(), error).to_string();
-                    self.unlogged.get_or_insert(text);
+                    let message =
+                        Error::with_path("failed to write", log.path(), error).to_string();
+                    self.log_error.get_or_insert(message);
                 }
                 Ok(Some(bytes))
             }
         }
     }
 
-    /// Reads what waits now: not more, somebody else may go on writing.
-    pub(super) fn read_rest_of_stderr(&mut self, node: usize) -> Result<(), Error> {
+    /// Reads the bytes that are in the stderr pipe now. Stops there, as a descendant may keep
+    /// writing.
+    pub(super) fn drain_stderr(&mut self, node: usize) -> Result<(), Error> {
         let process = self.nodes[node].process.as_ref();
         let stderr = process.and_then(|process| process.stderr.as_ref());
-        let mut owed = stderr.map_or(0, platform::unread);
-        while owed > 0 {
+        let mut remaining = stderr.map_or(0, platform::unread_bytes);
+        while remaining > 0 {
             match self.read_stderr(node)? {
-                Some(bytes) => owed = owed.saturating_sub(bytes as u64),
+                Some(bytes) => remaining = remaining.saturating_sub(bytes as u64),
                 None => break,
             }
         }
         Ok(())
     }
 
-    fn end_stdout(&mut self, node: usize, now: Time) -> Result<(), Error> {
+    fn handle_stdout_eof(&mut self, node: usize, now: Time) -> Result<(), Error> {
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(());
         };
         process.stdout = None;
-        self.slowed.remove(&node);
-        self.hand_in_rest(node, now)?;
+        self.throttled.remove(&node);
+        self.report_incomplete_line(node, now)?;
         match &self.nodes[node].process {
-            Some(process) if process.exit.is_some() => self.bury(node, now),
+            Some(process) if process.exit.is_some() => self.report_exit(node, now),
             _ => {
-                self.settle_later(node, now + GRACE);
+                self.start_grace_period(node, now + GRACE_PERIOD);
                 Ok(())
             }
         }
     }
 
-    /// The line that stdout ended in the middle of.
-    fn hand_in_rest(&mut self, node: usize, now: Time) -> Result<(), Error> {
+    /// Reports the incomplete last line of stdout, if there is one.
+    fn report_incomplete_line(&mut self, node: usize, now: Time) -> Result<(), Error> {
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(());
         };
-        let life = process.life;
-        let rest = process.lines.end();
-        match rest.filter(|rest| rest.too_long || !process.ended_by_us) {
-            Some(rest) => self.hand_in(life, Err(rest), now),
+        let incarnation_id = process.incarnation_id;
+        let fragment = process.lines.finish();
+        match fragment.filter(|fragment| fragment.too_long || !process.signaled) {
+            Some(fragment) => self.report_line(incarnation_id, Err(fragment), now),
             None => Ok(()),
         }
     }
 
-    /// The process ended: all it wrote is in its pipes now.
-    pub(super) fn ended(&mut self, life: Life, exit: Exit, now: Time) -> Result<(), Error> {
-        let node = life.node;
+    /// Handles the exit of a process, all of whose output is in its pipes by now.
+    pub(super) fn handle_exit(
+        &mut self,
+        incarnation_id: IncarnationId,
+        exit: Exit,
+        now: Time,
+    ) -> Result<(), Error> {
+        let node = incarnation_id.node;
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(());
         };
         process.exit = Some(exit);
-        let mut owed = process.stdout.as_ref().map_or(0, platform::unread);
+        let mut remaining = process.stdout.as_ref().map_or(0, platform::unread_bytes);
         while let Some(bytes) = self.read_stdout(node, now)? {
-            // More than it owed: somebody else goes on writing to this pipe.
-            if owed == 0 {
+            // The process's own output has been read, so a descendant is writing to this pipe.
+            if remaining == 0 {
                 break;
             }
-            owed = owed.saturating_sub(bytes as u64);
+            remaining = remaining.saturating_sub(bytes as u64);
         }
         match &self.nodes[node].process {
-            Some(process) if process.life == life => match process.stdout {
-                None => return self.bury(node, now),
-                Some(_) => self.settle_later(node, now + GRACE),
+            Some(process) if process.incarnation_id == incarnation_id => match process.stdout {
+                None => return self.report_exit(node, now),
+                Some(_) => self.start_grace_period(node, now + GRACE_PERIOD),
             },
-            // Its end was read: it is buried already.
+            // EOF was read above, so the exit has already been reported.
             _ => {}
         }
         Ok(())
     }
 
-    /// Hands in the exit of a life and forgets it.
-    fn bury(&mut self, node: usize, now: Time) -> Result<(), Error> {
-        self.read_rest_of_stderr(node)?;
-        self.hand_in_rest(node, now)?;
+    /// Reports the exit of an incarnation and releases its state.
+    fn report_exit(&mut self, node: usize, now: Time) -> Result<(), Error> {
+        self.drain_stderr(node)?;
+        self.report_incomplete_line(node, now)?;
         let Some(process) = self.nodes[node].process.take() else {
             return Ok(());
         };
-        self.backlog.gone(node, process.outbox.len());
-        self.slowed.remove(&node);
-        if let Some(at) = process.settle_at {
-            self.settling.remove(&(at, node));
+        self.backlog.remove(node, process.outbox.len());
+        self.throttled.remove(&node);
+        if let Some(deadline) = process.grace_deadline {
+            self.grace_periods.remove(&(deadline, node));
         }
         if !process.killed && !self.finished {
-            // What it started and left behind.
+            // Kill any descendants that the process left behind.
             self.supervisor
-                .signal(process.life, Signal::Kill)
-                .map_err(lost)?;
+                .signal(process.incarnation_id, Signal::Kill)
+                .map_err(supervisor_error)?;
         }
-        self.end_stderr_line(node);
-        let stderr_tail = self.nodes[node].home.stderr.last_words();
-        let waiting = std::mem::take(&mut self.nodes[node].waiting);
+        self.flush_stderr_line(node);
+        let stderr_tail = self.nodes[node].files.stderr.tail_excerpt();
+        let deferred = std::mem::take(&mut self.nodes[node].deferred);
         if let Some(exit) = process.exit {
-            let incarnation = process.life.incarnation;
+            let incarnation = process.incarnation_id.incarnation;
             self.input(
                 now,
                 Input::Exited {
@@ -222,23 +229,23 @@ impl<C: Core> Driver<'_, C> {
                 },
             )?;
         }
-        self.resume_waiting(waiting)
+        self.execute_deferred(deferred)
     }
 
-    /// Tells of lines that nodes began and did not go on with since the last time.
-    pub(super) fn tell_unfinished(&mut self, now: Time) -> Result<(), Error> {
+    /// Reports incomplete lines that have not grown since the previous call.
+    pub(super) fn report_stalled_lines(&mut self, now: Time) -> Result<(), Error> {
         for node in 0..self.nodes.len() {
             let Some(process) = &mut self.nodes[node].process else {
                 continue;
             };
-            let Life { node, incarnation } = process.life;
-            if let Some(Fragment { start, len, .. }) = process.lines.stuck() {
+            let IncarnationId { node, incarnation } = process.incarnation_id;
+            if let Some(Fragment { prefix, len, .. }) = process.lines.take_stalled() {
                 self.input(
                     now,
-                    Input::Unfinished {
+                    Input::PartialLine {
                         node,
                         incarnation,
-                        start,
+                        prefix,
                         len,
                     },
                 )?;
@@ -247,55 +254,55 @@ impl<C: Core> Driver<'_, C> {
         Ok(())
     }
 
-    pub(super) fn end_stderr_line(&mut self, node: usize) {
+    pub(super) fn flush_stderr_line(&mut self, node: usize) {
         if let Some(hook) = &mut self.hooks.stderr {
             self.nodes[node]
-                .home
+                .files
                 .stderr
-                .end_line(&mut |line| hook(node, line));
+                .flush_line(&mut |line| hook(node, line));
         }
     }
 
-    pub(super) fn settle_later(&mut self, node: usize, at: Time) {
+    pub(super) fn start_grace_period(&mut self, node: usize, deadline: Time) {
         if let Some(process) = &mut self.nodes[node].process
-            && process.settle_at.is_none()
+            && process.grace_deadline.is_none()
         {
-            process.settle_at = Some(at);
-            self.settling.insert((at, node));
+            process.grace_deadline = Some(deadline);
+            self.grace_periods.insert((deadline, node));
         }
     }
 
-    /// Looks at nodes whose pipes were closed a while ago.
-    pub(super) fn settle(&mut self, now: Time) -> Result<(), Error> {
-        while let Some(&(at, node)) = self.settling.first() {
-            if at > now {
+    /// Handles the nodes whose grace period has expired.
+    pub(super) fn expire_grace_periods(&mut self, now: Time) -> Result<(), Error> {
+        while let Some(&(deadline, node)) = self.grace_periods.first() {
+            if deadline > now {
                 break;
             }
-            self.settling.pop_first();
+            self.grace_periods.pop_first();
             let Some(process) = &mut self.nodes[node].process else {
                 continue;
             };
-            process.settle_at = None;
+            process.grace_deadline = None;
             if process.exit.is_some() {
-                self.bury(node, now)?;
+                self.report_exit(node, now)?;
                 continue;
             }
             let entry = process.pid.and_then(platform::process);
-            if !entry.is_some_and(|entry| entry.lives()) {
-                // Its exit is on its way to us.
-                self.settle_later(node, now + GRACE);
+            if !entry.is_some_and(|entry| entry.is_alive()) {
+                // The process has exited, but the supervisor has not reported that yet.
+                self.start_grace_period(node, now + GRACE_PERIOD);
                 continue;
             }
-            let Life { node, incarnation } = process.life;
-            let closed = process.stdout.is_none() && !process.told_closed;
-            let deaf = process.stdin.is_none() && !process.told_deaf;
-            process.told_closed |= closed;
-            process.told_deaf |= deaf;
-            if closed {
-                self.input(now, Input::Closed { node, incarnation })?;
+            let IncarnationId { node, incarnation } = process.incarnation_id;
+            let stdout_closed = process.stdout.is_none() && !process.stdout_close_reported;
+            let stdin_closed = process.stdin.is_none() && !process.stdin_close_reported;
+            process.stdout_close_reported |= stdout_closed;
+            process.stdin_close_reported |= stdin_closed;
+            if stdout_closed {
+                self.input(now, Input::StdoutClosed { node, incarnation })?;
             }
-            if deaf {
-                self.input(now, Input::Deaf { node, incarnation })?;
+            if stdin_closed {
+                self.input(now, Input::StdinClosed { node, incarnation })?;
             }
         }
         Ok(())

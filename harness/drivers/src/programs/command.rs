@@ -1,4 +1,4 @@
-//! What a node's process is started with.
+//! The command line and environment of a node, and the lookup of its executable.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -9,99 +9,169 @@ use std::path::{Path, PathBuf};
 use rustix::fs::Access;
 use swelkie_protocol::{NodeId, Seed};
 
-use crate::supervisor::{Life, Spawn};
+use crate::supervisor::{IncarnationId, Spawn};
 use crate::trace::Trace;
 
-/// Set for every node: its data directory, kept over kills and restarts.
+/// The environment variable that names the node's data directory, which persists across restarts.
 pub const DATA: &str = "SWELKIE_DATA";
-/// Set for every node: a seed of its own, another one in each life.
+/// The environment variable that holds the node's random seed, which differs per incarnation.
 pub const SEED: &str = "SWELKIE_SEED";
 
-/// Set for every node: a directory that all nodes of the run share, empty at its start.
+/// The environment variable that names a directory shared by all nodes. It is initially empty.
 pub const SHARED: &str = "SWELKIE_SHARED";
 
-/// The directories a node is told of.
+/// The paths that are passed to a node in its environment.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Places<'a> {
-    /// Its own.
-    pub data: &'a Path,
-    /// Everybody's.
-    pub shared: &'a Path,
-    /// Where it records its spans, if it does.
+pub(crate) struct NodePaths<'a> {
+    /// The node's data directory.
+    pub data_dir: &'a Path,
+    /// The directory shared by all nodes.
+    pub shared_dir: &'a Path,
+    /// The destination of the node's spans, if tracing is enabled.
     pub trace: Option<&'a Trace>,
 }
 
-/// A node's command line and surroundings.
+/// The command line, environment and working directory of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeCommand {
-    /// The program, an absolute path: see [`resolve_program`].
+    /// The absolute path of the executable. See [`resolve_program`].
     pub program: PathBuf,
-    /// Its arguments.
+    /// The arguments, excluding the program name.
     pub args: Vec<OsString>,
-    /// Additions to the harness's own environment.
+    /// Variables to set in addition to the harness's environment.
     pub env: Vec<(OsString, OsString)>,
-    /// Its working directory; none for its data directory.
+    /// The working directory. Defaults to the node's data directory.
     pub cwd: Option<PathBuf>,
-    /// Whether `HOME` is its data directory.
+    /// `true` to set `HOME` to the node's data directory.
     pub home: bool,
-    /// A program and arguments to run it under, `strace -f`; empty for none. The
-    /// program is an absolute path here too.
+    /// A wrapper command such as `strace -f`, or empty for none. The first element must be an
+    /// absolute path.
     pub wrap: Vec<OsString>,
 }
 
 impl NodeCommand {
-    /// What the supervisor is to start for one life of a node.
-    pub(crate) fn spawn(&self, life: Life, name: &NodeId, places: Places, run: Seed) -> Spawn {
-        let Places {
-            data,
-            shared,
+    /// Builds the supervisor request that starts one incarnation of a node.
+    pub(crate) fn spawn_request(
+        &self,
+        incarnation_id: IncarnationId,
+        name: &NodeId,
+        paths: NodePaths,
+        run_seed: Seed,
+    ) -> Spawn {
+        let NodePaths {
+            data_dir,
+            shared_dir,
             trace,
-        } = places;
-        let line = self.wrap.iter().cloned();
-        let line = line.chain([self.program.clone().into_os_string()]);
-        let mut line = line.chain(self.args.iter().cloned());
-        let seed = node_seed(run, name, life.incarnation);
+        } = paths;
+        let argv = self.wrap.iter().cloned();
+        let argv = argv.chain([self.program.clone().into_os_string()]);
+        let mut argv = argv.chain(self.args.iter().cloned());
+        let seed = node_seed(run_seed, name, incarnation_id.incarnation);
         let mut env = vec![
             (SEED.into(), seed.0.to_string().into()),
-            (DATA.into(), data.as_os_str().to_owned()),
-            (SHARED.into(), shared.as_os_str().to_owned()),
+            (DATA.into(), data_dir.as_os_str().to_owned()),
+            (SHARED.into(), shared_dir.as_os_str().to_owned()),
         ];
-        env.extend(trace.map(|trace| trace.variable(&name.file_name(), life.incarnation)));
+        env.extend(
+            trace.map(|trace| trace.variable(&name.file_name(), incarnation_id.incarnation)),
+        );
         if self.home {
-            env.push(("HOME".into(), data.as_os_str().to_owned()));
+            env.push(("HOME".into(), data_dir.as_os_str().to_owned()));
         }
-        // What the user asks for overrides what we set.
+        // The user's variables come last, so they override those set by the harness.
         env.extend(self.env.iter().cloned());
         Spawn {
-            life,
+            incarnation_id,
             name: name.as_str().to_owned(),
-            program: line.next().expect("the program at least"),
-            args: line.collect(),
+            program: argv.next().expect("the command line contains the program"),
+            args: argv.collect(),
             env,
-            cwd: self.cwd.clone().unwrap_or_else(|| data.to_owned()),
+            cwd: self.cwd.clone().unwrap_or_else(|| data_dir.to_owned()),
         }
     }
 }
 
-/// The seed of one life of a node.
+/// Derives the seed of one incarnation of a node from the seed of the run.
 #[must_use]
-pub fn node_seed(run: Seed, name: &NodeId, incarnation: u32) -> Seed {
-    run.child("node")
+pub fn node_seed(run_seed: Seed, name: &NodeId, incarnation: u32) -> Seed {
+    run_seed
+        .child("node")
         .child(name.as_str())
         .child(&incarnation.to_string())
 }
 
-/// A program that cannot be found or started. The message says how to fix the problem.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct ProgramError(String);
+/// The reason why a program cannot be found or executed.
+#[derive(Debug, thiserror::Error)]
+pub enum ProgramError {
+    /// The name is the empty string.
+    #[error("the program name is empty")]
+    EmptyName,
+    /// Nothing exists at the path.
+    #[error("{name} does not exist (relative to {directory})")]
+    NotFound {
+        /// The name as given.
+        name: PathBuf,
+        /// The directory against which the name was resolved.
+        directory: PathBuf,
+    },
+    /// The path names a directory.
+    #[error("{0} is a directory, expected a program")]
+    Directory(PathBuf),
+    /// The path names a device, FIFO or socket.
+    #[error("{0} is not a regular file, expected a program")]
+    NotRegularFile(PathBuf),
+    /// The name was not found, but it looks like a program followed by arguments.
+    #[error("{lookup}; pass arguments after `--`: --bin {program} -- {arguments}")]
+    ContainsArguments {
+        /// The error from looking up the entire name.
+        lookup: Box<ProgramError>,
+        /// The part before the first space.
+        program: String,
+        /// The part after the first space.
+        arguments: String,
+    },
+    /// A bare name was found neither in the caller's directory nor in `PATH`.
+    #[error("{0}, and no such program was found in PATH")]
+    NotInPath(Box<ProgramError>),
+    /// The file lacks execute permission.
+    #[error("{0} is not executable; run `chmod +x {0}`")]
+    NotExecutable(PathBuf),
+    /// The file is empty.
+    #[error("{0} is an empty file, expected a program")]
+    EmptyFile(PathBuf),
+    /// The file has neither an ELF header nor a shebang line.
+    #[error(
+        "{0} is neither an ELF executable nor a script; a script must start with a shebang \
+         line such as #!/usr/bin/env python3"
+    )]
+    UnknownFormat(PathBuf),
+    /// The shebang line ends with a carriage return.
+    #[error(
+        "{0} has Windows line endings (CRLF), so its shebang line names an interpreter that \
+         does not exist; run `sed -i 's/\\r$//' {0}`"
+    )]
+    CrlfShebang(PathBuf),
+    /// The interpreter named by the shebang line does not exist.
+    #[error("{script} starts with #!{interpreter}, but that interpreter does not exist")]
+    MissingInterpreter {
+        /// The path of the script.
+        script: PathBuf,
+        /// The path of the interpreter.
+        interpreter: PathBuf,
+    },
+    /// The file cannot be accessed.
+    #[error("{0}: {1}")]
+    Io(PathBuf, io::Error),
+}
 
-/// Finds the program that `name` means: a path from `caller_dir`, or a bare name
-/// in `path` (the variable `PATH`). Looks whether the system can start it.
+/// Resolves `name` to the absolute path of a program that the kernel can execute.
+///
+/// `name` is first resolved relative to `caller_dir`. A name without a slash is then searched for
+/// in `path`, the value of the `PATH` environment variable.
 ///
 /// # Errors
-/// If it does not exist, is no file, is not executable, or has a format that the
-/// system cannot start.
+/// Returns an error if the program does not exist, is not a regular file, is not executable, or has
+/// a format that the kernel cannot execute.
 pub fn resolve_program(
     name: &OsStr,
     caller_dir: &Path,
@@ -109,20 +179,18 @@ pub fn resolve_program(
 ) -> Result<PathBuf, ProgramError> {
     let found = find(name, caller_dir, path)?;
     if !is_executable(&found) {
-        let file = found.display();
-        return fail(format!(
-            "{file} is not executable; `chmod +x {file}` makes it so"
-        ));
+        return Err(ProgramError::NotExecutable(found));
     }
     check_format(&found)?;
     Ok(found)
 }
 
-/// Finds what `name` means as [`resolve_program`] does, for a program that is handed to
-/// another one ([`NodeCommand::wrap`]) and need not be startable itself: `java -jar`, `python3`.
+/// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
+/// this for a program that is passed to a [wrapper](NodeCommand::wrap) such as `java -jar` or
+/// `python3`.
 ///
 /// # Errors
-/// If it does not exist or is no file.
+/// Returns an error if the program does not exist or is not a regular file.
 pub fn resolve_wrapped(
     name: &OsStr,
     caller_dir: &Path,
@@ -131,8 +199,10 @@ pub fn resolve_wrapped(
     find(name, caller_dir, path)
 }
 
-/// An argument of a node. One that names a file, seen from `caller_dir`, becomes its absolute
-/// path: nodes run elsewhere. A bare word such as `run` does not: it may be a command.
+/// Makes a node's argument absolute if it names a file relative to `caller_dir`, because nodes run
+/// in a different working directory.
+///
+/// An argument without `.` or `/`, such as `run`, is left unchanged, since it may be a subcommand.
 #[must_use]
 pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
     let file = caller_dir.join(argument);
@@ -143,98 +213,87 @@ pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
     }
 }
 
-fn fail<T>(text: String) -> Result<T, ProgramError> {
-    Err(ProgramError(text))
-}
-
 fn find(name: &OsStr, caller_dir: &Path, path: Option<&OsStr>) -> Result<PathBuf, ProgramError> {
-    let shown = name.display();
     if name.is_empty() {
-        return fail("the program's name is empty".to_owned());
+        return Err(ProgramError::EmptyName);
     }
-    let near = caller_dir.join(name);
-    let problem = match near.metadata() {
-        Ok(data) if data.is_file() => return absolute(&near),
-        Ok(data) if data.is_dir() => format!("{shown} is a directory, expected a program"),
-        Ok(_) => format!("{shown} is no regular file, expected a program"),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            format!("{shown} does not exist, seen from {}", caller_dir.display())
-        }
-        Err(error) => format!("{}: {error}", near.display()),
+    let local = caller_dir.join(name);
+    let lookup = match local.metadata() {
+        Ok(metadata) if metadata.is_file() => return absolute(&local),
+        Ok(metadata) if metadata.is_dir() => ProgramError::Directory(name.into()),
+        Ok(_) => ProgramError::NotRegularFile(name.into()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => ProgramError::NotFound {
+            name: name.into(),
+            directory: caller_dir.to_owned(),
+        },
+        Err(error) => ProgramError::Io(local, error),
     };
     if let Some((program, arguments)) = name.to_str().and_then(|name| name.split_once(' '))
         && find(program.as_ref(), caller_dir, path).is_ok()
     {
-        return fail(format!(
-            "{problem}; arguments stand behind two dashes: --bin {program} -- {arguments}"
-        ));
+        return Err(ProgramError::ContainsArguments {
+            lookup: Box::new(lookup),
+            program: program.to_owned(),
+            arguments: arguments.to_owned(),
+        });
     }
     if name.as_bytes().contains(&b'/') {
-        return fail(problem);
+        return Err(lookup);
     }
-    let places = std::env::split_paths(path.unwrap_or_default());
-    let mut files = places.map(|place| caller_dir.join(place).join(name));
+    let directories = std::env::split_paths(path.unwrap_or_default());
+    let mut files = directories.map(|directory| caller_dir.join(directory).join(name));
     match files.find(|file| file.is_file() && is_executable(file)) {
         Some(file) => absolute(&file),
-        None => fail(format!("{problem}, and PATH has no such program")),
+        None => Err(ProgramError::NotInPath(Box::new(lookup))),
     }
 }
 
 fn absolute(file: &Path) -> Result<PathBuf, ProgramError> {
     let absolute = std::path::absolute(file);
-    absolute.map_err(|error| ProgramError(format!("{}: {error}", file.display())))
+    absolute.map_err(|error| ProgramError::Io(file.to_owned(), error))
 }
 
 fn is_executable(file: &Path) -> bool {
     rustix::fs::access(file, Access::EXEC_OK).is_ok()
 }
 
-/// Whether the kernel knows what to do with the file.
+/// Checks that `execve` can load the file, based on its first 256 bytes.
 fn check_format(file: &Path) -> Result<(), ProgramError> {
-    let shown = file.display();
-    let mut start = Vec::new();
-    // A program may be executable and not readable; then trying is all we can do.
+    let mut header = Vec::new();
+    // A file can be executable without being readable. Its format then cannot be checked.
     if let Ok(opened) = fs::File::open(file) {
-        let read = opened.take(256).read_to_end(&mut start);
-        read.map_err(|error| ProgramError(format!("{shown}: {error}")))?;
+        let read = opened.take(256).read_to_end(&mut header);
+        read.map_err(|error| ProgramError::Io(file.to_owned(), error))?;
     } else {
         return Ok(());
     }
-    if start.is_empty() {
-        return Err(ProgramError(format!(
-            "{shown} is an empty file, expected a program"
-        )));
+    if header.is_empty() {
+        return Err(ProgramError::EmptyFile(file.to_owned()));
     }
-    let Some(rest) = start.strip_prefix(b"#!") else {
-        if start.starts_with(b"\x7fELF") || other_formats_are_registered() {
+    let Some(rest) = header.strip_prefix(b"#!") else {
+        if header.starts_with(b"\x7fELF") || has_binfmt_misc_formats() {
             return Ok(());
         }
-        return Err(ProgramError(format!(
-            "{shown} is neither a program for this system (ELF) nor a script: \
-             a script begins with a line such as #!/usr/bin/env python3"
-        )));
+        return Err(ProgramError::UnknownFormat(file.to_owned()));
     };
     let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
     if line.ends_with(b"\r") {
-        return Err(ProgramError(format!(
-            "{shown} has Windows line ends (CRLF), so its #! line names a program that does \
-             not exist; `sed -i 's/\\r$//' {shown}` repairs it"
-        )));
+        return Err(ProgramError::CrlfShebang(file.to_owned()));
     }
     let mut words = line.split(|byte| b" \t".contains(byte));
     let interpreter = words.find(|word| !word.is_empty()).unwrap_or_default();
     let interpreter = Path::new(OsStr::from_bytes(interpreter));
     if interpreter.is_absolute() && !interpreter.exists() {
-        let missing = interpreter.display();
-        return Err(ProgramError(format!(
-            "{shown} begins with #!{missing}, which does not exist"
-        )));
+        return Err(ProgramError::MissingInterpreter {
+            script: file.to_owned(),
+            interpreter: interpreter.to_owned(),
+        });
     }
     Ok(())
 }
 
-/// Whether the kernel was told about formats beyond ELF and `#!` (Java, Wine, …).
-fn other_formats_are_registered() -> bool {
+/// Returns `true` if `binfmt_misc` has any executable formats registered, such as Java or Wine.
+fn has_binfmt_misc_formats() -> bool {
     let Ok(entries) = fs::read_dir("/proc/sys/fs/binfmt_misc") else {
         return false;
     };
@@ -248,39 +307,35 @@ mod tests {
 
     use super::*;
 
-    fn file(dir: &Path, name: &str, text: &[u8], mode: u32) {
+    fn write_file(dir: &Path, name: &str, text: &[u8], mode: u32) {
         let path = dir.join(name);
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
     }
 
-    /// What `name` resolves to in a directory with one program of each kind.
-    fn resolve(name: &str) -> Result<String, String> {
+    /// Resolves `name` in a directory that contains one file of each kind. Returns a relative path.
+    fn resolve(name: &str) -> Result<String, ProgramError> {
         let dir = tempfile::tempdir().unwrap();
-        let here = dir.path();
-        fs::create_dir(here.join("bin")).unwrap();
-        fs::create_dir(here.join("folder")).unwrap();
-        file(here, "good", b"#!/bin/sh\n", 0o755);
-        file(here, "both", b"#!/bin/sh\n", 0o755);
-        file(&here.join("bin"), "both", b"#!/bin/sh\n", 0o755);
-        file(&here.join("bin"), "far", b"#! /usr/bin/env sh\n", 0o755);
-        file(&here.join("bin"), "folder", b"#!/bin/sh\n", 0o755);
-        file(here, "plain", b"#!/bin/sh\n", 0o644);
-        file(here, "empty", b"", 0o755);
-        file(here, "prose", b"print('hello')\n", 0o755);
-        file(here, "windows", b"#!/usr/bin/env python3\r\n", 0o755);
-        file(here, "lost", b"#!/opt/no/such/python\n", 0o755);
-        let path = here.join("bin").into_os_string();
-        match resolve_program(name.as_ref(), here, Some(&path)) {
-            Ok(found) => Ok(found.strip_prefix(here).unwrap().display().to_string()),
-            Err(error) => Err(error
-                .to_string()
-                .replace(&here.display().to_string(), "HERE")),
-        }
+        let root = dir.path();
+        fs::create_dir(root.join("bin")).unwrap();
+        fs::create_dir(root.join("folder")).unwrap();
+        write_file(root, "good", b"#!/bin/sh\n", 0o755);
+        write_file(root, "both", b"#!/bin/sh\n", 0o755);
+        write_file(&root.join("bin"), "both", b"#!/bin/sh\n", 0o755);
+        write_file(&root.join("bin"), "far", b"#! /usr/bin/env sh\n", 0o755);
+        write_file(&root.join("bin"), "folder", b"#!/bin/sh\n", 0o755);
+        write_file(root, "plain", b"#!/bin/sh\n", 0o644);
+        write_file(root, "empty", b"", 0o755);
+        write_file(root, "prose", b"print('hello')\n", 0o755);
+        write_file(root, "windows", b"#!/usr/bin/env python3\r\n", 0o755);
+        write_file(root, "lost", b"#!/opt/no/such/python\n", 0o755);
+        let path = root.join("bin").into_os_string();
+        let found = resolve_program(name.as_ref(), root, Some(&path))?;
+        Ok(found.strip_prefix(root).unwrap().display().to_string())
     }
 
     #[test]
-    fn a_program_is_found_near_the_caller_first_and_then_in_path() {
+    fn prefers_caller_directory_over_path() {
         assert_eq!(resolve("good").unwrap(), "good");
         assert_eq!(resolve("./good").unwrap(), "good");
         assert_eq!(resolve("both").unwrap(), "both");
@@ -290,52 +345,33 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_cannot_be_a_node_is_refused_with_the_reason() {
-        for (name, reason) in [
-            (
-                "nope",
-                "nope does not exist, seen from HERE, and PATH has no such program",
-            ),
-            ("./nope", "./nope does not exist, seen from HERE"),
-            ("./folder", "./folder is a directory, expected a program"),
-            (
-                "/dev/null",
-                "/dev/null is no regular file, expected a program",
-            ),
-            (
-                "./good -v all",
-                "./good -v all does not exist, seen from HERE; arguments stand behind two dashes: \
-                 --bin ./good -- -v all",
-            ),
-            ("", "the program's name is empty"),
-            (
-                "plain",
-                "HERE/plain is not executable; `chmod +x HERE/plain` makes it so",
-            ),
-            ("empty", "HERE/empty is an empty file, expected a program"),
-            (
-                "lost",
-                "HERE/lost begins with #!/opt/no/such/python, which does not exist",
-            ),
-        ] {
-            assert_eq!(resolve(name).unwrap_err(), reason, "{name}");
-        }
-        assert!(
-            resolve("windows")
-                .unwrap_err()
-                .contains("Windows line ends")
-        );
-        if !other_formats_are_registered() {
-            assert!(
-                resolve("prose")
-                    .unwrap_err()
-                    .contains("#!/usr/bin/env python3")
-            );
+    fn rejects_programs_that_cannot_be_executed() {
+        use ProgramError::*;
+        let error = |name| resolve(name).unwrap_err();
+        assert!(matches!(error("nope"), NotInPath(lookup) if matches!(*lookup, NotFound { .. })));
+        assert!(matches!(error("./nope"), NotFound { .. }));
+        assert!(matches!(error("./folder"), Directory(_)));
+        assert!(matches!(error("/dev/null"), NotRegularFile(_)));
+        assert!(matches!(
+            error("./good -v all"),
+            ContainsArguments { program, arguments, .. }
+                if program == "./good" && arguments == "-v all"
+        ));
+        assert!(matches!(error(""), EmptyName));
+        assert!(matches!(error("plain"), NotExecutable(_)));
+        assert!(matches!(error("empty"), EmptyFile(_)));
+        assert!(matches!(
+            error("lost"),
+            MissingInterpreter { interpreter, .. } if interpreter == Path::new("/opt/no/such/python")
+        ));
+        assert!(matches!(error("windows"), CrlfShebang(_)));
+        if !has_binfmt_misc_formats() {
+            assert!(matches!(error("prose"), UnknownFormat(_)));
         }
     }
 
     #[test]
-    fn a_wrapper_gets_the_program_and_its_arguments_and_the_environment_is_the_users() {
+    fn applies_wrapper_and_environment_overrides() {
         let command = NodeCommand {
             program: "/bin/node".into(),
             args: vec!["-v".into()],
@@ -344,16 +380,16 @@ mod tests {
             wrap: vec!["/bin/strace".into(), "-f".into()],
             ..NodeCommand::default()
         };
-        let life = Life {
+        let incarnation_id = IncarnationId {
             node: 0,
             incarnation: 2,
         };
-        let places = Places {
-            data: Path::new("/data"),
-            shared: Path::new("/shared"),
+        let paths = NodePaths {
+            data_dir: Path::new("/data"),
+            shared_dir: Path::new("/shared"),
             trace: None,
         };
-        let spawn = command.spawn(life, &"n0".into(), places, Seed(7));
+        let spawn = command.spawn_request(incarnation_id, &"n0".into(), paths, Seed(7));
         assert_eq!(spawn.program, "/bin/strace");
         assert_eq!(spawn.args, ["-f", "/bin/node", "-v"]);
         assert_eq!(spawn.cwd, Path::new("/data"));
@@ -367,8 +403,8 @@ mod tests {
     }
 
     #[test]
-    fn each_life_of_each_node_has_its_own_seed() {
-        let seed = |name: &str, life| node_seed(Seed(7), &name.into(), life).0;
+    fn seed_differs_per_node_and_incarnation() {
+        let seed = |name: &str, incarnation| node_seed(Seed(7), &name.into(), incarnation).0;
         assert_eq!(seed("n0", 0), seed("n0", 0));
         assert_ne!(seed("n0", 0), seed("n0", 1));
         assert_ne!(seed("n0", 0), seed("n1", 0));

@@ -1,63 +1,63 @@
-//! From chunks of bytes to lines.
+//! Splits a byte stream into lines.
 //!
 //! ```text
 //!   chunk  │a\nbc\nde│        │f\n…
-//!   lines   a   bc     (de)     def …    what follows the last newline waits
+//!   lines   a   bc     (de)     def …    bytes after the last newline are buffered
 //! ```
 //!
-//! The whole lines of a chunk are copied once, to an allocation of their own that
-//! its lines share. A line beyond the limit keeps its first bytes, the rest is
-//! counted until its newline: memory stays bounded and the next line is read as usual.
+//! The complete lines of a chunk are copied once, into one shared allocation. Of a line that
+//! exceeds the limit, only a prefix is kept and the rest is counted up to the newline. Memory use
+//! therefore stays bounded, and the next line is read normally.
 
 use bytes::Bytes;
 use memchr::{memchr, memrchr};
 
-/// How much of a fragment is kept.
-const START: usize = 4096;
-/// A line this many times the limit is reported before it ends: it may never end.
-const ENDLESS: u64 = 16;
+/// The number of bytes kept of a fragment.
+const FRAGMENT_PREFIX_LEN: usize = 4096;
+/// A line that exceeds the limit by this factor is reported early, because it may never end.
+const EARLY_REPORT_FACTOR: u64 = 16;
 
-/// A piece of a line, with no newline after it or too long.
+/// A line that is unterminated or too long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fragment {
-    /// Its first bytes.
-    pub(crate) start: Bytes,
-    /// How long it was; for an endless one, so far.
+    /// A prefix of the line.
+    pub(crate) prefix: Bytes,
+    /// The length of the line in bytes, or the length so far if the line has not ended.
     pub(crate) len: u64,
     pub(crate) too_long: bool,
 }
 
-/// What a chunk completed, in this order.
+/// The lines that a chunk completed. `overlong` precedes `lines` in the stream.
 #[derive(Debug)]
 pub(crate) struct Completed {
-    /// A line beyond the limit that came to its end.
+    /// A line from an earlier chunk that exceeds the limit.
     pub(crate) overlong: Option<Fragment>,
-    /// Whole lines, the last newline included; empty if there are none.
+    /// The complete lines, including the final newline. Empty if there are none.
     pub(crate) lines: Bytes,
 }
 
 pub(crate) struct LineReader {
     limit: usize,
-    /// The line under way.
+    /// The current incomplete line.
     partial: Vec<u8>,
-    /// How often somebody asked since the last chunk whether it is stuck.
-    asked: u32,
-    /// The line under way, if it is beyond the limit.
+    /// The number of calls of [`LineReader::take_stalled`] since the last chunk.
+    idle_polls: u32,
+    /// The current incomplete line, if it exceeds the limit.
     overlong: Option<Overlong>,
 }
 
 struct Overlong {
-    start: Bytes,
+    prefix: Bytes,
     len: u64,
     reported: bool,
 }
 
 impl Overlong {
     fn report(&mut self) -> Option<Fragment> {
-        let start = self.start.clone();
-        let news = !std::mem::replace(&mut self.reported, true);
-        news.then_some(Fragment {
-            start,
+        let prefix = self.prefix.clone();
+        let is_first_report = !std::mem::replace(&mut self.reported, true);
+        is_first_report.then_some(Fragment {
+            prefix,
             len: self.len,
             too_long: true,
         })
@@ -69,21 +69,21 @@ impl LineReader {
         LineReader {
             limit,
             partial: Vec::new(),
-            asked: 0,
+            idle_polls: 0,
             overlong: None,
         }
     }
 
-    /// Takes the next chunk.
+    /// Consumes the next chunk of the stream.
     pub(crate) fn feed(&mut self, mut chunk: &[u8]) -> Completed {
-        self.asked = 0;
+        self.idle_polls = 0;
         let mut overlong = None;
         if let Some(line) = &mut self.overlong {
             let end = memchr(b'\n', chunk);
             line.len += end.unwrap_or(chunk.len()) as u64;
             let Some(end) = end else {
-                let endless = line.len > ENDLESS * self.limit as u64;
-                let overlong = if endless { line.report() } else { None };
+                let report_early = line.len > EARLY_REPORT_FACTOR * self.limit as u64;
+                let overlong = if report_early { line.report() } else { None };
                 return Completed {
                     overlong,
                     lines: Bytes::new(),
@@ -93,25 +93,25 @@ impl LineReader {
             self.overlong = None;
             chunk = &chunk[end + 1..];
         }
-        let whole = memrchr(b'\n', chunk).map_or(0, |last| last + 1);
-        let lines = self.complete(&chunk[..whole]);
-        self.begin(&chunk[whole..]);
+        let complete_len = memrchr(b'\n', chunk).map_or(0, |last| last + 1);
+        let lines = self.join_partial(&chunk[..complete_len]);
+        self.buffer_partial(&chunk[complete_len..]);
         Completed { overlong, lines }
     }
 
-    /// What stands there without a newline and has not changed since the last call, once.
-    pub(crate) fn stuck(&mut self) -> Option<Fragment> {
-        self.asked = self.asked.saturating_add(1);
-        self.unfinished().filter(|_| self.asked == 2)
+    /// Returns the incomplete line if it has not grown since the previous call, but only once.
+    pub(crate) fn take_stalled(&mut self) -> Option<Fragment> {
+        self.idle_polls = self.idle_polls.saturating_add(1);
+        self.incomplete_line().filter(|_| self.idle_polls == 2)
     }
 
-    /// What stands there without a newline.
-    pub(crate) fn unfinished(&self) -> Option<Fragment> {
+    /// Returns the incomplete line, if there is one.
+    pub(crate) fn incomplete_line(&self) -> Option<Fragment> {
         (!self.partial.is_empty()).then(|| fragment(&self.partial, false))
     }
 
-    /// The end of the stream: what is left without a newline.
-    pub(crate) fn end(&mut self) -> Option<Fragment> {
+    /// Signals EOF and returns the incomplete line, if there is one that has not been reported.
+    pub(crate) fn finish(&mut self) -> Option<Fragment> {
         if let Some(mut line) = self.overlong.take() {
             return line.report();
         }
@@ -119,7 +119,7 @@ impl LineReader {
         (!partial.is_empty()).then(|| fragment(&partial, false))
     }
 
-    /// Splits whole lines. One beyond the limit comes as a fragment.
+    /// Splits complete lines. A line that exceeds the limit is yielded as a [`Fragment`] error.
     pub(crate) fn split(&self, lines: Bytes) -> Split {
         Split {
             rest: lines,
@@ -127,26 +127,26 @@ impl LineReader {
         }
     }
 
-    fn complete(&mut self, whole: &[u8]) -> Bytes {
-        if self.partial.is_empty() || whole.is_empty() {
-            return Bytes::copy_from_slice(whole);
+    fn join_partial(&mut self, complete: &[u8]) -> Bytes {
+        if self.partial.is_empty() || complete.is_empty() {
+            return Bytes::copy_from_slice(complete);
         }
-        if self.partial.len() > whole.len() {
-            self.partial.extend_from_slice(whole);
+        if self.partial.len() > complete.len() {
+            self.partial.extend_from_slice(complete);
             return std::mem::take(&mut self.partial).into();
         }
-        let mut lines = Vec::with_capacity(self.partial.len() + whole.len());
+        let mut lines = Vec::with_capacity(self.partial.len() + complete.len());
         lines.append(&mut self.partial);
-        lines.extend_from_slice(whole);
+        lines.extend_from_slice(complete);
         lines.into()
     }
 
-    fn begin(&mut self, rest: &[u8]) {
+    fn buffer_partial(&mut self, rest: &[u8]) {
         self.partial.extend_from_slice(rest);
         if self.partial.len() > self.limit {
-            let Fragment { start, len, .. } = fragment(&self.partial, true);
+            let Fragment { prefix, len, .. } = fragment(&self.partial, true);
             self.overlong = Some(Overlong {
-                start,
+                prefix,
                 len,
                 reported: false,
             });
@@ -157,13 +157,13 @@ impl LineReader {
 
 fn fragment(bytes: &[u8], too_long: bool) -> Fragment {
     Fragment {
-        start: Bytes::copy_from_slice(&bytes[..bytes.len().min(START)]),
+        prefix: Bytes::copy_from_slice(&bytes[..bytes.len().min(FRAGMENT_PREFIX_LEN)]),
         len: bytes.len() as u64,
         too_long,
     }
 }
 
-/// Lines one by one, without their newlines.
+/// An iterator over lines, without their newlines.
 pub(crate) struct Split {
     rest: Bytes,
     limit: usize,
@@ -202,30 +202,31 @@ mod tests {
                 }
             }
         }
-        fragments.extend(reader.end());
+        fragments.extend(reader.finish());
         (lines, fragments)
     }
 
     #[test]
-    fn lines_cut_anywhere_come_out_whole() {
+    fn reassembles_lines_split_anywhere() {
         let text = b"one\n\ntwo \0 \xff\nthree\r\n";
-        for cut in 0..text.len() {
-            let (lines, fragments) = read(&mut LineReader::new(100), &[&text[..cut], &text[cut..]]);
+        for split in 0..text.len() {
+            let (lines, fragments) =
+                read(&mut LineReader::new(100), &[&text[..split], &text[split..]]);
             let expected: [&[u8]; 4] = [b"one", b"", b"two \0 \xff", b"three\r"];
-            assert_eq!(lines, expected, "cut at {cut}");
+            assert_eq!(lines, expected, "split at {split}");
             assert_eq!(fragments, []);
         }
     }
 
     #[test]
-    fn what_has_no_newline_at_the_end_is_a_fragment() {
+    fn unterminated_line_is_a_fragment() {
         let (lines, fragments) = read(&mut LineReader::new(100), &[b"a\nhal", b"f"]);
         assert_eq!(lines, [b"a"]);
-        let start = Bytes::from_static(b"half");
+        let prefix = Bytes::from_static(b"half");
         assert_eq!(
             fragments,
             [Fragment {
-                start,
+                prefix,
                 len: 4,
                 too_long: false
             }]
@@ -233,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_beyond_the_limit_is_one_fragment_and_the_next_line_is_read() {
+    fn recovers_after_overlong_line() {
         let mut reader = LineReader::new(10);
         let (lines, fragments) = read(&mut reader, &[b"a\n0123456", b"7890123", b"45\nb\nc"]);
         assert_eq!(lines, [b"a", b"b"]);
@@ -241,12 +242,12 @@ mod tests {
         let rest = Bytes::from_static(b"c");
         let expected = [
             Fragment {
-                start: long,
+                prefix: long,
                 len: 16,
                 too_long: true,
             },
             Fragment {
-                start: rest,
+                prefix: rest,
                 len: 1,
                 too_long: false,
             },
@@ -255,40 +256,40 @@ mod tests {
     }
 
     #[test]
-    fn a_line_beyond_the_limit_inside_one_chunk_is_a_fragment_too() {
+    fn detects_overlong_line_within_chunk() {
         let (lines, fragments) = read(&mut LineReader::new(3), &[b"abc\nabcd\nx\n"]);
         assert_eq!(lines, [&b"abc"[..], b"x"]);
         assert_eq!((fragments[0].len, fragments[0].too_long), (4, true));
     }
 
     #[test]
-    fn a_line_that_never_ends_is_reported_once_and_takes_no_memory() {
+    fn endless_line_uses_bounded_memory() {
         let mut reader = LineReader::new(100);
         let reports = (0..10_000).filter(|_| reader.feed(&[b'x'; 64]).overlong.is_some());
         assert_eq!(reports.count(), 1);
         assert!(reader.partial.capacity() < 1000);
         assert!(reader.feed(b"\nnext\n").overlong.is_none());
-        assert_eq!(reader.end(), None);
+        assert_eq!(reader.finish(), None);
     }
 
     #[test]
-    fn a_line_that_nobody_goes_on_with_is_told_once() {
+    fn stalled_line_is_reported_once() {
         let mut reader = LineReader::new(100);
         reader.feed(b"whole\nhal");
-        assert_eq!(reader.stuck(), None);
+        assert_eq!(reader.take_stalled(), None);
         reader.feed(b"f");
-        let told: Vec<u64> = (0..9)
-            .filter_map(|_| reader.stuck())
-            .map(|half| half.len)
+        let reported: Vec<u64> = (0..9)
+            .filter_map(|_| reader.take_stalled())
+            .map(|fragment| fragment.len)
             .collect();
-        assert_eq!(told, [4]);
+        assert_eq!(reported, [4]);
         reader.feed(b"\n");
-        assert!((0..9).all(|_| reader.stuck().is_none()));
+        assert!((0..9).all(|_| reader.take_stalled().is_none()));
     }
 
     proptest! {
         #[test]
-        fn reading_in_chunks_gives_what_splitting_the_whole_gives(
+        fn lines_are_independent_of_chunking(
             text in proptest::collection::vec(prop_oneof![Just(b'\n'), any::<u8>()], 0..300),
             sizes in proptest::collection::vec(1usize..40, 1..50),
         ) {
@@ -303,7 +304,7 @@ mod tests {
                 rest = more;
             }
             let (mut lines, fragments) = read(&mut LineReader::new(1000), &chunks);
-            lines.push(fragments.first().map(|last| last.start.to_vec()).unwrap_or_default());
+            lines.push(fragments.first().map(|last| last.prefix.to_vec()).unwrap_or_default());
             let expected: Vec<&[u8]> = text.split(|&byte| byte == b'\n').collect();
             prop_assert_eq!(lines, expected);
         }

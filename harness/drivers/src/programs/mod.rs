@@ -1,9 +1,9 @@
-//! What live and traced runs share: how a node's program is started, where it lives, what lines it
-//! reads and writes.
+//! Process handling shared by the live and traced drivers: command lines, data directories, stderr
+//! logs and line framing.
 
 mod command;
-mod home;
-mod last_words;
+mod excerpt;
+mod files;
 mod lines;
 mod panics;
 mod stderr;
@@ -16,56 +16,56 @@ use swelkie_protocol::{NodeId, Seed, Time};
 
 use crate::trace::Trace;
 
-pub(crate) use command::Places;
+pub(crate) use command::NodePaths;
 pub use command::{
     DATA, NodeCommand, ProgramError, SEED, SHARED, node_seed, resolve_argument, resolve_program,
     resolve_wrapped,
 };
-pub(crate) use home::{Home, make_data_dir, open_homes};
+pub(crate) use files::{NodeFiles, create_data_dir, create_node_files};
 pub(crate) use lines::{Fragment, LineReader};
 pub(crate) use wire::push_line;
 
-/// One node of a run.
+/// The configuration of one node.
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
-    /// Its name on the wire.
+    /// The node's id in messages.
     pub name: NodeId,
-    /// What to start.
+    /// The command that starts the node.
     pub command: NodeCommand,
 }
 
-/// What a run of programs needs to know.
+/// The configuration of a run whose nodes are child processes.
 #[derive(Clone, Debug)]
 pub struct ProgramSettings {
-    /// The nodes; an index into this is the `node` of inputs and outputs.
+    /// The nodes. The `node` field of the engine's inputs and outputs is an index into this list.
     pub nodes: Vec<NodeSettings>,
-    /// The run's directory; `nodes/<name>.stderr.log`, `nodes/<name>/data` and
-    /// `shared` (emptied) go below it.
+    /// The run directory. The driver creates `nodes/<name>.stderr.log`, `nodes/<name>/data` and an
+    /// empty `shared` directory in it.
     pub run_dir: PathBuf,
-    /// Whether that directory goes with the last process of the run, even if this
-    /// process is killed. Nodes' stderr is not logged to it.
+    /// `true` to remove the run directory after the last process of the run has exited, even if the
+    /// harness is killed. The nodes' stderr is then not logged.
     pub temporary: bool,
-    /// What built-in nodes record of themselves.
+    /// The destination of the spans that built-in nodes record, if profiling is enabled.
     pub trace: Option<Trace>,
-    /// Whether traced programs are stopped at random moments, to find races.
+    /// `true` to preempt the threads of traced programs at random points, in order to find races.
     pub explore: bool,
-    /// Whether the calls of traced programs are kept, in `nodes/<name>.calls.log`.
-    pub calls: bool,
-    /// Whether the power of traced programs may fail: what they sync is kept then.
-    pub power_fails: bool,
-    /// The run's seed, from which each life of each node gets its own.
+    /// `true` to log the intercepted system calls of traced programs to `nodes/<name>.calls.log`.
+    pub log_syscalls: bool,
+    /// `true` to track the files that traced programs sync, which power failures require.
+    pub power_failures: bool,
+    /// The seed of the run, from which the seed of each incarnation is derived.
     pub seed: Seed,
-    /// The longest line in bytes.
+    /// The maximum length of a line in bytes.
     pub line_limit: usize,
-    /// A node for which more bytes than this wait slows those who write to it.
-    pub backlog: u64,
-    /// More bytes than this waiting in all end the run as an overload.
+    /// The number of bytes queued for one node above which its senders are throttled.
+    pub backlog_limit: u64,
+    /// The total number of queued and in-flight bytes above which the run ends with an overload.
     pub queue_limit: u64,
 }
 
 impl ProgramSettings {
-    /// Settings with the default limits: lines of 64 MiB, a backlog of 64 MiB per node,
-    /// 1 GiB in all.
+    /// Creates settings with the default limits: 64 MiB per line, a backlog of 64 MiB per node, and
+    /// 1 GiB queued in total.
     #[must_use]
     pub fn new(
         nodes: Vec<NodeSettings>,
@@ -78,43 +78,43 @@ impl ProgramSettings {
             temporary: false,
             trace: None,
             explore: false,
-            calls: false,
-            power_fails: false,
+            log_syscalls: false,
+            power_failures: false,
             seed,
             line_limit: 64 << 20,
-            backlog: 64 << 20,
+            backlog_limit: 64 << 20,
             queue_limit: 1 << 30,
         }
     }
 }
 
-/// Called with a node's index and a line.
-pub type StderrHook<'a> = dyn FnMut(usize, &[u8]) + 'a;
+/// A callback that receives a node's index and one line of its stderr.
+pub(crate) type StderrHook<'a> = dyn FnMut(usize, &[u8]) + 'a;
 
-/// What the caller does while the run goes.
+/// Callbacks that the driver invokes during a run.
 pub struct Hooks<'a, C> {
-    /// Called at least every 100 ms and once at the end: flush the journal, show progress,
-    /// tell the core to end. An error ends the run.
+    /// Called at least every 100 ms, and once at the end of the run. Use it to flush the journal,
+    /// show progress or interrupt the core. Returning an error aborts the run.
     pub tick: &'a mut dyn FnMut(&mut C, Time) -> io::Result<()>,
-    /// Called with every line a node writes to stderr, newline not included.
+    /// Called for each line that a node writes to stderr, without the newline.
     pub stderr: Option<&'a mut StderrHook<'a>>,
 }
 
-/// Why a run could not go on: our failure or the machine's, never a node's.
+/// A failure of the harness or the operating system that aborts a run. Never a node's failure.
 #[derive(Debug, thiserror::Error)]
-#[error("{doing}: {source}")]
+#[error("{context}: {source}")]
 pub struct Error {
-    doing: String,
+    context: String,
     source: io::Error,
 }
 
 impl Error {
-    pub(crate) fn new(doing: impl Into<String>, source: io::Error) -> Error {
-        let doing = doing.into();
-        Error { doing, source }
+    pub(crate) fn new(context: impl Into<String>, source: io::Error) -> Error {
+        let context = context.into();
+        Error { context, source }
     }
 
-    pub(crate) fn at(doing: &str, path: &Path, source: io::Error) -> Error {
-        Error::new(format!("{doing} {}", path.display()), source)
+    pub(crate) fn with_path(context: &str, path: &Path, source: io::Error) -> Error {
+        Error::new(format!("{context} {}", path.display()), source)
     }
 }

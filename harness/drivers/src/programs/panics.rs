@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use memchr::{memrchr, memrchr_iter};
 use regex::bytes::Regex;
-use swelkie_protocol::text::uncoloured;
+use swelkie_protocol::text::strip_colors;
 
-use super::last_words::last_words;
+use super::excerpt::excerpt;
 
 /// Number of bytes kept from the start of a panic.
 const MAX_TRACE: usize = 64 << 10;
@@ -35,7 +35,7 @@ static PANIC: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!("(?m-u){}", patterns.join("|"))).expect("the patterns are valid")
 });
 
-/// A streaming search in bounded memory.
+/// A streaming search for the first panic, in bounded memory.
 #[derive(Default)]
 pub(super) struct PanicFinder {
     /// The last few lines, or the output from the start of the panic once it is found.
@@ -65,13 +65,13 @@ impl PanicFinder {
     pub(super) fn excerpt(&self) -> Option<String> {
         self.found.then(|| {
             let text = String::from_utf8_lossy(&self.buffer);
-            let text = uncoloured(&text);
+            let text = strip_colors(&text);
             // Drops blank lines, and those that only underline source code.
             let lines: Vec<&str> = text
                 .lines()
                 .filter(|line| !line.trim().trim_matches(['~', '^']).is_empty())
                 .collect();
-            last_words(&lines[..trace_length(&lines).min(lines.len())].join("\n"))
+            excerpt(&lines[..trace_length(&lines).min(lines.len())].join("\n"))
         })
     }
 }

@@ -1,41 +1,41 @@
-//! What a node writes to stderr: appended to its log, its end kept as evidence.
+//! Logs a node's stderr to a file, and keeps its tail in memory for crash reports.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use swelkie_protocol::text::uncoloured;
+use swelkie_protocol::text::strip_colors;
 
-use super::last_words::{last_words, shorten};
+use super::excerpt::{excerpt, truncate_log};
 use super::panics::PanicFinder;
 
-/// How much of it is kept at least, for evidence.
-const TAIL: usize = 32 << 10;
-/// How long a log may get; a node in a loop must not fill the disk.
-const LONGEST: u64 = 256 << 20;
-/// A line handed to the hook is not longer than this.
-const LONGEST_LINE: usize = 64 * 1024;
+/// The minimum number of trailing bytes kept in memory.
+const TAIL_LEN: usize = 32 << 10;
+/// The maximum size of a log file in bytes, so that a looping node cannot fill the disk.
+const MAX_LOG_SIZE: u64 = 256 << 20;
+/// The length in bytes above which an incomplete line is passed to the hook.
+const MAX_LINE_LEN: usize = 64 * 1024;
 
-/// One node's stderr, over all its lives.
+/// The stderr of one node, across all of its incarnations.
 pub(crate) struct StderrLog {
     path: PathBuf,
-    /// How many more bytes the file takes.
-    room: u64,
+    /// The number of bytes that may still be written to the file.
+    remaining: u64,
     tail: Vec<u8>,
     panic: PanicFinder,
-    /// The line under way, for the hook.
+    /// The current incomplete line, buffered for the hook.
     line: Vec<u8>,
 }
 
 impl StderrLog {
-    /// A log at this path, empty; no file unless it is `kept`.
-    pub(crate) fn create(path: PathBuf, kept: bool) -> io::Result<StderrLog> {
-        if kept {
+    /// Creates an empty log. No file is written unless `persist` is `true`.
+    pub(crate) fn create(path: PathBuf, persist: bool) -> io::Result<StderrLog> {
+        if persist {
             File::create(&path)?;
         }
         Ok(StderrLog {
             path,
-            room: if kept { LONGEST } else { 0 },
+            remaining: if persist { MAX_LOG_SIZE } else { 0 },
             tail: Vec::new(),
             panic: PanicFinder::default(),
             line: Vec::new(),
@@ -46,50 +46,50 @@ impl StderrLog {
         &self.path
     }
 
-    /// The node starts anew: the evidence is that life's alone.
-    pub(crate) fn begin_life(&mut self) {
+    /// Discards the tail and panic of the previous incarnation.
+    pub(crate) fn start_incarnation(&mut self) {
         self.tail.clear();
         self.panic = PanicFinder::default();
     }
 
-    /// Appends to the log. The file is opened for each chunk: a thousand
-    /// logs held open would be a thousand descriptors.
+    /// Appends a chunk to the log. The file is reopened for each chunk, so that a large cluster
+    /// does not need one more file descriptor per node.
     pub(crate) fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         self.panic.feed(chunk);
         self.tail.extend_from_slice(chunk);
-        // To move it for each chunk would cost more than to read the chunk.
-        if self.tail.len() > 2 * TAIL {
-            shorten(&mut self.tail, TAIL);
+        // Truncating after every chunk would cost more than reading the chunk.
+        if self.tail.len() > 2 * TAIL_LEN {
+            truncate_log(&mut self.tail, TAIL_LEN);
         }
-        if self.room == 0 {
+        if self.remaining == 0 {
             return Ok(());
         }
         let mut file = OpenOptions::new().append(true).open(&self.path)?;
         file.write_all(chunk)?;
-        self.room = self.room.saturating_sub(chunk.len() as u64);
-        if self.room == 0 {
-            file.write_all(b"\n[swelkie: the log ends here, it is 256 MiB long]\n")?;
+        self.remaining = self.remaining.saturating_sub(chunk.len() as u64);
+        if self.remaining == 0 {
+            file.write_all(b"\n[swelkie: log truncated at 256 MiB]\n")?;
         }
         Ok(())
     }
 
     /// Calls `hook` with each line that the chunk completes.
-    pub(crate) fn lines(&mut self, chunk: &[u8], hook: &mut dyn FnMut(&[u8])) {
+    pub(crate) fn for_each_line(&mut self, chunk: &[u8], hook: &mut dyn FnMut(&[u8])) {
         for piece in chunk.split_inclusive(|&byte| byte == b'\n') {
             self.line.extend_from_slice(piece);
             if self.line.last() == Some(&b'\n') {
                 self.line.pop();
                 hook(&self.line);
                 self.line.clear();
-            } else if self.line.len() > LONGEST_LINE {
+            } else if self.line.len() > MAX_LINE_LEN {
                 hook(&self.line);
                 self.line.clear();
             }
         }
     }
 
-    /// The life ended: the last line may lack its newline.
-    pub(crate) fn end_line(&mut self, hook: &mut dyn FnMut(&[u8])) {
+    /// Calls `hook` with the last line of an incarnation, if that line lacks a newline.
+    pub(crate) fn flush_line(&mut self, hook: &mut dyn FnMut(&[u8])) {
         if !self.line.is_empty() {
             hook(&self.line);
             self.line.clear();
@@ -101,8 +101,8 @@ impl StderrLog {
         self.panic.excerpt()
     }
 
-    /// What this life said in the end, in a few lines.
-    pub(crate) fn last_words(&self) -> String {
-        last_words(&uncoloured(&String::from_utf8_lossy(&self.tail)))
+    /// Returns an excerpt of the end of this incarnation's stderr.
+    pub(crate) fn tail_excerpt(&self) -> String {
+        excerpt(&strip_colors(&String::from_utf8_lossy(&self.tail)))
     }
 }

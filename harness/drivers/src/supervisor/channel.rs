@@ -1,7 +1,7 @@
-//! Packets of JSON with descriptors beside them, over a socket that keeps them whole.
+//! A channel of JSON messages and file descriptors (`SCM_RIGHTS`) over a `SOCK_SEQPACKET` socket.
 //!
-//! Neither side ever waits to send: what does not fit stays in a queue until the
-//! socket can be written. Two sides that wait for each other would never go on.
+//! Sending never blocks: a packet that does not fit is queued until the socket is writable. If both
+//! sides could block in `sendmsg`, they could deadlock.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut};
@@ -20,12 +20,12 @@ use serde::de::DeserializeOwned;
 
 use crate::platform;
 
-/// Descriptors per packet: stdin, stdout, stderr.
-const MOST_FDS: usize = 3;
-/// The longest packet; the kernel's own bound may be below or above it.
-const LONGEST: usize = 512 * 1024;
+/// The maximum number of file descriptors per packet: stdin, stdout and stderr.
+const MAX_FDS: usize = 3;
+/// The maximum packet size in bytes. The kernel's limit may be lower or higher.
+const MAX_PACKET_SIZE: usize = 512 * 1024;
 
-/// One side of the channel: sends `S`, receives `R`.
+/// One end of a channel, which sends messages of type `S` and receives messages of type `R`.
 pub(super) struct Channel<S, R> {
     socket: OwnedFd,
     unsent: VecDeque<Packet>,
@@ -34,40 +34,40 @@ pub(super) struct Channel<S, R> {
 }
 
 struct Packet {
-    text: Vec<u8>,
+    payload: Vec<u8>,
     fds: Vec<OwnedFd>,
 }
 
-/// What a packet brought.
+/// The result of a nonblocking receive.
 pub(super) enum Received<R> {
-    /// A message and its descriptors.
+    /// A message and its file descriptors.
     Message(R, Vec<OwnedFd>),
-    /// Nothing is there yet.
-    Nothing,
-    /// The other side is gone.
-    End,
+    /// No message is available yet.
+    Empty,
+    /// The peer has closed the socket.
+    Closed,
 }
 
-/// The two ends of a channel; neither is inherited by accident.
+/// Creates a socket pair with `SOCK_CLOEXEC`.
 pub(super) fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
-    let (ours, theirs) = socketpair(
+    let (local, remote) = socketpair(
         AddressFamily::UNIX,
         SocketType::SEQPACKET,
         SocketFlags::CLOEXEC,
         None,
     )?;
-    Ok((ours, theirs))
+    Ok((local, remote))
 }
 
 impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
     pub(super) fn new(socket: OwnedFd) -> io::Result<Channel<S, R>> {
         platform::set_nonblocking(&socket)?;
-        // Room for long command lines; the kernel cuts it to what it allows.
-        sockopt::set_socket_send_buffer_size(&socket, LONGEST)?;
+        // Allow long command lines. The kernel caps the size at `net.core.wmem_max`.
+        sockopt::set_socket_send_buffer_size(&socket, MAX_PACKET_SIZE)?;
         Ok(Channel {
             socket,
             unsent: VecDeque::new(),
-            buffer: vec![0; LONGEST],
+            buffer: vec![0; MAX_PACKET_SIZE],
             types: PhantomData,
         })
     }
@@ -76,32 +76,32 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
         self.socket.as_fd()
     }
 
-    /// Sends, or queues if the socket is full.
+    /// Sends a message, or queues it if the socket buffer is full.
     ///
     /// # Errors
-    /// If the message is too long for a packet (nothing was sent, the channel goes
-    /// on), or the other side is gone.
+    /// Returns `EMSGSIZE` if the message does not fit in a packet, in which case the channel
+    /// remains usable. Also returns an error if the peer has closed the socket.
     pub(super) fn send(&mut self, message: &S, fds: Vec<OwnedFd>) -> io::Result<()> {
-        let text = serde_json::to_vec(message)?;
-        if text.len() > LONGEST {
+        let payload = serde_json::to_vec(message)?;
+        if payload.len() > MAX_PACKET_SIZE {
             return Err(Errno::MSGSIZE.into());
         }
-        let packet = Packet { text, fds };
-        if !self.unsent.is_empty() || !self.transmit(&packet)? {
+        let packet = Packet { payload, fds };
+        if !self.unsent.is_empty() || !self.try_send(&packet)? {
             self.unsent.push_back(packet);
         }
         Ok(())
     }
 
-    /// Whether something waits for the socket to be writable.
+    /// Returns `true` if packets are queued until the socket is writable.
     pub(super) fn has_unsent(&self) -> bool {
         !self.unsent.is_empty()
     }
 
-    /// Sends what waits, as far as it fits.
+    /// Sends queued packets until the socket buffer is full.
     pub(super) fn flush(&mut self) -> io::Result<()> {
         while let Some(packet) = self.unsent.pop_front() {
-            if !self.transmit(&packet)? {
+            if !self.try_send(&packet)? {
                 self.unsent.push_front(packet);
                 break;
             }
@@ -109,36 +109,36 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
         Ok(())
     }
 
-    /// Whether the packet went out; false if it does not fit now.
-    fn transmit(&self, packet: &Packet) -> io::Result<bool> {
+    /// Tries to send a packet. Returns `false` if the call would block.
+    fn try_send(&self, packet: &Packet) -> io::Result<bool> {
         let fds: Vec<BorrowedFd> = packet.fds.iter().map(AsFd::as_fd).collect();
-        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MOST_FDS))];
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_FDS))];
         let mut ancillary = SendAncillaryBuffer::new(&mut space);
         if !fds.is_empty() {
             let fits = ancillary.push(SendAncillaryMessage::ScmRights(&fds));
-            assert!(fits, "a packet carries at most {MOST_FDS} descriptors");
+            assert!(fits, "a packet carries at most {MAX_FDS} file descriptors");
         }
         let sent = rustix::io::retry_on_intr(|| {
             sendmsg(
                 &self.socket,
-                &[IoSlice::new(&packet.text)],
+                &[IoSlice::new(&packet.payload)],
                 &mut ancillary,
                 SendFlags::NOSIGNAL,
             )
         });
         match sent {
-            // Too many descriptors under way: the other side is about to take them.
+            // Too many file descriptors are in flight. Retry after the peer has received some.
             Err(Errno::TOOMANYREFS) => Ok(false),
             sent => Ok(platform::would_block(sent)?.is_some()),
         }
     }
 
-    /// The next message.
+    /// Receives the next message without blocking.
     ///
     /// # Errors
-    /// If a packet is not what the other side sends: a programming error.
+    /// Returns an error if `recvmsg` fails or the packet cannot be deserialized, which is a bug.
     pub(super) fn receive(&mut self) -> io::Result<Received<R>> {
-        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MOST_FDS))];
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_FDS))];
         let mut ancillary = RecvAncillaryBuffer::new(&mut space);
         let received = rustix::io::retry_on_intr(|| {
             recvmsg(
@@ -149,21 +149,21 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
             )
         });
         let message = match received {
-            // The other side died with something unread.
-            Err(Errno::CONNRESET) => return Ok(Received::End),
+            // The peer exited with unread messages in its queue.
+            Err(Errno::CONNRESET) => return Ok(Received::Closed),
             received => match platform::would_block(received)? {
-                None => return Ok(Received::Nothing),
-                Some(message) if message.bytes == 0 => return Ok(Received::End),
+                None => return Ok(Received::Empty),
+                Some(message) if message.bytes == 0 => return Ok(Received::Closed),
                 Some(message) => message,
             },
         };
         assert!(
             !message.flags.contains(ReturnFlags::TRUNC),
-            "a packet is shorter than {LONGEST} bytes"
+            "a packet is shorter than {MAX_PACKET_SIZE} bytes"
         );
         let mut fds = Vec::new();
-        for part in ancillary.drain() {
-            if let RecvAncillaryMessage::ScmRights(rights) = part {
+        for control_message in ancillary.drain() {
+            if let RecvAncillaryMessage::ScmRights(rights) = control_message {
                 fds.extend(rights);
             }
         }

@@ -1,8 +1,8 @@
-//! The guard: what a node that kills or stops its parent does not reach.
+//! The guard process, which protects against nodes that kill or stop their parent.
 //!
-//! It does one thing, and no node has it as its parent: it waits for the [keeper](super::keeper).
-//! A keeper that was stopped goes on at once. What a keeper leaves behind when somebody
-//! kills it falls to the guard, which is the next sub-reaper above, and is killed.
+//! The guard is the parent of the [reaper](super::reaper), and only waits for it. If the reaper is
+//! stopped, the guard sends it SIGCONT. If the reaper is killed, its descendants are reparented to
+//! the guard, which is the next subreaper, and the guard kills them.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -13,67 +13,67 @@ use rustix::io::retry_on_intr;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 use super::channel::{Channel, Received};
-use super::keeper::Keeper;
 use super::message::{ProcessEvent, SupervisorRequest};
-use super::traced::Traced;
+use super::reaper::Reaper;
+use super::sandbox::Sandbox;
 use super::tree;
 use crate::platform;
 
-/// Exit statuses above this one name the signal that ended the keeper.
-pub(super) const SIGNALLED: i32 = 128;
+/// The guard exits with this value plus the signal number if a signal killed the reaper.
+pub(super) const SIGNAL_EXIT_BASE: i32 = 128;
 
-/// Runs both processes; returns the exit status of whichever this one is.
+/// Forks the reaper and runs the guard. Returns in both processes, with the exit status of each.
 pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
-    // What a terminal or an init system sends to everybody is for the harness to
-    // answer. Handlers rather than "ignore", which nodes would inherit.
+    // Only the harness should react to signals that a terminal or init system sends to all
+    // processes. Use no-op handlers instead of `SIG_IGN`, which nodes would inherit.
     for signal in [SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE] {
-        platform::disregard(signal)?;
+        platform::ignore_signal(signal)?;
     }
-    tree::become_root()?;
+    tree::become_subreaper()?;
     let mut channel = Channel::new(socket)?;
-    let Some((scratch, traced)) = begin(&mut channel)? else {
+    let Some((temp_dir, traced_run_dir)) = receive_init(&mut channel)? else {
         return Ok(0);
     };
-    let apart = traced.is_some() && platform::leave_process_names().is_ok();
-    let Some(keeper) = platform::fork()? else {
-        let traced = traced.map(|run| Traced::begin(run, apart));
-        return Keeper::new(channel, traced)?.run().map(|()| 0);
+    let has_namespaces = traced_run_dir.is_some() && platform::unshare_namespaces().is_ok();
+    let Some(reaper) = platform::fork()? else {
+        let sandbox = traced_run_dir.map(|run_dir| Sandbox::new(run_dir, has_namespaces));
+        return Reaper::new(channel, sandbox)?.run().map(|()| 0);
     };
-    // The harness learns of the keeper's end by the end of its socket.
+    // The harness detects the reaper's exit by EOF on the socket, so close the guard's copy.
     drop(channel);
-    let status = watch(keeper)?;
-    if status > SIGNALLED {
-        tree::clear(&platform::signal_stream(signal_hook::consts::SIGCHLD)?)?;
+    let status = wait_for_reaper(reaper)?;
+    if status > SIGNAL_EXIT_BASE {
+        tree::kill_and_reap_all(&platform::signal_stream(signal_hook::consts::SIGCHLD)?)?;
     }
-    if let Some(scratch) = scratch {
-        // What a node has made undeletable is not worth a failure.
-        let _ = swelkie_store::store::remove_tree(&scratch);
+    if let Some(temp_dir) = temp_dir {
+        // A node may have made files undeletable. That should not fail the run.
+        let _ = swelkie_store::store::remove_tree(&temp_dir);
     }
     Ok(status)
 }
 
-/// Waits for the first request, for a directory to remove and one to show; none if the harness is
-/// gone already.
-fn begin(
+/// Waits for the `Init` request. Returns the temporary directory to remove and the run directory of
+/// a traced run, or `None` if the harness has already exited.
+fn receive_init(
     channel: &mut Channel<ProcessEvent, SupervisorRequest>,
 ) -> io::Result<Option<(Option<PathBuf>, Option<PathBuf>)>> {
     loop {
         match channel.receive()? {
             Received::Message(
-                SupervisorRequest::Begin {
-                    files,
-                    scratch,
-                    traced,
+                SupervisorRequest::Init {
+                    file_limit,
+                    temp_dir,
+                    traced_run_dir,
                 },
                 _,
             ) => {
-                platform::set_file_limit(files);
-                return Ok(Some((scratch, traced)));
+                platform::set_file_limit(file_limit);
+                return Ok(Some((temp_dir, traced_run_dir)));
             }
-            Received::Message(..) => return Err(io::Error::other("a request before the first")),
-            Received::End => return Ok(None),
-            Received::Nothing => {
+            Received::Message(..) => return Err(io::Error::other("expected an `Init` request")),
+            Received::Closed => return Ok(None),
+            Received::Empty => {
                 let mut fds = [PollFd::from_borrowed_fd(channel.fd(), PollFlags::IN)];
                 retry_on_intr(|| poll(&mut fds, None))?;
             }
@@ -81,18 +81,19 @@ fn begin(
     }
 }
 
-/// Waits until the keeper has ended, by itself or not.
-fn watch(keeper: Pid) -> io::Result<i32> {
+/// Waits for the reaper to exit, resuming it whenever it is stopped. Returns the guard's exit
+/// status.
+fn wait_for_reaper(reaper: Pid) -> io::Result<i32> {
     loop {
-        let waited = retry_on_intr(|| waitpid(Some(keeper), WaitOptions::UNTRACED))?;
-        let Some((_, status)) = waited else { continue };
+        let result = retry_on_intr(|| waitpid(Some(reaper), WaitOptions::UNTRACED))?;
+        let Some((_, status)) = result else { continue };
         if let Some(status) = status.exit_status() {
             return Ok(status);
         }
         if let Some(signal) = status.terminating_signal() {
-            return Ok(SIGNALLED + signal);
+            return Ok(SIGNAL_EXIT_BASE + signal);
         }
-        // It may have been killed meanwhile.
-        let _ = kill_process(keeper, Signal::CONT);
+        // The reaper may have been killed in the meantime.
+        let _ = kill_process(reaper, Signal::CONT);
     }
 }

@@ -1,4 +1,4 @@
-//! What the harness and its supervisor tell each other: one JSON text per packet.
+//! The messages between the harness and the supervisor. Each packet contains one JSON value.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -7,170 +7,184 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use swelkie_engine::Exit;
 
-/// One life of one node.
+/// The identifier of one incarnation of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Life {
-    /// Which node.
+pub struct IncarnationId {
+    /// The index of the node.
     pub node: usize,
-    /// Which life, from 0.
+    /// The incarnation number, starting at 0.
     pub incarnation: u32,
 }
 
-/// A process to start.
+/// A request to start a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spawn {
-    /// Whose process it is.
-    pub life: Life,
-    /// The node's name, which its descendants carry in their environment.
+    /// The incarnation to start.
+    pub incarnation_id: IncarnationId,
+    /// The node's id, which is set in the environment to identify its descendants.
     pub name: String,
-    /// The program, an absolute path.
-    #[serde(with = "text")]
+    /// The absolute path of the executable.
+    #[serde(with = "os_string")]
     pub program: OsString,
-    /// Its arguments.
-    #[serde(with = "texts")]
+    /// The arguments, excluding the program name.
+    #[serde(with = "os_strings")]
     pub args: Vec<OsString>,
-    /// Additions to the harness's own environment.
-    #[serde(with = "pairs")]
+    /// Variables to set in addition to the harness's environment.
+    #[serde(with = "os_string_pairs")]
     pub env: Vec<(OsString, OsString)>,
-    /// Its working directory.
+    /// The working directory.
     pub cwd: PathBuf,
 }
 
-/// What can be done to a node's processes.
+/// A signal for the processes of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Signal {
-    /// SIGKILL to all of them, until none is left.
+    /// SIGKILL to the whole process tree, repeated until no process remains.
     Kill,
     /// SIGTERM to the node's process group.
     Terminate,
-    /// SIGSTOP to all of them.
+    /// SIGSTOP to the whole process tree.
     Stop,
-    /// SIGCONT to all of them.
+    /// SIGCONT to the whole process tree.
     Continue,
 }
 
-/// From the harness.
+/// A request from the harness to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum SupervisorRequest {
-    /// The first one.
-    Begin {
-        /// How many files a node may open; nothing is unlimited.
-        files: Option<u64>,
-        /// A directory that goes when the last process has gone.
-        scratch: Option<PathBuf>,
-        /// If programs wait for a tracer before they begin: the run's directory, which they shall see
-        /// in the same place in each run.
-        traced: Option<PathBuf>,
+    /// Configures the supervisor. Must be the first request.
+    Init {
+        /// The `RLIMIT_NOFILE` of nodes. `None` means unlimited.
+        file_limit: Option<u64>,
+        /// A directory to remove after the last process has exited.
+        temp_dir: Option<PathBuf>,
+        /// The run directory, if the nodes are traced. It is mounted at the same path in every run.
+        traced_run_dir: Option<PathBuf>,
     },
-    /// With it come the node's ends of stdin, stdout and stderr.
+    /// Starts a node. The packet carries the child's ends of stdin, stdout and stderr.
     Spawn(Spawn),
-    Signal(Life, Signal),
+    Signal(IncarnationId, Signal),
 }
 
-/// From the supervisor.
+/// An event that the supervisor reports to the harness.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProcessEvent {
-    /// The process runs.
+    /// The process has started.
     Spawned {
-        /// Whose.
-        life: Life,
-        /// Its number.
+        /// The incarnation that started.
+        incarnation_id: IncarnationId,
+        /// The PID of its main process.
         pid: i32,
     },
     /// The process could not be started.
     SpawnFailed {
-        /// Whose.
-        life: Life,
-        /// The operating system's words.
+        /// The incarnation that failed to start.
+        incarnation_id: IncarnationId,
+        /// The error message of the operating system.
         error: String,
     },
-    /// The process ended and has been reaped. What it wrote may still be in its pipes.
+    /// The process has exited and been reaped. Its pipes may still contain output.
     Exited {
-        /// Whose.
-        life: Life,
-        /// How.
+        /// The incarnation that exited.
+        incarnation_id: IncarnationId,
+        /// The exit status.
         exit: Exit,
     },
 }
 
-/// A string as text where it is Unicode, as bytes where it is not.
+/// The serialized form of an `OsString`: a string if it is valid UTF-8, and bytes otherwise.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-enum Text {
+enum EncodedOsString {
     Unicode(String),
     Bytes(Vec<u8>),
 }
 
-impl From<&OsStr> for Text {
-    fn from(string: &OsStr) -> Text {
+impl From<&OsStr> for EncodedOsString {
+    fn from(string: &OsStr) -> EncodedOsString {
         match string.to_str() {
-            Some(text) => Text::Unicode(text.to_owned()),
-            None => Text::Bytes(string.as_bytes().to_vec()),
+            Some(text) => EncodedOsString::Unicode(text.to_owned()),
+            None => EncodedOsString::Bytes(string.as_bytes().to_vec()),
         }
     }
 }
 
-impl From<Text> for OsString {
-    fn from(text: Text) -> OsString {
+impl From<EncodedOsString> for OsString {
+    fn from(text: EncodedOsString) -> OsString {
         match text {
-            Text::Unicode(text) => text.into(),
-            Text::Bytes(bytes) => OsString::from_vec(bytes),
+            EncodedOsString::Unicode(text) => text.into(),
+            EncodedOsString::Bytes(bytes) => OsString::from_vec(bytes),
         }
     }
 }
 
-mod text {
+mod os_string {
     use serde::{Deserializer, Serializer};
 
     use super::*;
 
-    pub(super) fn serialize<S: Serializer>(string: &OsStr, to: S) -> Result<S::Ok, S::Error> {
-        Text::from(string).serialize(to)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<OsString, D::Error> {
-        Ok(Text::deserialize(from)?.into())
-    }
-}
-
-mod texts {
-    use serde::{Deserializer, Serializer};
-
-    use super::*;
-
-    pub(super) fn serialize<S: Serializer>(strings: &[OsString], to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(strings.iter().map(|string| Text::from(string.as_os_str())))
+    pub(super) fn serialize<S: Serializer>(
+        string: &OsStr,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        EncodedOsString::from(string).serialize(serializer)
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
-    ) -> Result<Vec<OsString>, D::Error> {
-        let texts = Vec::<Text>::deserialize(from)?;
-        Ok(texts.into_iter().map(OsString::from).collect())
+        deserializer: D,
+    ) -> Result<OsString, D::Error> {
+        Ok(EncodedOsString::deserialize(deserializer)?.into())
     }
 }
 
-mod pairs {
+mod os_strings {
+    use serde::{Deserializer, Serializer};
+
+    use super::*;
+
+    pub(super) fn serialize<S: Serializer>(
+        strings: &[OsString],
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(
+            strings
+                .iter()
+                .map(|string| EncodedOsString::from(string.as_os_str())),
+        )
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Vec<OsString>, D::Error> {
+        let encoded = Vec::<EncodedOsString>::deserialize(deserializer)?;
+        Ok(encoded.into_iter().map(OsString::from).collect())
+    }
+}
+
+mod os_string_pairs {
     use serde::{Deserializer, Serializer};
 
     use super::*;
 
     pub(super) fn serialize<S: Serializer>(
         pairs: &[(OsString, OsString)],
-        to: S,
+        serializer: S,
     ) -> Result<S::Ok, S::Error> {
         let pair = |(name, value): &(OsString, OsString)| {
-            (Text::from(name.as_os_str()), Text::from(value.as_os_str()))
+            (
+                EncodedOsString::from(name.as_os_str()),
+                EncodedOsString::from(value.as_os_str()),
+            )
         };
-        to.collect_seq(pairs.iter().map(pair))
+        serializer.collect_seq(pairs.iter().map(pair))
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
+        deserializer: D,
     ) -> Result<Vec<(OsString, OsString)>, D::Error> {
-        let texts = Vec::<(Text, Text)>::deserialize(from)?;
-        let pair = |(name, value): (Text, Text)| (name.into(), value.into());
-        Ok(texts.into_iter().map(pair).collect())
+        let encoded = Vec::<(EncodedOsString, EncodedOsString)>::deserialize(deserializer)?;
+        let pair = |(name, value): (EncodedOsString, EncodedOsString)| (name.into(), value.into());
+        Ok(encoded.into_iter().map(pair).collect())
     }
 }
 
@@ -179,37 +193,40 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_spawn_request_carries_arguments_that_are_not_unicode() {
-        let odd = OsString::from_vec(vec![b'a', 0xff, b'\n']);
+    fn non_utf8_arguments_round_trip() {
+        let non_utf8 = OsString::from_vec(vec![b'a', 0xff, b'\n']);
         let spawn = Spawn {
-            life: Life {
+            incarnation_id: IncarnationId {
                 node: 3,
                 incarnation: 1,
             },
             name: "n3".into(),
             program: "/bin/é".into(),
-            args: vec![odd.clone(), "plain".into()],
-            env: vec![("K".into(), odd)],
+            args: vec![non_utf8.clone(), "plain".into()],
+            env: vec![("K".into(), non_utf8)],
             cwd: "/tmp".into(),
         };
-        let text = serde_json::to_vec(&SupervisorRequest::Spawn(spawn.clone())).unwrap();
-        let SupervisorRequest::Spawn(back) = serde_json::from_slice(&text).unwrap() else {
-            panic!("another request came back");
+        let json = serde_json::to_vec(&SupervisorRequest::Spawn(spawn.clone())).unwrap();
+        let SupervisorRequest::Spawn(decoded) = serde_json::from_slice(&json).unwrap() else {
+            panic!("expected a `Spawn` request");
         };
-        assert_eq!(back, spawn);
+        assert_eq!(decoded, spawn);
     }
 
     #[test]
-    fn both_kinds_of_exit_come_back_as_they_were() {
-        let life = Life {
+    fn exit_statuses_round_trip() {
+        let incarnation_id = IncarnationId {
             node: 0,
             incarnation: 0,
         };
         for exit in [Exit::Code(3), Exit::Signal(9)] {
-            let event = ProcessEvent::Exited { life, exit };
-            let text = serde_json::to_vec(&event).unwrap();
+            let event = ProcessEvent::Exited {
+                incarnation_id,
+                exit,
+            };
+            let json = serde_json::to_vec(&event).unwrap();
             assert_eq!(
-                serde_json::from_slice::<ProcessEvent>(&text).unwrap(),
+                serde_json::from_slice::<ProcessEvent>(&json).unwrap(),
                 event
             );
         }

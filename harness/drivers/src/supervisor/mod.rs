@@ -1,26 +1,26 @@
-//! The supervisor: a process of ours that starts the nodes and outlives no run.
+//! The supervisor, which spawns the nodes and ensures that no process outlives the run.
 //!
-//! Death signals do not reach grandchildren, and a harness that is killed with
-//! SIGKILL can clean up nothing itself. So the same binary is started once more as
-//! a sub-reaper: it spawns the nodes, and when its socket to the harness closes, for
-//! whatever reason, it kills and reaps every descendant, those in sessions of their
-//! own included, and exits. It is two processes, as a node may harm its parent.
+//! `PR_SET_PDEATHSIG` does not reach grandchildren, and a harness that receives SIGKILL cannot
+//! clean up. The harness therefore re-executes its own binary as a subreaper, which spawns the
+//! nodes. When its socket to the harness closes for any reason, the supervisor kills and reaps
+//! every descendant, including those in other sessions, and exits. The supervisor consists of two
+//! processes, the guard and the reaper, because a node may kill or stop its parent.
 //!
 //! ```text
 //!              ┌──────(socket)──────┐
-//!   harness ───┴─ guard ─── keeper ─┴─┬─ n0 ── …      Ctrl-C, panic, SIGKILL of the harness
-//!      │                              ├─ n1           close the socket
-//!      └── pipes: stdin, stdout, stderr of every node, directly
+//!   harness ───┴─ guard ─── reaper ─┴─┬─ n0 ── …      Ctrl-C, a panic or SIGKILL of the harness
+//!      │                              ├─ n1           closes the socket
+//!      └── pipes: stdin, stdout and stderr of every node, connected directly
 //! ```
 //!
-//! The binary may be somebody's test, whose `main` is not ours. A function that runs
-//! before `main` therefore looks for [`ENVIRONMENT`] and becomes the supervisor.
+//! The binary may be a user's test executable, whose `main` Swelkie does not control. A constructor
+//! that runs before `main` therefore checks [`ENVIRONMENT`] and runs the supervisor if it is set.
 
 mod channel;
 mod guard;
-mod keeper;
 mod message;
-mod traced;
+mod reaper;
+mod sandbox;
 mod tree;
 
 use std::fs::File;
@@ -39,47 +39,49 @@ use swelkie_engine::Exit;
 
 use crate::platform;
 use channel::{Channel, Received};
-use guard::SIGNALLED;
+use guard::SIGNAL_EXIT_BASE;
 use message::SupervisorRequest;
 
-pub use message::{Life, ProcessEvent, Signal, Spawn};
+pub use message::{IncarnationId, ProcessEvent, Signal, Spawn};
 
-/// Set in a process that is to be the supervisor: the number of its socket.
-pub const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";
-/// Set for every node and inherited by what it starts: the node's name.
+/// The environment variable that makes a process run as the supervisor. Its value is the file
+/// descriptor of the socket, which is always 0.
+pub(crate) const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";
+/// The environment variable that holds the node's id. The node's descendants inherit it.
 pub const NODE: &str = "SWELKIE_NODE";
-/// Set for every node and inherited by what it starts: which life it is, from 0.
+/// The environment variable that holds the node's incarnation number, starting at 0.
 pub const INCARNATION: &str = "SWELKIE_INCARNATION";
 
-/// After this many sweeps somebody keeps the supervisor from its work: about 1 s.
-const HINDERED: usize = 200;
-/// So many may it take to kill everything, more than it allows itself: about 15 s.
-const END: usize = 3_000;
+/// The number of sweeps (about 1 s) after which the reaper is assumed to be obstructed.
+const OBSTRUCTED_SWEEPS: usize = 200;
+/// The number of sweeps (about 15 s) to wait for shutdown. Exceeds the supervisor's own timeout.
+const SHUTDOWN_SWEEPS: usize = 3_000;
 
-/// The supervisor's exit status when it could not do its work.
+/// The supervisor's exit status after an internal error.
 pub(crate) const FAILURE: i32 = 255;
 
-/// Whether the function before `main` is part of this binary.
-static HOOKED: AtomicBool = AtomicBool::new(false);
+/// `true` once the constructor has run, which proves that the linker has kept it.
+static CONSTRUCTOR_RAN: AtomicBool = AtomicBool::new(false);
 
 ctor::declarative::ctor! {
     #[ctor(unsafe)]
     fn before_main() {
-        HOOKED.store(true, Ordering::SeqCst);
-        become_supervisor_if_asked();
+        CONSTRUCTOR_RAN.store(true, Ordering::SeqCst);
+        run_supervisor_if_requested();
     }
 }
 
-/// Runs the supervisor and exits, if this process was started to be it. Happens
-/// by itself before `main`; calling it first thing in `main` does no harm.
-pub fn become_supervisor_if_asked() {
-    let Some(number) = std::env::var_os(ENVIRONMENT) else {
+/// Runs the supervisor and exits if [`ENVIRONMENT`] is set, and does nothing otherwise.
+///
+/// This is called automatically before `main`. Calling it again at the start of `main` is harmless.
+pub(crate) fn run_supervisor_if_requested() {
+    let Some(socket_fd) = std::env::var_os(ENVIRONMENT) else {
         return;
     };
-    let status = match std::panic::catch_unwind(|| supervise(&number)) {
+    let status = match std::panic::catch_unwind(|| supervise(&socket_fd)) {
         Ok(Ok(status)) => status,
         Ok(Err(error)) => {
-            eprintln!("swelkie: the supervisor of the node processes: {error}");
+            eprintln!("swelkie: node supervisor: {error}");
             FAILURE
         }
         Err(_panic) => FAILURE,
@@ -87,143 +89,167 @@ pub fn become_supervisor_if_asked() {
     std::process::exit(status);
 }
 
-fn supervise(number: &std::ffi::OsStr) -> io::Result<i32> {
-    if number != "0" {
-        let text = format!("{ENVIRONMENT} is set to {number:?}; unset it, it is for internal use");
-        return Err(io::Error::other(text));
+fn supervise(socket_fd: &std::ffi::OsStr) -> io::Result<i32> {
+    if socket_fd != "0" {
+        let message = format!(
+            "{ENVIRONMENT} is set to {socket_fd:?}, but is reserved for internal use; unset it"
+        );
+        return Err(io::Error::other(message));
     }
-    // The socket came as stdin. Nodes get stdins of their own.
+    // The socket was passed as stdin. Move it to another file descriptor.
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
     rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
     guard::run(socket)
 }
 
-/// The harness's hold on its supervisor. Dropping it kills every node.
-pub struct Supervisor {
+/// A handle to the supervisor process. Dropping it kills every node.
+pub(crate) struct Supervisor {
     child: Child,
     channel: Option<Channel<SupervisorRequest, ProcessEvent>>,
 }
 
 impl Supervisor {
-    /// Starts the supervisor. When the last process has gone it removes `scratch`, if
-    /// there is such a directory. If programs are to be `traced`, which takes the run's directory,
-    /// they wait at their [gate](swelkie_tracer::gate), and see nothing that differs from run to run.
+    /// Starts the supervisor.
+    ///
+    /// The supervisor removes `temp_dir` after the last process has exited. If `traced_run_dir` is
+    /// set, each program waits for the tracer before `execve` (see
+    /// [`swelkie_tracer::wait_for_tracer`]) and runs in namespaces that look the same in every run.
     ///
     /// # Errors
-    /// If the operating system refuses, or this binary was linked in a way that
-    /// lost the function before `main`.
-    pub fn start(scratch: Option<&Path>, traced: Option<&Path>) -> io::Result<Supervisor> {
-        if !HOOKED.load(Ordering::SeqCst) {
+    /// Returns an error if the process cannot be spawned, or if the linker has dropped the
+    /// constructor that runs before `main`.
+    pub(crate) fn start(
+        temp_dir: Option<&Path>,
+        traced_run_dir: Option<&Path>,
+    ) -> io::Result<Supervisor> {
+        if !CONSTRUCTOR_RAN.load(Ordering::SeqCst) {
             return Err(io::Error::other(
-                "this binary was linked without swelkie's function that runs before main",
+                "this binary was linked without Swelkie's pre-main constructor",
             ));
         }
-        let files = platform::raise_file_limit();
-        let (ours, theirs) = channel::pair()?;
+        let file_limit = platform::raise_file_limit();
+        let (local, remote) = channel::pair()?;
         let child = Command::new("/proc/self/exe")
             .env(ENVIRONMENT, "0")
-            .stdin(Stdio::from(theirs))
+            .stdin(Stdio::from(remote))
             .stdout(Stdio::null())
             .spawn()?;
-        let mut channel = Channel::new(ours)?;
-        let scratch = scratch.map(Path::to_owned);
-        let traced = traced.map(Path::to_owned);
-        let begin = SupervisorRequest::Begin {
-            files,
-            scratch,
-            traced,
+        let mut channel = Channel::new(local)?;
+        let temp_dir = temp_dir.map(Path::to_owned);
+        let traced_run_dir = traced_run_dir.map(Path::to_owned);
+        let init = SupervisorRequest::Init {
+            file_limit,
+            temp_dir,
+            traced_run_dir,
         };
-        channel.send(&begin, Vec::new())?;
+        channel.send(&init, Vec::new())?;
         let channel = Some(channel);
         Ok(Supervisor { child, channel })
     }
 
-    /// Starts a node with its ends of stdin, stdout and stderr.
-    /// [`ProcessEvent::Spawned`] or [`ProcessEvent::SpawnFailed`] follows.
+    /// Starts a node. `stdio` holds the child's ends of stdin, stdout and stderr. The result is
+    /// reported as [`ProcessEvent::Spawned`] or [`ProcessEvent::SpawnFailed`].
     ///
     /// # Errors
-    /// If the command line is too long to be handed over.
-    pub fn spawn(&mut self, spawn: Spawn, stdio: [OwnedFd; 3]) -> io::Result<()> {
-        let sent =
-            self.tell(|channel| channel.send(&SupervisorRequest::Spawn(spawn), stdio.into()));
+    /// Returns an error if the arguments and environment do not fit in a packet.
+    pub(crate) fn spawn(&mut self, spawn: Spawn, stdio: [OwnedFd; 3]) -> io::Result<()> {
+        let sent = self
+            .send_request(|channel| channel.send(&SupervisorRequest::Spawn(spawn), stdio.into()));
         sent.map_err(|error| match error.raw_os_error() {
             Some(code) if code == rustix::io::Errno::MSGSIZE.raw_os_error() => {
-                let text = "arguments and environment are too long (about 200 kB is the limit)";
-                io::Error::new(io::ErrorKind::InvalidInput, text)
+                let message = "arguments and environment are too long (the limit is about 200 kB)";
+                io::Error::new(io::ErrorKind::InvalidInput, message)
             }
             _ => error,
         })
     }
 
-    /// Signals a node's processes. After a [`Signal::Kill`] that life is forgotten
-    /// as soon as nobody of it is left.
+    /// Sends a signal to the processes of a node. After [`Signal::Kill`], the supervisor forgets
+    /// the incarnation as soon as all of its processes have exited.
     ///
     /// # Errors
-    /// If the operating system refuses.
-    pub fn signal(&mut self, life: Life, signal: Signal) -> io::Result<()> {
-        self.tell(|channel| channel.send(&SupervisorRequest::Signal(life, signal), Vec::new()))
+    /// Returns an error if the request cannot be sent.
+    pub(crate) fn signal(
+        &mut self,
+        incarnation_id: IncarnationId,
+        signal: Signal,
+    ) -> io::Result<()> {
+        self.send_request(|channel| {
+            channel.send(
+                &SupervisorRequest::Signal(incarnation_id, signal),
+                Vec::new(),
+            )
+        })
     }
 
-    /// What happened since, one at a time.
+    /// Returns the next event without blocking, or `None` if there is none.
     ///
     /// # Errors
-    /// If the supervisor is gone: `BrokenPipe`. Nothing else says so.
-    pub fn poll_event(&mut self) -> io::Result<Option<ProcessEvent>> {
-        Ok(self.poll_event_and_handle()?.map(|(event, _)| event))
+    /// Returns `BrokenPipe` if the supervisor has exited. No other method reports this condition.
+    pub(crate) fn poll_event(&mut self) -> io::Result<Option<ProcessEvent>> {
+        Ok(self.poll_event_with_pidfd()?.map(|(event, _)| event))
     }
 
-    /// As [`Supervisor::poll_event`]; with [`ProcessEvent::Spawned`] of a traced program comes a handle of it.
+    /// Like [`Supervisor::poll_event`], but also returns the pidfd that accompanies the
+    /// [`ProcessEvent::Spawned`] of a traced program.
     ///
     /// # Errors
-    /// As [`Supervisor::poll_event`].
-    pub fn poll_event_and_handle(&mut self) -> io::Result<Option<(ProcessEvent, Option<OwnedFd>)>> {
+    /// Returns `BrokenPipe` if the supervisor has exited.
+    pub(crate) fn poll_event_with_pidfd(
+        &mut self,
+    ) -> io::Result<Option<(ProcessEvent, Option<OwnedFd>)>> {
         match self.channel.as_mut().map(Channel::receive).transpose()? {
-            Some(Received::Message(event, handles)) => {
-                Ok(Some((event, handles.into_iter().next())))
-            }
-            Some(Received::Nothing) => Ok(None),
-            Some(Received::End) | None => Err(BrokenPipe.into()),
+            Some(Received::Message(event, fds)) => Ok(Some((event, fds.into_iter().next()))),
+            Some(Received::Empty) => Ok(None),
+            Some(Received::Closed) | None => Err(BrokenPipe.into()),
         }
     }
 
-    /// Readable when [`Supervisor::poll_event`] has something.
+    /// Returns a file descriptor that is readable when [`Supervisor::poll_event`] has an event.
+    ///
+    /// # Panics
+    /// Panics if called after [`Supervisor::shut_down`].
     #[must_use]
-    pub fn fd(&self) -> BorrowedFd<'_> {
-        self.channel.as_ref().expect("there until the end").fd()
+    pub(crate) fn fd(&self) -> BorrowedFd<'_> {
+        self.channel
+            .as_ref()
+            .expect("the supervisor has not been shut down")
+            .fd()
     }
 
-    /// Whether a request waits for the socket to be writable.
+    /// Returns `true` if requests are queued until the socket is writable.
     #[must_use]
-    pub fn has_unsent(&self) -> bool {
+    pub(crate) fn has_unsent(&self) -> bool {
         self.channel.as_ref().is_some_and(Channel::has_unsent)
     }
 
-    /// Sends what waits.
+    /// Sends queued requests until the socket buffer is full.
     ///
     /// # Errors
-    /// If the operating system refuses.
-    pub fn flush(&mut self) -> io::Result<()> {
-        self.tell(Channel::flush)
+    /// Returns an error if a request cannot be sent.
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
+        self.send_request(Channel::flush)
     }
 
-    /// Kills every node and whatever it started, and waits until they are gone. Tells how
-    /// the supervisor ended: with status 0, unless it did so before it was asked to.
+    /// Kills every node and its descendants, and waits until they have exited. Returns the exit
+    /// status of the supervisor, which is 0 unless the supervisor was killed earlier.
     ///
     /// # Errors
-    /// If something is left after 15 s.
-    pub fn end(&mut self) -> io::Result<Exit> {
+    /// Returns an error if processes remain after 15 s, or if the supervisor failed.
+    pub(crate) fn shut_down(&mut self) -> io::Result<Exit> {
         self.close()
     }
 
-    /// Lets the guard go on if a node has stopped it; the guard does the same for the keeper.
-    pub fn keep_awake(&self) {
+    /// Sends SIGCONT to the guard, in case a node has stopped it. The guard does the same for the
+    /// reaper.
+    pub(crate) fn resume_guard(&self) {
         if let Some(pid) = Pid::from_raw(self.child.id().cast_signed()) {
             let _ = kill_process(pid, rustix::process::Signal::CONT);
         }
     }
 
-    /// Sends something, if there is still somebody to hear it.
-    fn tell(
+    /// Calls `send` on the channel, and ignores the error if the supervisor has exited.
+    fn send_request(
         &mut self,
         send: impl FnOnce(&mut Channel<SupervisorRequest, ProcessEvent>) -> io::Result<()>,
     ) -> io::Result<()> {
@@ -237,32 +263,31 @@ impl Supervisor {
         let Some(channel) = self.channel.take() else {
             return Ok(Exit::Code(0));
         };
-        // Half closed, it still takes what the keeper has to say.
+        // Shut down only the write side, so that the reaper can still send events.
         let _ = rustix::net::shutdown(channel.fd(), rustix::net::Shutdown::Write);
-        let mut sweeps = 0..END;
+        let mut sweeps = 0..SHUTDOWN_SWEEPS;
         let status = loop {
             match self.child.try_wait() {
                 Ok(Some(status)) => break status,
                 Ok(None) => {}
-                // Somebody in this process may reap every child: then it is gone as well.
+                // Other code in this process may reap all children, in which case the guard has
+                // exited.
                 Err(_) => return Ok(Exit::Code(0)),
             }
             let Some(sweep) = sweeps.next() else {
-                let text = "node processes are left that SIGKILL does not end";
-                return Err(io::Error::new(io::ErrorKind::TimedOut, text));
+                let message = "some node processes are still running after SIGKILL";
+                return Err(io::Error::new(io::ErrorKind::TimedOut, message));
             };
-            if sweep > HINDERED {
-                // The guard itself is left: it clears up, and tells how it went.
-                let _ = tree::kill_below(self.child.id().cast_signed());
+            if sweep > OBSTRUCTED_SWEEPS {
+                // Spare the guard, which cleans up and reports the result in its exit status.
+                let _ = tree::kill_descendants(self.child.id().cast_signed());
             }
-            self.keep_awake();
-            platform::wait_for_exit(&self.child, tree::SWEEP);
+            self.resume_guard();
+            platform::wait_for_exit(&self.child, tree::SWEEP_INTERVAL);
         };
         match (status.code(), status.signal()) {
-            (Some(FAILURE), _) => Err(io::Error::other(
-                "the supervisor of the node processes failed",
-            )),
-            (Some(code), _) if code > SIGNALLED => Ok(Exit::Signal(code - SIGNALLED)),
+            (Some(FAILURE), _) => Err(io::Error::other("the node supervisor failed")),
+            (Some(code), _) if code > SIGNAL_EXIT_BASE => Ok(Exit::Signal(code - SIGNAL_EXIT_BASE)),
             (Some(code), _) => Ok(Exit::Code(code)),
             (None, signal) => Ok(Exit::Signal(signal.unwrap_or(0))),
         }
@@ -271,7 +296,7 @@ impl Supervisor {
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
-        // Nobody is left to tell.
+        // A destructor has no way to report the error.
         let _ = self.close();
     }
 }

@@ -1,13 +1,13 @@
-//! Whose descendant is a process?
+//! Finds the supervisor's descendants and attributes each one to a node.
 //!
 //! ```text
-//!   supervisor ─┬─ n0 ── helper                    n0's: below its main process
-//!               ├─ helper (setsid, forked twice)   by its process group or, failing that, its marker
-//!               └─ n1 (ended, not reaped)
+//!   supervisor ─┬─ n0 ── helper                    attributed by ancestry
+//!               ├─ helper (setsid, forked twice)   by process group, or else by environment
+//!               └─ n1 (zombie)
 //! ```
 //!
-//! Descendants whose parent ended are handed to the supervisor (it is the
-//! sub-reaper); all that a node started therefore stays below the supervisor.
+//! The supervisor is a subreaper, so orphans are reparented to it. Every process that a node starts
+//! therefore remains a descendant of the supervisor.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -18,64 +18,72 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
 
 use crate::platform::{self, ProcessEntry};
-use crate::supervisor::message::Life;
+use crate::supervisor::message::IncarnationId;
 
-/// How often a kill is repeated while somebody survives it.
-pub(super) const SWEEP: Duration = Duration::from_millis(5);
-/// After this many sweeps what is left cannot be killed (another user's process,
-/// a hanging disk): about 10 s.
-const LAST_SWEEP: usize = 2_000;
+/// The interval at which SIGKILL is repeated while any process survives.
+pub(super) const SWEEP_INTERVAL: Duration = Duration::from_millis(5);
+/// The number of sweeps (about 10 s) after which the remaining processes are considered unkillable.
+/// They may belong to another user, or be in uninterruptible sleep.
+const MAX_SWEEPS: usize = 2_000;
 
 /// A descendant of the supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Descendant {
     pub(super) entry: ProcessEntry,
-    /// The node it belongs to, if that can be told.
-    pub(super) life: Option<Life>,
+    /// The incarnation that the process belongs to, if known.
+    pub(super) incarnation_id: Option<IncarnationId>,
 }
 
-/// All descendants of `root` in the table, with their owners. `mains` are the
-/// nodes' process numbers; `marker` reads a process's owner from its environment.
+/// Returns all descendants of `root` in `table`, with their owners.
+///
+/// `main_processes` maps the PIDs of the nodes' main processes to their incarnations.
+/// `owner_from_environment` is the fallback for orphans that have left their process group.
 pub(super) fn descendants(
     table: &[ProcessEntry],
     root: i32,
-    mains: &FxHashMap<i32, Life>,
-    marker: impl Fn(i32) -> Option<Life>,
+    main_processes: &FxHashMap<i32, IncarnationId>,
+    owner_from_environment: impl Fn(i32) -> Option<IncarnationId>,
 ) -> Vec<Descendant> {
     let mut children: FxHashMap<i32, Vec<ProcessEntry>> = FxHashMap::default();
     for &entry in table {
         children.entry(entry.parent).or_default().push(entry);
     }
     let mut found = Vec::new();
-    let mut open: Vec<(i32, Option<Life>)> = vec![(root, None)];
-    while let Some((parent, owner)) = open.pop() {
+    let mut stack: Vec<(i32, Option<IncarnationId>)> = vec![(root, None)];
+    while let Some((parent, owner)) = stack.pop() {
         for entry in children.remove(&parent).unwrap_or_default() {
-            let life = owner
-                .or_else(|| mains.get(&entry.pid).copied())
-                .or_else(|| mains.get(&entry.group).copied())
-                .or_else(|| marker(entry.pid));
-            open.push((entry.pid, life));
-            found.push(Descendant { entry, life });
+            let incarnation_id = owner
+                .or_else(|| main_processes.get(&entry.pid).copied())
+                .or_else(|| main_processes.get(&entry.group).copied())
+                .or_else(|| owner_from_environment(entry.pid));
+            stack.push((entry.pid, incarnation_id));
+            found.push(Descendant {
+                entry,
+                incarnation_id,
+            });
         }
     }
     found
 }
 
-/// From now on nobody below this process gets out from below it.
-pub(super) fn become_root() -> io::Result<()> {
-    // Fails if it leads its session already, which is just as well.
+/// Makes this process a session leader and a subreaper, so that no descendant can escape it.
+pub(super) fn become_subreaper() -> io::Result<()> {
+    // `setsid` fails if this process is already a leader, which is harmless.
     let _ = rustix::process::setsid();
     Ok(rustix::process::set_child_subreaper(Some(getpid()))?)
 }
 
-fn below(root: i32) -> io::Result<Vec<Descendant>> {
+fn current_descendants(root: i32) -> io::Result<Vec<Descendant>> {
     let table = platform::processes()?;
     Ok(descendants(&table, root, &FxHashMap::default(), |_| None))
 }
 
-/// Kills whoever is below a process now.
-pub(super) fn kill_below(root: i32) -> io::Result<()> {
-    for process in below(root)?.iter().filter(|process| process.entry.lives()) {
+/// Sends SIGKILL to all current descendants of `root`.
+pub(super) fn kill_descendants(root: i32) -> io::Result<()> {
+    for process in current_descendants(root)?
+        .iter()
+        .filter(|process| process.entry.is_alive())
+    {
         if let Some(pid) = Pid::from_raw(process.entry.pid) {
             let _ = kill_process(pid, Signal::KILL);
         }
@@ -83,12 +91,12 @@ pub(super) fn kill_below(root: i32) -> io::Result<()> {
     Ok(())
 }
 
-/// Kills and reaps all that is below this process, until nobody is left.
-/// `child_signals` can be read when a child has ended.
-pub(super) fn clear(child_signals: &UnixStream) -> io::Result<()> {
-    let own = getpid().as_raw_nonzero().get();
-    for _ in 0..LAST_SWEEP {
-        kill_below(own)?;
+/// Kills and reaps the descendants of this process until none remain. `sigchld` must become
+/// readable whenever a child exits.
+pub(super) fn kill_and_reap_all(sigchld: &UnixStream) -> io::Result<()> {
+    let own_pid = getpid().as_raw_nonzero().get();
+    for _ in 0..MAX_SWEEPS {
+        kill_descendants(own_pid)?;
         loop {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some(_)) => {}
@@ -96,17 +104,17 @@ pub(super) fn clear(child_signals: &UnixStream) -> io::Result<()> {
                 Err(_no_child_left) => return Ok(()),
             }
         }
-        let mut fds = [PollFd::new(child_signals, PollFlags::IN)];
-        let _ = poll(&mut fds, Some(&platform::timespec(SWEEP)));
-        while platform::read(child_signals, &mut [0; 256])?.is_some() {}
+        let mut fds = [PollFd::new(sigchld, PollFlags::IN)];
+        let _ = poll(&mut fds, Some(&platform::timespec(SWEEP_INTERVAL)));
+        while platform::read(sigchld, &mut [0; 256])?.is_some() {}
     }
-    let left: Vec<String> = below(own)?
+    let survivors: Vec<String> = current_descendants(own_pid)?
         .iter()
-        .map(|left| left.entry.pid.to_string())
+        .map(|process| process.entry.pid.to_string())
         .collect();
-    let left = left.join(", ");
+    let survivors = survivors.join(", ");
     Err(io::Error::other(format!(
-        "processes that SIGKILL does not end: {left}"
+        "processes are still running after SIGKILL: {survivors}"
     )))
 }
 
@@ -125,8 +133,8 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_is_found_by_descent_by_group_and_by_marker_and_strangers_are_left_out() {
-        let [n0, n1] = [0, 1].map(|node| Life {
+    fn attributes_descendants_to_their_nodes() {
+        let [n0, n1] = [0, 1].map(|node| IncarnationId {
             node,
             incarnation: 0,
         });
@@ -134,19 +142,19 @@ mod tests {
             entry(1, 0, 1),
             entry(10, 1, 10),  // the supervisor
             entry(20, 10, 20), // n0
-            entry(21, 20, 21), // below n0, in a group of its own
+            entry(21, 20, 21), // child of n0, in its own process group
             entry(22, 21, 22),
-            entry(30, 10, 31), // orphan in n1's group; n1's main process (31) is gone
-            entry(40, 10, 40), // orphan with n0's marker
+            entry(30, 10, 31), // orphan in n1's group; n1's main process (31) has exited
+            entry(40, 10, 40), // orphan with n0's environment
             entry(41, 40, 40),
-            entry(50, 10, 50), // orphan without one
-            entry(99, 1, 99),  // not ours
+            entry(50, 10, 50), // orphan with a cleared environment
+            entry(99, 1, 99),  // not a descendant
         ];
-        let mains = FxHashMap::from_iter([(20, n0), (31, n1)]);
-        let marker = |pid| (pid == 40).then_some(n0);
-        let mut owners: Vec<_> = descendants(&table, 10, &mains, marker)
+        let main_processes = FxHashMap::from_iter([(20, n0), (31, n1)]);
+        let owner_from_environment = |pid| (pid == 40).then_some(n0);
+        let mut owners: Vec<_> = descendants(&table, 10, &main_processes, owner_from_environment)
             .into_iter()
-            .map(|descendant| (descendant.entry.pid, descendant.life))
+            .map(|descendant| (descendant.entry.pid, descendant.incarnation_id))
             .collect();
         owners.sort_unstable();
         let expected = [

@@ -39,7 +39,7 @@ pub(super) fn merge(recordings: &[Recording], names: &[NodeId], origin: Duration
         events.push(label("process_name", pid, 0, name.as_str()));
     }
     for recording in recordings {
-        let (pid, tid) = (recording.node + 1, recording.life);
+        let (pid, tid) = (recording.node + 1, recording.incarnation);
         events.push(label(
             "thread_name",
             pid,
@@ -105,7 +105,7 @@ mod tests {
 {"name":"par"#;
         let recording = Recording {
             node: 1,
-            life: 2,
+            incarnation: 2,
             text: text.to_owned(),
         };
         let merged = merge(

@@ -1,4 +1,4 @@
-//! One flame graph of the time of all nodes.
+//! Merges the nodes' folded stacks into one flame graph.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,24 +13,24 @@ use super::Recording;
 /// The frame that `tracing-flame` puts at the root of every stack.
 const ROOT: &str = "all-threads; ";
 
-/// The graph as SVG, and where most of the time went in a line.
-pub(super) fn graph(recordings: &[Recording], nodes: usize) -> io::Result<(Vec<u8>, String)> {
-    let mut stacks = sum(recordings);
+/// Returns the flame graph as SVG, and a one-line summary of the most expensive spans.
+pub(super) fn render(recordings: &[Recording], nodes: usize) -> io::Result<(Vec<u8>, String)> {
+    let mut stacks = sum_stacks(recordings);
     let idle = stacks.remove(IDLE).unwrap_or(0);
     if stacks.is_empty() {
-        let text = "no node recorded where its time went";
-        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, text));
+        let message = "no node recorded any spans";
+        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message));
     }
     let work: u64 = stacks.values().sum();
-    let share = percent(work as f64 / (work + idle) as f64);
+    let utilization = percent(work as f64 / (work + idle) as f64);
     let spent = short_duration(Duration::from_nanos(work));
-    let summary = format!("{spent} of work by {nodes} nodes, {share} of their time");
-    let svg = draw(&stacks, format!("Time per span: {summary}"))?;
-    Ok((svg, format!("{summary}: {}", top(&stacks, work))))
+    let summary = format!("{spent} of work by {nodes} nodes, {utilization} of their time");
+    let svg = render_svg(&stacks, format!("Time per span: {summary}"))?;
+    Ok((svg, format!("{summary}: {}", top_spans(&stacks, work))))
 }
 
 /// Renders the stacks as SVG.
-fn draw(stacks: &BTreeMap<&str, u64>, title: String) -> io::Result<Vec<u8>> {
+fn render_svg(stacks: &BTreeMap<&str, u64>, title: String) -> io::Result<Vec<u8>> {
     let lines: Vec<String> = stacks
         .iter()
         .map(|(stack, nanos)| format!("{} {nanos}", stack.replace("; ", ";")))
@@ -46,7 +46,7 @@ fn draw(stacks: &BTreeMap<&str, u64>, title: String) -> io::Result<Vec<u8>> {
 }
 
 /// Returns the nanoseconds per stack, summed over all recordings.
-fn sum(recordings: &[Recording]) -> BTreeMap<&str, u64> {
+fn sum_stacks(recordings: &[Recording]) -> BTreeMap<&str, u64> {
     let mut stacks = BTreeMap::new();
     let lines = recordings
         .iter()
@@ -57,7 +57,7 @@ fn sum(recordings: &[Recording]) -> BTreeMap<&str, u64> {
     stacks
 }
 
-/// Parses `all-threads; handle; append 5210\n`. Returns `None` for a line that a kill cut short.
+/// Parses `all-threads; handle; append 5210\n`. Returns `None` for a line truncated by a kill.
 fn parse_line(line: &str) -> Option<(&str, u64)> {
     let (stack, nanos) = line
         .strip_prefix(ROOT)?
@@ -66,8 +66,8 @@ fn parse_line(line: &str) -> Option<(&str, u64)> {
     Some((stack, nanos.parse().ok()?))
 }
 
-/// `sync 61%, append 12%, …`: the spans with most time of their own.
-fn top(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
+/// Formats the five spans with the most self time, for example `sync 61%, append 12%, …`.
+fn top_spans(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
     let mut spans: BTreeMap<&str, u64> = BTreeMap::new();
     for (stack, nanos) in stacks {
         let span = stack.rsplit("; ").next().unwrap_or(stack);
@@ -75,11 +75,11 @@ fn top(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
     }
     let mut spans: Vec<(&str, u64)> = spans.into_iter().collect();
     spans.sort_by_key(|&(span, nanos)| (std::cmp::Reverse(nanos), span));
-    let share = |&(span, nanos): &(&str, u64)| {
+    let format_span = |&(span, nanos): &(&str, u64)| {
         format!("{span} {}", percent(nanos as f64 / work.max(1) as f64))
     };
-    let shares: Vec<String> = spans.iter().take(5).map(share).collect();
-    shares.join(", ")
+    let entries: Vec<String> = spans.iter().take(5).map(format_span).collect();
+    entries.join(", ")
 }
 
 #[cfg(test)]
@@ -87,10 +87,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_graph_is_of_all_lives_of_all_nodes_without_their_idle_time() {
+    fn merges_recordings_and_excludes_idle_time() {
         let recording = |node, text: &str| Recording {
             node,
-            life: 1,
+            incarnation: 1,
             text: text
                 .split_inclusive('\n')
                 .map(|line| [ROOT, line].concat())
@@ -103,14 +103,14 @@ mod tests {
                 "handle; append 200\nidle 6000\nhandle; lock 100\nhandle 12",
             ),
         ];
-        let (svg, story) = graph(&recordings, 2).expect("drawn");
+        let (svg, summary) = render(&recordings, 2).expect("the graph renders");
         assert_eq!(
-            story,
+            summary,
             "1.00 µs of work by 2 nodes, 10% of their time: append 80%, handle 10%, lock 10%"
         );
-        let svg = String::from_utf8(svg).expect("text");
+        let svg = String::from_utf8(svg).expect("the SVG is UTF-8");
         assert!(svg.contains("append (800 ns, 80.00%)"), "{svg}");
         assert!(!svg.contains("idle ("));
-        assert!(graph(&[recording(0, "idle 1\n")], 1).is_err());
+        assert!(render(&[recording(0, "idle 1\n")], 1).is_err());
     }
 }

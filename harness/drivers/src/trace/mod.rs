@@ -1,4 +1,4 @@
-//! Where built-in nodes spend their time: what each of them recorded, put together.
+//! Profiling of built-in nodes: merges the spans that each node records.
 //!
 //! ```text
 //!   n0, n1, … with SWELKIE_TRACE ─► trace/n0.1.folded, … ─► flame.svg
@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Each incarnation of a node writes its own file while it runs (see
-//! [`swelkie_nodes::stdio::trace`]). After the run, the files are merged into one file in the run's
+//! [`swelkie_nodes::stdio::trace`]). After the run, the files are merged into one file in the run
 //! directory. The incomplete last line of a killed node is skipped.
 
 mod chrome;
@@ -21,14 +21,15 @@ use std::time::Duration;
 
 use swelkie_nodes::stdio::trace::{MAX_FILE_SIZE, VARIABLE, monotonic_time};
 use swelkie_protocol::NodeId;
-use swelkie_store::report::Traced;
+use swelkie_store::report::MergedTrace;
 
-/// What is made of the nodes' spans.
+/// The output format of a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceFormat {
-    /// `flame.svg`: the time of all nodes by stack.
+    /// `flame.svg`: a flame graph of the time spent by all nodes.
     Flame,
-    /// `trace.json`: every span, for ui.perfetto.dev and chrome://tracing.
+    /// `trace.json`: every span in the Trace Event Format, for ui.perfetto.dev or
+    /// `chrome://tracing`.
     Chrome,
 }
 
@@ -41,34 +42,34 @@ impl fmt::Display for TraceFormat {
     }
 }
 
-/// The trace of one run.
+/// A profile that is being recorded for one run.
 #[derive(Clone, Debug)]
 pub struct Trace {
     format: TraceFormat,
-    /// Where the nodes write.
+    /// The directory in which the nodes write their recordings.
     directory: PathBuf,
     /// The monotonic clock at the start of the run.
     origin: Duration,
 }
 
-/// What one life of a node recorded.
+/// The spans that one incarnation of a node recorded.
 struct Recording {
-    /// The node, as an index.
+    /// The index of the node.
     node: usize,
-    /// Which life, from 1.
-    life: u32,
+    /// The incarnation number, starting at 1.
+    incarnation: u32,
     /// The file's contents.
     text: String,
 }
 
 impl Trace {
-    /// Makes the directory in which the nodes of a run write.
+    /// Creates the `trace` directory in `run_dir`, in which the nodes write their recordings.
     ///
     /// # Errors
-    /// If it cannot be made.
-    pub fn begin(format: TraceFormat, run_dir: &Path) -> io::Result<Trace> {
+    /// Returns an error if the directory cannot be created.
+    pub fn start(format: TraceFormat, run_dir: &Path) -> io::Result<Trace> {
         let directory = std::path::absolute(run_dir)?.join("trace");
-        fs::create_dir_all(&directory).map_err(|error| about(&directory, &error))?;
+        fs::create_dir_all(&directory).map_err(|error| with_path(&directory, &error))?;
         Ok(Trace {
             format,
             directory,
@@ -76,76 +77,84 @@ impl Trace {
         })
     }
 
-    /// The environment variable that makes one life of a node record its spans.
-    pub(crate) fn variable(&self, file: &str, life: u32) -> (OsString, OsString) {
+    /// Returns the environment variable that makes one incarnation of a node record its spans.
+    pub(crate) fn variable(&self, node: &str, incarnation: u32) -> (OsString, OsString) {
         let mut value = OsString::from(format!("{},", self.format));
-        value.push(self.file(file, life + 1));
+        value.push(self.recording_path(node, incarnation + 1));
         (VARIABLE.into(), value)
     }
 
-    fn file(&self, node: &str, life: u32) -> PathBuf {
-        let kind = match self.format {
+    fn recording_path(&self, node: &str, incarnation: u32) -> PathBuf {
+        let extension = match self.format {
             TraceFormat::Flame => "folded",
             TraceFormat::Chrome => "events",
         };
-        self.directory.join(format!("{node}.{life}.{kind}"))
+        self.directory
+            .join(format!("{node}.{incarnation}.{extension}"))
     }
 
-    /// Puts together what the nodes recorded; `names` are theirs, by index.
+    /// Merges the recordings into one file in `run_dir`. `names` lists the node ids by index.
     ///
     /// # Errors
-    /// If a file cannot be read or written, or nobody recorded anything.
-    pub fn finish(&self, names: &[NodeId], run_dir: &Path) -> io::Result<Traced> {
-        let recordings = self.recordings(names)?;
-        let (file, mut story) = match self.format {
+    /// Returns an error if a file cannot be read or written, or if a flame graph would be empty.
+    pub fn finish(&self, names: &[NodeId], run_dir: &Path) -> io::Result<MergedTrace> {
+        let recordings = self.read_recordings(names)?;
+        let (file, mut description) = match self.format {
             TraceFormat::Flame => {
-                let (svg, story) = flame::graph(&recordings, names.len())?;
-                (self.write(run_dir, "flame.svg", &svg)?, story)
+                let (svg, description) = flame::render(&recordings, names.len())?;
+                (self.write(run_dir, "flame.svg", &svg)?, description)
             }
             TraceFormat::Chrome => {
                 let json = chrome::merge(&recordings, names, self.origin);
-                let story = "open it with ui.perfetto.dev".to_owned();
-                (self.write(run_dir, "trace.json", &json)?, story)
+                let description = "open it with ui.perfetto.dev".to_owned();
+                (self.write(run_dir, "trace.json", &json)?, description)
             }
         };
         if recordings
             .iter()
             .any(|recording| recording.text.len() >= MAX_FILE_SIZE)
         {
-            story += &format!(" (truncated at {} MiB per node)", MAX_FILE_SIZE >> 20);
+            description += &format!(" (truncated at {} MiB per node)", MAX_FILE_SIZE >> 20);
         }
-        Ok(Traced { file, story })
+        Ok(MergedTrace { file, description })
     }
 
-    /// What every life of every node recorded, in the order of nodes and lives.
-    fn recordings(&self, names: &[NodeId]) -> io::Result<Vec<Recording>> {
+    /// Reads all recordings, sorted by node and incarnation.
+    fn read_recordings(&self, names: &[NodeId]) -> io::Result<Vec<Recording>> {
         let mut recordings = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let path = entry?.path();
-            let Some((node, life)) = self.whose(&path, names) else {
+            let Some((node, incarnation)) = self.parse_file_name(&path, names) else {
                 continue;
             };
-            let text = fs::read_to_string(&path).map_err(|error| about(&path, &error))?;
-            recordings.push(Recording { node, life, text });
+            let text = fs::read_to_string(&path).map_err(|error| with_path(&path, &error))?;
+            recordings.push(Recording {
+                node,
+                incarnation,
+                text,
+            });
         }
-        recordings.sort_by_key(|recording| (recording.node, recording.life));
+        recordings.sort_by_key(|recording| (recording.node, recording.incarnation));
         Ok(recordings)
     }
 
-    /// Which node and which life wrote this file.
-    fn whose(&self, path: &Path, names: &[NodeId]) -> Option<(usize, u32)> {
-        let (node, life) = path.file_stem()?.to_str()?.rsplit_once('.')?;
-        let of = |name: &NodeId| name.file_name() == node;
-        Some((names.iter().position(of)?, life.parse().ok()?))
+    /// Parses the node index and incarnation number from the file name of a recording.
+    fn parse_file_name(&self, path: &Path, names: &[NodeId]) -> Option<(usize, u32)> {
+        let (node, incarnation) = path.file_stem()?.to_str()?.rsplit_once('.')?;
+        let has_file_name = |name: &NodeId| name.file_name() == node;
+        Some((
+            names.iter().position(has_file_name)?,
+            incarnation.parse().ok()?,
+        ))
     }
 
     fn write(&self, run_dir: &Path, name: &str, content: &[u8]) -> io::Result<PathBuf> {
         let path = run_dir.join(name);
-        fs::write(&path, content).map_err(|error| about(&path, &error))?;
+        fs::write(&path, content).map_err(|error| with_path(&path, &error))?;
         Ok(path)
     }
 }
 
-fn about(path: &Path, error: &io::Error) -> io::Error {
+fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -4,7 +4,7 @@
 //! - [`operations`] invokes operations and completes them on a reply or a timeout.
 //! - [`reply`] reports replies that do not match Maelstrom's schema.
 //! - [`recovery`] performs the final reads after the faults have ended.
-//! - [`responsiveness`] detects whether a node that ignores its clients still responds to its peers.
+//! - [`responsiveness`] detects whether a node that ignores clients still responds to its peers.
 
 mod operations;
 mod recovery;

@@ -1,9 +1,9 @@
-//! Operations: invoking, replies, time-outs, completion.
+//! The life cycle of a client operation: invocation, reply or timeout, and completion.
 //!
 //! ```text
 //!   generator ─ free slot ─► invoke ─► request ─► node … reply ─► ok | fail | info
-//!                              │ node down: fail at once     time-out, node dies: info
-//!                              └ nothing was sent            (reads: fail)
+//!                              │ node down: fail immediately  timeout, or node dies: info
+//!                              └ (nothing was sent)           (fail for read-only operations)
 //! ```
 
 use std::time::Duration;
@@ -14,18 +14,18 @@ use swelkie_checkers::{Cause, Operation, Outcome, Phase, Value};
 use swelkie_network::Endpoint;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, ErrorCode, Time};
-use swelkie_workloads::{Invocation, Reply, ReplyFields, Turn};
+use swelkie_workloads::{GeneratorContext, Invocation, Reply, ReplyFields};
 
-use super::slots::{Flight, interval};
+use super::slots::{PendingOperation, interval};
 use crate::config::Rate;
 use crate::journal::OpLine;
-use crate::{DropReason, Engine, Offence, Packet, Payload, Stage};
+use crate::{DropReason, Engine, Packet, Payload, Stage, ViolationKind};
 
-/// How long a generator without a rate waits when nothing could be sent.
+/// The delay before an unthrottled generator tries again when it could not send a request.
 const IDLE_WAIT: Duration = Duration::from_millis(1);
 
 impl Engine {
-    /// When the next operation is to be invoked; never while no client is free.
+    /// Returns the time of the next invocation, or [`Time::MAX`] while no client is free.
     pub(crate) fn operation_deadline(&self) -> Time {
         if self.clients.free().is_empty() {
             Time::MAX
@@ -45,32 +45,32 @@ impl Engine {
         if let Some(invocation) = self.generate(slot) {
             self.invoke(now, slot, invocation, Phase::Main);
         }
-        if self.history.operations.len() >= self.config.options.most_operations {
+        if self.history.operations.len() >= self.config.options.max_operations {
             self.milestones.limit = self.milestones.limit.min(now);
         }
-        // Nothing to do, or a node that is down: to ask again at once would never end.
-        let idle = self.clients.slot(slot).flight.is_none();
+        // If there was no operation or the node is down, retrying immediately would loop forever.
+        let idle = self.clients.slot(slot).pending.is_none();
         if idle && self.config.rate == Rate::Max {
             self.next_operation = now + IDLE_WAIT;
         }
     }
 
-    /// What a client does next.
+    /// Asks the workload for the next operation of `slot`.
     pub(crate) fn generate(&mut self, slot: usize) -> Option<Invocation> {
         let state = self.clients.slot(slot);
-        let mut turn = Turn {
+        let mut turn = GeneratorContext {
             process: state.process,
             slot,
             node: state.node,
             nodes: self.config.nodes.len(),
             slots: self.config.concurrency,
-            elements: &mut self.history.elements,
+            values: &mut self.history.values,
             rng: &mut self.workload_rng,
         };
         self.config.workload.generate(&mut turn)
     }
 
-    /// Invokes an operation; returns its index in the history.
+    /// Invokes an operation and returns its index in the history.
     pub(crate) fn invoke(
         &mut self,
         now: Time,
@@ -92,26 +92,26 @@ impl Engine {
             f: invocation.f,
             input: invocation.input.clone(),
             invoked: now.nanos(),
-            after: self.history.completions.len(),
+            prior_completions: self.history.completions.len(),
             completed: None,
             outcome: Outcome::Pending,
             output: Value::Nothing,
             cause: None,
         });
-        self.record(now, slot, op, "invoke", None);
+        self.journal_operation(now, slot, op, "invoke", None);
         let request = self
             .config
             .workload
-            .request(&invocation, &self.history.elements);
+            .request(&invocation, &self.history.values);
         let deadline = now + self.config.rpc_timeout;
-        let ends_client = self.config.workload.ends_client(invocation.f);
-        let flight = Flight {
+        let ends_client = self.config.workload.resets_client(invocation.f);
+        let pending = PendingOperation {
             op,
             invocation,
-            underway: false,
-            answer: None,
+            undelivered: false,
+            result: None,
         };
-        self.clients.begin(slot, flight, deadline);
+        self.clients.start_operation(slot, pending, deadline);
         let Some(request) = request else {
             self.succeed(now, slot, Value::Nothing, None);
             if ends_client {
@@ -129,52 +129,52 @@ impl Engine {
         op
     }
 
-    /// Sends a request of a client to its node.
+    /// Sends a request from the client of `slot` to its node.
     fn send_request(&mut self, now: Time, slot: usize, request: &Body) {
         let msg_id = self.clients.next_msg_id(slot);
         let body = request.with_field("msg_id", itoa::Buffer::new().format(msg_id));
         let state = self.clients.slot(slot);
         let (client, node) = (state.client, Endpoint(state.node as u32));
-        let claimed = None;
-        self.send(now, client, node, Payload { body, claimed });
+        let claimed_src = None;
+        self.send(now, client, node, Payload { body, claimed_src });
     }
 
-    /// A message reached a client.
+    /// Handles a message that was delivered to a client.
     pub(crate) fn arrive_at_client(&mut self, now: Time, packet: &Packet<Payload>) {
         if packet.dest == self.control.client {
-            self.control_reply(now, packet);
+            self.handle_control_reply(now, packet);
             return;
         }
         let body = &packet.payload.body;
-        let fields = ReplyFields::of(body);
+        let fields = ReplyFields::parse(body);
         let slot = self
             .clients
             .slot_of(self.directory.client_index(packet.dest));
         let awaiting = slot.filter(|&slot| {
             let slot = self.clients.slot(slot);
-            slot.flight.is_some() && fields.in_reply_to() == Some(slot.last_msg_id)
+            slot.pending.is_some() && fields.in_reply_to() == Some(slot.last_msg_id)
         });
         let (Some(slot), Some(kind)) = (awaiting, fields.kind()) else {
-            self.unawaited(now, packet);
+            self.handle_unexpected_reply(now, packet);
             return;
         };
-        self.journal.delivered(now, packet.id);
-        self.traffic.delivered(packet.src, packet.dest, 0);
-        let flight = self.clients.slot(slot).flight.as_ref();
-        let invoked = flight.map_or(0, |flight| self.history.operations[flight.op].invoked);
-        self.served(packet.src, invoked);
+        self.journal.record_delivery(now, packet.id);
+        self.traffic.record_delivery(packet.src, packet.dest, 0);
+        let pending = self.clients.slot(slot).pending.as_ref();
+        let invoked = pending.map_or(0, |pending| self.history.operations[pending.op].invoked);
+        self.mark_served(packet.src, invoked);
         // The node that was asked may have forwarded the request to the one that replied.
-        self.served(Endpoint(self.clients.slot(slot).node as u32), invoked);
+        self.mark_served(Endpoint(self.clients.slot(slot).node as u32), invoked);
         if kind == "error" {
             self.note_error_reply(slot);
-            self.error_reply(now, slot, packet);
+            self.handle_error_reply(now, slot, packet);
         } else {
-            self.good_reply(now, slot, packet, &fields);
+            self.handle_ok_reply(now, slot, packet, &fields);
         }
-        self.settle(now);
+        self.update_stage(now);
     }
 
-    fn good_reply(
+    fn handle_ok_reply(
         &mut self,
         now: Time,
         slot: usize,
@@ -182,68 +182,77 @@ impl Engine {
         fields: &ReplyFields,
     ) {
         let state = self.clients.slot(slot);
-        let flight = state.flight.as_ref().expect("a reply is awaited");
-        let op = flight.op;
-        if flight.answer.is_some() {
+        let pending = state
+            .pending
+            .as_ref()
+            .expect("the operation should be in flight");
+        let op = pending.op;
+        if pending.result.is_some() {
             if let Err(malformed) = self.config.workload.validate_follow_up(fields) {
-                return self.malformed(now, slot, packet, &malformed.to_string());
+                return self.handle_malformed_reply(now, slot, packet, &malformed.to_string());
             }
             self.complete(now, slot, Outcome::Ok, None);
-            self.compare(now, packet, fields, None);
+            self.check_reply_schema(now, packet, fields, None);
             return;
         }
         let reply = Reply {
             node: state.node,
-            invocation: &flight.invocation,
+            invocation: &pending.invocation,
             body: fields,
-            elements: &mut self.history.elements,
+            values: &mut self.history.values,
         };
         match self.config.workload.interpret(reply) {
             Ok(output) => {
                 if let Some(claim) = self
                     .config
                     .workload
-                    .inconsistency(&flight.invocation, fields)
+                    .inconsistency(&pending.invocation, fields)
                 {
                     let name = &self.config.nodes[state.node];
                     let text = || format!("{name} {claim}");
-                    self.conduct
-                        .charge(Offence::InconsistentReply, state.node, now, text);
+                    self.violations
+                        .record(ViolationKind::InconsistentReply, state.node, now, text);
                 }
-                if let Some(request) = (self.config.workload).follow_up(&flight.invocation, &output)
+                if let Some(request) =
+                    (self.config.workload).follow_up(&pending.invocation, &output)
                 {
-                    let answer = Some((output.value, output.json.into_owned()));
-                    self.clients.flight(slot).expect("in flight").answer = answer;
+                    let result = Some((output.value, output.json.into_owned()));
+                    self.clients
+                        .pending_mut(slot)
+                        .expect("the operation should be in flight")
+                        .result = result;
                     self.send_request(now, slot, &request);
                     return;
                 }
-                // An acknowledgement says nothing: the line repeats what was done.
-                let said = !matches!(output.value, Value::Nothing);
-                self.succeed(now, slot, output.value, said.then_some(&*output.json));
+                // A plain acknowledgment has no result, so its history line repeats the input.
+                let has_result = !matches!(output.value, Value::Nothing);
+                self.succeed(now, slot, output.value, has_result.then_some(&*output.json));
                 let f = self.history.operations[op].f;
-                let listed = self.config.workload.answer(f);
-                self.compare(now, packet, fields, listed);
+                let result_field = self.config.workload.result_field(f);
+                self.check_reply_schema(now, packet, fields, result_field);
             }
-            Err(malformed) => self.malformed(now, slot, packet, &malformed.to_string()),
+            Err(malformed) => {
+                self.handle_malformed_reply(now, slot, packet, &malformed.to_string())
+            }
         }
     }
 
-    /// An operation ends ok; `json` is what its line says, if not what was asked.
+    /// Completes an operation as `ok`. The journal records `json`, or the input if it is `None`.
     fn succeed(&mut self, now: Time, slot: usize, value: Value, json: Option<&str>) {
-        let Some(flight) = self.clients.end(slot) else {
+        let Some(pending) = self.clients.take_operation(slot) else {
             return;
         };
-        self.record(now, slot, flight.op, "ok", json);
-        let operation = &mut self.history.operations[flight.op];
+        self.journal_operation(now, slot, pending.op, "ok", json);
+        let operation = &mut self.history.operations[pending.op];
         operation.output = value;
         operation.outcome = Outcome::Ok;
         operation.completed = Some(now.nanos());
         self.config.workload.completed(operation);
-        self.history.completions.push(flight.op);
+        self.history.completions.push(pending.op);
         self.completed[0] += 1;
     }
 
-    fn error_reply(&mut self, now: Time, slot: usize, packet: &Packet<Payload>) {
+    fn handle_error_reply(&mut self, now: Time, slot: usize, packet: &Packet<Payload>) {
         #[derive(Deserialize)]
         struct Error {
             code: u64,
@@ -258,7 +267,7 @@ impl Engine {
                     Some(other) => other.to_string(),
                     None => String::new(),
                 };
-                let word = match code {
+                let kind = match code {
                     ErrorCode::Other(number) => format!("error-{number}"),
                     named => named.name().to_owned(),
                 };
@@ -268,38 +277,45 @@ impl Engine {
                     Outcome::Info
                 };
                 let text = excerpt(text.as_bytes(), 200);
-                self.complete(now, slot, outcome, Some(cause(&word, text)));
+                self.complete(now, slot, outcome, Some(cause(&kind, text)));
             }
             Err(err) => {
-                let story = format!("expected an `error` with `code`, a number, but {err}");
-                self.malformed(now, slot, packet, &story);
+                let reason = format!("expected an `error` with a numeric `code`: {err}");
+                self.handle_malformed_reply(now, slot, packet, &reason);
             }
         }
     }
 
-    fn malformed(&mut self, now: Time, slot: usize, packet: &Packet<Payload>, story: &str) {
+    fn handle_malformed_reply(
+        &mut self,
+        now: Time,
+        slot: usize,
+        packet: &Packet<Payload>,
+        reason: &str,
+    ) {
         let node = packet.src.index().min(self.config.nodes.len() - 1);
         let f = self.history.operations[self
             .clients
             .slot(slot)
-            .flight
+            .pending
             .as_ref()
-            .map_or(0, |flight| flight.op)]
+            .map_or(0, |pending| pending.op)]
         .f;
         let name = &self.config.nodes[node];
-        let shown = excerpt(packet.payload.body.as_bytes(), 160);
-        self.conduct.charge(Offence::MalformedReply, node, now, || {
-            format!("{name} answered {f} with `{shown}`: {story}")
-        });
-        let cause = cause("malformed-reply", story.to_owned());
+        let snippet = excerpt(packet.payload.body.as_bytes(), 160);
+        self.violations
+            .record(ViolationKind::MalformedReply, node, now, || {
+                format!("{name} replied to {f} with `{snippet}`: {reason}")
+            });
+        let cause = cause("malformed-reply", reason.to_owned());
         self.complete(now, slot, Outcome::Info, Some(cause));
     }
 
-    /// A message to a client that awaits no such reply: dropped and counted.
-    pub(crate) fn unawaited(&mut self, now: Time, packet: &Packet<Payload>) {
-        self.traffic.dropped(DropReason::ClientGone);
-        let why = DropReason::ClientGone.word();
-        self.journal.dropped(now, packet.id, why);
+    /// Drops a message that its client is not waiting for, and records the violation.
+    pub(crate) fn handle_unexpected_reply(&mut self, now: Time, packet: &Packet<Payload>) {
+        self.traffic.record_drop(DropReason::ClientGone);
+        let reason = DropReason::ClientGone.as_str();
+        self.journal.record_drop(now, packet.id, reason);
         let node = packet.src.index();
         if node >= self.config.nodes.len() {
             return;
@@ -307,32 +323,32 @@ impl Engine {
         let body = &packet.payload.body;
         let late = self.is_late(packet);
         if late {
-            // It is no answer to a request that is invoked in this very instant.
-            self.served(packet.src, now.nanos().saturating_sub(1));
+            // A late reply cannot answer a request that is invoked at this same instant.
+            self.mark_served(packet.src, now.nanos().saturating_sub(1));
         }
         let name = &self.config.nodes[node];
         let client = self.directory.name(packet.dest);
-        let shown = excerpt(body.as_bytes(), 120);
+        let snippet = excerpt(body.as_bytes(), 120);
         if late {
-            self.conduct.charge(Offence::LateReply, node, now, || {
-                format!("{name} answered {client} after it had given up, or once more: `{shown}`")
+            self.violations.record(ViolationKind::LateReply, node, now, || {
+                format!("{name} replied to {client} after the request had timed out or was already answered: `{snippet}`")
             });
         } else {
-            self.conduct.charge(Offence::UnawaitedReply, node, now, || {
-                format!("{name} sent {client} a message that answers nothing it asked: `{shown}`; expected in_reply_to to be the request's msg_id, a number")
+            self.violations.record(ViolationKind::UnexpectedReply, node, now, || {
+                format!("{name} sent {client} a message that matches none of its requests: `{snippet}`; expected `in_reply_to` to be the request's `msg_id`, as an integer")
             });
         }
     }
 
-    /// A node answered a request, invoked at this time.
-    fn served(&mut self, node: Endpoint, invoked: u64) {
+    /// Records that `node` replied to a request that was invoked at `invoked`.
+    fn mark_served(&mut self, node: Endpoint, invoked: u64) {
         if let Some(record) = self.history.nodes.get_mut(node.index()) {
-            record.served = record.served.max(invoked);
+            record.last_served = record.last_served.max(invoked);
             self.monitors.remove(&node.index());
         }
     }
 
-    /// Whether the client once asked this, and either got its answer or gave up.
+    /// Returns `true` if the message replies to a request that has already completed or timed out.
     fn is_late(&self, packet: &Packet<Payload>) -> bool {
         let Ok(header) = packet.payload.body.header() else {
             return false;
@@ -341,8 +357,8 @@ impl Engine {
             return false;
         };
         if packet.dest == self.control.client {
-            let fits = matches!(&*header.kind, "init_ok" | "topology_ok" | "error");
-            return fits && self.control.has_asked(packet.src.index(), reply_to);
+            let is_control_reply = matches!(&*header.kind, "init_ok" | "topology_ok" | "error");
+            return is_control_reply && self.control.has_sent(packet.src.index(), reply_to);
         }
         let client_index = self.directory.client_index(packet.dest);
         match self.clients.slot_of(client_index) {
@@ -351,71 +367,75 @@ impl Engine {
         }
     }
 
-    /// A client gives up.
-    pub(crate) fn operation_timeout(&mut self, now: Time, slot: usize) {
-        let limit = self.config.rpc_timeout;
+    /// Completes an operation that timed out.
+    pub(crate) fn time_out_operation(&mut self, now: Time, slot: usize) {
+        let timeout = self.config.rpc_timeout;
         let (client, node) = (self.clients.slot(slot).client, self.clients.slot(slot).node);
         self.monitors.entry(node).or_default();
         let ends = [client, Endpoint(node as u32)];
-        let between = |one: &Packet<Payload>| ends.contains(&one.src) && ends.contains(&one.dest);
-        let underway = self.network.underway().any(between);
-        if let Some(flight) = self.clients.flight(slot) {
-            flight.underway |= underway;
+        let between =
+            |packet: &Packet<Payload>| ends.contains(&packet.src) && ends.contains(&packet.dest);
+        let undelivered = self.network.queued().any(between);
+        if let Some(pending) = self.clients.pending_mut(slot) {
+            pending.undelivered |= undelivered;
         }
-        let (name, wrote) = (&self.config.nodes[node], self.wrote_unfinished(node));
-        let text = format!("no reply from {name} within {limit:?}{wrote}");
+        let (name, partial_line) = (&self.config.nodes[node], self.partial_line_note(node));
+        let text = format!("no reply from {name} within {timeout:?}{partial_line}");
         self.complete(now, slot, Outcome::Info, Some(cause("timeout", text)));
     }
 
-    /// The node a client asked went down.
+    /// Completes the slot's operation, if any, because its node went down.
     pub(crate) fn abandon_operation(&mut self, now: Time, slot: usize) {
-        if self.clients.slot(slot).flight.is_some() {
+        if self.clients.slot(slot).pending.is_some() {
             let node = &self.config.nodes[self.clients.slot(slot).node];
             let text = format!("{node} went down before it replied");
             self.complete(now, slot, Outcome::Info, Some(cause("node-down", text)));
         }
     }
 
-    /// An operation ends without ok. What only reads never ends as info.
+    /// Completes an operation that failed or whose follow-up request has ended. Read-only
+    /// operations complete as `fail` instead of `info`, because they have no effect.
     fn complete(&mut self, now: Time, slot: usize, outcome: Outcome, cause: Option<Cause>) {
-        let flight = self.clients.flight(slot);
-        if let Some((op, answer)) = flight.and_then(|one| Some((one.op, one.answer.take()?))) {
-            // Only its second request failed.
+        let pending = self.clients.pending_mut(slot);
+        if let Some((op, result)) =
+            pending.and_then(|pending| Some((pending.op, pending.result.take()?)))
+        {
+            // The main request succeeded, so the follow-up's outcome does not fail the operation.
             self.history.operations[op].cause = cause.map(Box::new);
-            self.succeed(now, slot, answer.0, Some(&answer.1));
+            self.succeed(now, slot, result.0, Some(&result.1));
             return;
         }
-        let Some(flight) = self.clients.end(slot) else {
+        let Some(pending) = self.clients.take_operation(slot) else {
             return;
         };
-        let reads = self.config.workload.only_reads(&flight.invocation);
-        let outcome = if reads { Outcome::Fail } else { outcome };
+        let is_read_only = self.config.workload.is_read_only(&pending.invocation);
+        let outcome = if is_read_only { Outcome::Fail } else { outcome };
         let kind = if outcome == Outcome::Fail {
             "fail"
         } else {
             "info"
         };
-        let operation = &mut self.history.operations[flight.op];
+        let operation = &mut self.history.operations[pending.op];
         let invoked = Time(operation.invoked);
-        let touched = flight.underway
-            || self.fleet.node(operation.node).touched_since(invoked)
-            || (self.nemesis).hit_links_since(operation.node, invoked, &self.network)
-            || (self.absences.last()).is_some_and(|absence| absence.at >= invoked);
-        let cause = cause.map(|cause| Box::new(Cause { touched, ..cause }));
+        let affected = pending.undelivered
+            || self.fleet.node(operation.node).affected_since(invoked)
+            || (self.nemesis).affected_links_since(operation.node, invoked, &self.network)
+            || (self.suspensions.last()).is_some_and(|suspension| suspension.time >= invoked);
+        let cause = cause.map(|cause| Box::new(Cause { affected, ..cause }));
         operation.outcome = outcome;
         operation.completed = Some(now.nanos());
         operation.cause = cause;
         self.config.workload.completed(operation);
-        self.history.completions.push(flight.op);
+        self.history.completions.push(pending.op);
         self.completed[if outcome == Outcome::Fail { 1 } else { 2 }] += 1;
-        self.record(now, slot, flight.op, kind, None);
+        self.journal_operation(now, slot, pending.op, kind, None);
         if outcome == Outcome::Info {
             self.clients.retire(slot, &mut self.directory);
         }
     }
 
-    /// Writes a line of the history.
-    fn record(
+    /// Appends an invocation or completion to the journal.
+    fn journal_operation(
         &mut self,
         now: Time,
         slot: usize,
@@ -432,12 +452,12 @@ impl Engine {
         let value = match value {
             Some(value) => value,
             None => {
-                input = invocation.json(&self.history.elements);
+                input = invocation.json(&self.history.values);
                 &input
             }
         };
         let error = operation.cause.as_ref();
-        self.journal.operation(&OpLine {
+        self.journal.record_operation(&OpLine {
             time: now,
             process: operation.process,
             kind,
@@ -457,6 +477,6 @@ fn cause(kind: &str, text: impl Into<String>) -> Cause {
     Cause {
         kind: kind.to_owned(),
         text: text.into(),
-        touched: false,
+        affected: false,
     }
 }

@@ -1,109 +1,112 @@
-//! Recovery: rounds of final reads until the workload's final rule has held for a while.
+//! The recovery phase: rounds of final reads until the nodes have converged and stayed converged.
 //!
 //! ```text
-//!   heal ─► in-flight operations complete, nodes come up ─► round ─ lasts or at the bound ─► judged
-//!                                                             ▲        │ no
-//!                                                             └ back-off
-//!   rule holds   no   yes   no   yes ├──── agreement ────┤ yes
-//!                                 └ the nodes have recovered: the moment from which it lasted
+//!   heal ─► operations drain, nodes restart ─► round ─ stable, or timed out ─► check
+//!                                                ▲        │ otherwise
+//!                                                └ backoff
+//!   converged?   no   yes   no   yes ├──── agreement ────┤ yes
+//!                                 └ the recovery time: convergence lasts from here on
 //! ```
 //!
-//! The first agreement proves little: a retry that is still on its way may be counted, or
-//! listed, a second time. Messages between nodes neither end nor prolong the wait: gossip
-//! may tick every 5 s, or never stop. Rounds that were superseded stay in the history as
-//! [`Phase::Recovery`]; only the judged one counts in statistics.
+//! Converging once proves little, because a retry that is still in flight may apply an operation a
+//! second time. Traffic between nodes neither ends nor extends the wait, because gossip may tick
+//! only every 5 s, or never stop. Superseded rounds stay in the history as [`Phase::Recovery`], and
+//! only the last round counts in statistics.
 //!
 //! A final read that returns an error is retried on its own, within its round.
 //!
-//! In a workload without final reads, nodes that left a request unanswered are asked again until
-//! they answer or recovery ends.
+//! In a workload without final reads, nodes that left a request unanswered are probed until they
+//! reply or recovery ends.
 
 use std::time::Duration;
 
-use swelkie_checkers::{Outcome, Phase, silence};
+use swelkie_checkers::{Outcome, Phase, liveness};
 use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
 use crate::storm::StormEvidence;
-use crate::{Ended, Engine, Stage};
+use crate::{EndReason, Engine, Stage};
 
-const FIRST_WAIT: Duration = Duration::from_millis(5);
-/// Between rounds while the nodes disagree.
-const LONGEST_WAIT: Duration = Duration::from_millis(500);
-/// No message is waited for any longer.
-const LONGEST_WAY: Duration = Duration::from_secs(60);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
+/// The maximum backoff between rounds while the nodes have not converged.
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
+/// The maximum time by which messages in flight can extend recovery.
+const MAX_EXTENSION: Duration = Duration::from_secs(60);
 /// Number of retries that a failed final read gets even after recovery has ended (about 2 s).
 const MIN_RETRIES: u32 = 10;
 
-/// How far recovery has come.
+/// The progress of the recovery phase.
 #[derive(Debug, Default)]
-pub struct RecoveryState {
-    /// How many rounds there were.
+pub(crate) struct RecoveryState {
+    /// Number of rounds started.
     pub rounds: u32,
-    /// The last round begins no later.
-    pub bound: Time,
+    /// The latest time at which a new round can start.
+    pub deadline: Time,
     next_round: Option<Time>,
-    wait: Duration,
+    backoff: Duration,
     readers: Vec<usize>,
     /// The operations of the last round.
     round: Vec<usize>,
-    /// How many steps of the workload's final phase it has taken.
+    /// The next step of the workload's final phase in the current round.
     step: usize,
-    open: bool,
+    /// `true` while the current round is waiting for replies.
+    in_progress: bool,
     /// Start time of the current round.
-    began: Time,
+    round_start: Time,
     /// Reads of the current step that returned an error, by operation index.
     failed: Vec<(usize, Invocation)>,
     /// Number of retries since the last step without errors.
     retries: u32,
-    /// Whether the current round has retried a read.
+    /// `true` if the current round has retried a read.
     delayed: bool,
 }
 
 impl RecoveryState {
-    /// When the next round begins.
+    /// Returns the time of the next round or retry, or [`Time::MAX`] if none is scheduled.
     #[must_use]
-    pub fn next_deadline(&self) -> Time {
+    pub(crate) fn next_deadline(&self) -> Time {
         self.next_round.unwrap_or(Time::MAX)
     }
 }
 
 impl Engine {
-    /// Nothing is in flight and every node is up that will be.
-    pub(crate) fn begin_recovery(&mut self, now: Time) {
+    /// Starts the recovery phase. Requires that no operation is in flight and all restarts are
+    /// done.
+    pub(crate) fn start_recovery(&mut self, now: Time) {
         self.stage = Stage::Recovering;
         self.milestones.settled = Some(now);
         self.traffic.at_settled = self.traffic.servers;
-        if self.to_be_asked().is_empty() {
-            self.finish(now, Ended::Complete);
+        if self.nodes_to_read().is_empty() {
+            self.finish(now, EndReason::Complete);
             return;
         }
         let nodes = self.config.nodes.len();
         let recovery = self.config.recovery;
         self.recovery.readers = self.clients.add_readers(nodes, &mut self.directory);
-        self.recovery.bound = now + recovery.bound;
-        // What comes late was sent before the nodes were to agree: they have to pass it on yet.
-        let last = self.network.last_deadline().unwrap_or(now);
-        if last > now + recovery.bound / 2 {
-            self.recovery.bound = last.min(now + LONGEST_WAY) + recovery.bound;
+        self.recovery.deadline = now + recovery.timeout;
+        // If messages sent before recovery will arrive late, leave time to propagate them.
+        let last_delivery = self.network.last_deadline().unwrap_or(now);
+        if last_delivery > now + recovery.timeout / 2 {
+            self.recovery.deadline = last_delivery.min(now + MAX_EXTENSION) + recovery.timeout;
         }
-        self.recovery.wait = FIRST_WAIT;
+        self.recovery.backoff = INITIAL_BACKOFF;
         self.recovery.next_round = Some(if recovery.fixed {
-            self.recovery.bound
+            self.recovery.deadline
         } else {
             now
         });
     }
 
-    /// The nodes that the next round asks: all that are up. Where there is no final read
-    /// only those that left a request unanswered: they may have been paused or cut off, or
-    /// hang.
-    fn to_be_asked(&self) -> Vec<usize> {
+    /// Returns the nodes to read in the next round, which are normally all that are up.
+    ///
+    /// Without final reads, only nodes that left a request unanswered are probed. They may have
+    /// been paused or partitioned, or they may have hung.
+    fn nodes_to_read(&self) -> Vec<usize> {
         let up = (0..self.config.nodes.len()).filter(|&node| self.fleet.is_up(node));
         if self.has_final_phase() {
             return up.collect();
         }
-        let suspects = silence::suspects(&self.history);
+        let suspects = liveness::suspects(&self.history);
         up.filter(|&node| suspects[node]).collect()
     }
 
@@ -114,7 +117,7 @@ impl Engine {
     /// Retries the failed reads of the current round, or starts a new round.
     pub(crate) fn recovery_round(&mut self, now: Time) {
         self.recovery.next_round = None;
-        self.recovery.open = true;
+        self.recovery.in_progress = true;
         if !self.recovery.failed.is_empty() {
             return self.retry_failed(now);
         }
@@ -122,50 +125,50 @@ impl Engine {
             self.history.operations[op].phase = Phase::Recovery;
         }
         self.recovery.rounds += 1;
-        self.recovery.began = now;
+        self.recovery.round_start = now;
         self.recovery.retries = 0;
         self.recovery.delayed = false;
         self.recovery.step = 0;
-        self.take_step(now);
+        self.invoke_step(now);
     }
 
     /// Marks the operation of client `slot` for a retry, if it is a final read.
     pub(crate) fn note_error_reply(&mut self, slot: usize) {
         if self.stage == Stage::Recovering
             && self.has_final_phase()
-            && let Some(flight) = &self.clients.slot(slot).flight
+            && let Some(pending) = &self.clients.slot(slot).pending
             // An error in a follow-up request does not fail the read.
-            && flight.answer.is_none()
+            && pending.result.is_none()
         {
             self.recovery
                 .failed
-                .push((flight.op, flight.invocation.clone()));
+                .push((pending.op, pending.invocation.clone()));
         }
     }
 
-    /// Schedules a retry of the failed reads, with exponential backoff. Returns whether it did.
+    /// Schedules a retry of the failed reads, with exponential backoff. Returns `true` if it did.
     fn schedule_retry(&mut self, now: Time) -> bool {
         let state = &mut self.recovery;
         if state.failed.is_empty() {
             state.retries = 0;
             return false;
         }
-        // A fixed recovery starts reading at the bound, and retries for the same time again.
+        // A fixed recovery starts reading at the deadline, and retries for one more timeout.
         let recovery = self.config.recovery;
         let deadline = if recovery.fixed {
-            state.bound + recovery.bound
+            state.deadline + recovery.timeout
         } else {
-            state.bound
+            state.deadline
         };
         if now >= deadline && state.retries >= MIN_RETRIES {
             state.failed.clear();
             return false;
         }
-        let backoff = FIRST_WAIT * 2_u32.saturating_pow(state.retries);
-        state.next_round = Some(now + backoff.min(LONGEST_WAIT));
+        let backoff = INITIAL_BACKOFF * 2_u32.saturating_pow(state.retries);
+        state.next_round = Some(now + backoff.min(MAX_BACKOFF));
         state.retries += 1;
         state.delayed = true;
-        state.open = false;
+        state.in_progress = false;
         true
     }
 
@@ -179,13 +182,13 @@ impl Engine {
         }
     }
 
-    /// Asks every node for the next thing; says whether there was one.
-    fn take_step(&mut self, now: Time) -> bool {
+    /// Invokes the next step of the final phase on each node. Returns `true` if there was one.
+    fn invoke_step(&mut self, now: Time) -> bool {
         let step = self.recovery.step;
         self.recovery.step += 1;
         let before = self.recovery.round.len();
         let generated = step == 0 && !self.has_final_phase();
-        for node in self.to_be_asked() {
+        for node in self.nodes_to_read() {
             let slot = self.recovery.readers[node];
             let request = match generated {
                 true => self.generate(slot),
@@ -199,66 +202,71 @@ impl Engine {
         self.recovery.round.len() > before
     }
 
-    /// The storm that goes on, if one does. While any node answers in time there is none: a
-    /// node may ask others before it answers, and be handed much gossip meanwhile.
-    pub(crate) fn raging_storm(&self) -> Option<&StormEvidence> {
-        let answered = |&op: &usize| self.history.operations[op].outcome == Outcome::Ok;
-        if self.recovery.round.iter().any(answered) {
+    /// Returns the ongoing message storm, if any.
+    ///
+    /// There is no storm if any read of the round succeeded: a healthy node may consult its peers
+    /// before it replies, and receive a lot of gossip in the meantime.
+    pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
+        let succeeded = |&op: &usize| self.history.operations[op].outcome == Outcome::Ok;
+        if self.recovery.round.iter().any(succeeded) {
             return None;
         }
-        self.storm.as_ref()?.rages()
+        self.storm.as_ref()?.ongoing_storm()
     }
 
-    /// Judges the round when its last read has completed.
+    /// Evaluates the round once its last read has completed, then ends the run or schedules more.
     pub(crate) fn maybe_finish_round(&mut self, now: Time) {
-        if !self.recovery.open || !self.clients.idle() || self.schedule_retry(now) {
+        if !self.recovery.in_progress || !self.clients.is_idle() || self.schedule_retry(now) {
             return;
         }
-        while self.take_step(now) {
-            if !self.clients.idle() {
+        while self.invoke_step(now) {
+            if !self.clients.is_idle() {
                 return;
             }
         }
-        self.recovery.open = false;
+        self.recovery.in_progress = false;
         if !self.has_final_phase() {
-            // The first request may still have met the end of a fault.
-            let asked_enough = self.recovery.rounds as usize > silence::REQUESTS;
-            let conclusive = asked_enough || !silence::is_open(&self.history);
-            let answered = self.to_be_asked().is_empty();
+            // One extra round is needed, because the first may have overlapped the end of a fault.
+            let probed_enough = self.recovery.rounds as usize > liveness::MIN_UNANSWERED;
+            let conclusive = probed_enough || !liveness::is_inconclusive(&self.history);
+            let answered = self.nodes_to_read().is_empty();
             if answered {
                 self.milestones.recovered = Some(now);
                 self.traffic.at_recovery = self.traffic.servers;
             }
-            if answered || (conclusive && now >= self.recovery.bound) {
-                self.finish(now, Ended::Complete);
+            if answered || (conclusive && now >= self.recovery.deadline) {
+                self.finish(now, EndReason::Complete);
             } else {
-                self.recovery.next_round = Some(now.max(self.recovery.began + FIRST_WAIT));
+                self.recovery.next_round =
+                    Some(now.max(self.recovery.round_start + INITIAL_BACKOFF));
             }
             return;
         }
-        let agreed = self.raging_storm().is_none() && self.config.workload.recovered(&self.history);
-        if !agreed {
+        let converged =
+            self.ongoing_storm().is_none() && self.config.workload.recovered(&self.history);
+        if !converged {
             self.milestones.recovered = None;
         } else if self.milestones.recovered.is_none() {
             self.milestones.recovered = Some(now);
             self.traffic.at_recovery = self.traffic.servers;
         }
-        let lasts = self
+        let stable_at = self
             .milestones
             .recovered
             .map_or(Time::MAX, |since| since + self.config.agreement);
-        let last_round = lasts.min(self.recovery.bound);
-        // Reads from before the retries are too old to show the state at the bound.
-        let outdated = lasts > now && self.recovery.delayed && self.recovery.began < last_round;
+        let last_round = stable_at.min(self.recovery.deadline);
+        // Reads from before the retries are too old to show the state at the deadline.
+        let outdated =
+            stable_at > now && self.recovery.delayed && self.recovery.round_start < last_round;
         if last_round <= now && !outdated {
-            self.finish(now, Ended::Complete);
+            self.finish(now, EndReason::Complete);
             return;
         }
-        if !agreed {
-            self.recovery.wait = self.recovery.wait.min(LONGEST_WAIT);
+        if !converged {
+            self.recovery.backoff = self.recovery.backoff.min(MAX_BACKOFF);
         }
-        let next = now + self.recovery.wait;
+        let next = now + self.recovery.backoff;
         self.recovery.next_round = Some(next.min(last_round).max(now));
-        self.recovery.wait *= 2;
+        self.recovery.backoff *= 2;
     }
 }

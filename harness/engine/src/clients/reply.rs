@@ -1,46 +1,47 @@
-//! What else is in a good reply.
+//! Checks successful replies against Maelstrom's schema.
 //!
-//! The reference checks good replies against a schema: a type, one field of the workload's,
-//! `in_reply_to` and perhaps a `msg_id`, both integers. Anything else fails the operation
-//! there. Here it is told and changes nothing.
+//! Maelstrom allows only `type`, the workload's result field, an integer `in_reply_to` and an
+//! optional integer `msg_id`, and fails the operation otherwise. Swelkie records a protocol
+//! violation but accepts the reply.
 
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_workloads::ReplyFields;
 
 use crate::messaging::wire::is_integer;
-use crate::{Engine, Offence, Packet, Payload};
+use crate::{Engine, Packet, Payload, ViolationKind};
 
 impl Engine {
-    /// Charges the node with what the reference would refuse in a good reply, of which the
-    /// workload lists the field `listed`.
-    pub(crate) fn compare(
+    /// Records the ways in which a successful reply deviates from Maelstrom's schema.
+    /// `result_field` is the field that the workload defines for this reply, if any.
+    pub(crate) fn check_reply_schema(
         &mut self,
         now: Time,
         packet: &Packet<Payload>,
         fields: &ReplyFields,
-        listed: Option<&str>,
+        result_field: Option<&str>,
     ) {
         let node = packet.src.index();
         let name = &self.config.nodes[node];
-        let shown = || excerpt(packet.payload.body.as_bytes(), 120);
+        let snippet = || excerpt(packet.payload.body.as_bytes(), 120);
         let mut others = fields.others.iter().map(|(name, _)| name);
-        if let Some(other) = others.find(|other| Some(&***other) != listed) {
-            self.conduct.charge(Offence::ExtraField, node, now, || {
-                let kind = fields.kind().unwrap_or_default();
-                let other = excerpt(other.as_bytes(), 60);
-                format!(
-                    "{name} answered `{}`; a {kind} has no field `{other}`",
-                    shown()
-                )
-            });
+        if let Some(other) = others.find(|other| Some(&***other) != result_field) {
+            self.violations
+                .record(ViolationKind::ExtraField, node, now, || {
+                    let kind = fields.kind().unwrap_or_default();
+                    let other = excerpt(other.as_bytes(), 60);
+                    format!(
+                        "{name} replied `{}`; unexpected field `{other}` in a {kind}",
+                        snippet()
+                    )
+                });
         }
         if let Some(id) = fields.msg_id.filter(|id| !is_integer(id)) {
-            self.conduct.charge(Offence::OddId, node, now, || {
+            self.violations.record(ViolationKind::InvalidId, node, now, || {
                 let id = excerpt(id.get().as_bytes(), 60);
                 format!(
-                    "{name} answered `{}`; a msg_id is an integer or missing, not {id}",
-                    shown()
+                    "{name} replied `{}`; expected `msg_id` to be an integer or absent, found {id}",
+                    snippet()
                 )
             });
         }

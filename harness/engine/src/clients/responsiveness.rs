@@ -28,7 +28,7 @@ const MIN_EXCHANGES: u64 = 3;
 /// The hash of a message's `type`.
 type Kind = u64;
 
-/// How often one message type was followed by another.
+/// The number of times that one message type was followed by another.
 #[derive(Default)]
 struct Exchanges {
     prompt: u64,
@@ -43,7 +43,7 @@ struct Rhythm {
 }
 
 impl Rhythm {
-    /// Records a message and returns whether it breaks the rhythm. A burst counts as one message.
+    /// Records a message and returns `true` if it breaks the rhythm. A burst counts as one message.
     fn record(&mut self, now: Time) -> bool {
         let interval = self.last.replace(now).map(|last| now - last);
         let Some(interval) = interval.filter(|&interval| interval > IMMEDIATE) else {
@@ -61,7 +61,7 @@ pub(crate) struct PeerMonitor {
     open_requests: FxHashSet<(usize, u64)>,
     /// The latest request of each peer.
     last_request: FxHashMap<usize, (Kind, Time)>,
-    /// When each type was last sent to each peer.
+    /// The time at which each type was last sent to each peer.
     last_sent: FxHashMap<(usize, Kind), Time>,
     rhythms: FxHashMap<Kind, Rhythm>,
     received: FxHashMap<Kind, u64>,
@@ -108,7 +108,7 @@ impl PeerMonitor {
             return false;
         };
         let delay = now - arrived;
-        // A message that is closer to the node's previous one may be the acknowledgement of a heartbeat.
+        // A message closer to the node's previous one may be the acknowledgment of a heartbeat.
         let is_new = previous.is_none_or(|previous| previous + delay < arrived);
         if delay > MAX_DELAY || !is_new {
             return false;
@@ -127,7 +127,7 @@ impl PeerMonitor {
             || is_most(exchanges.prompt, sent.max(self.received[&request]))
     }
 
-    /// Returns whether the node has responded, and has not since ignored its peers for `timeout`.
+    /// Returns `true` if the node has responded, and has not since ignored its peers for `timeout`.
     pub(crate) fn is_responsive(&self, now: Time, timeout: Duration) -> bool {
         self.has_responded
             && self
@@ -149,8 +149,8 @@ fn increment(count: &mut u64) -> u64 {
 mod tests {
     use super::*;
 
-    /// Returns whether a node is responsive if it sends to a peer right after receiving the same
-    /// type from that peer, at these times in milliseconds.
+    /// Returns `true` if a node counts as responsive when it sends to a peer right after receiving
+    /// the same type from that peer, at these times in milliseconds.
     fn is_responsive(exchanges: [(u64, usize); 8]) -> bool {
         let body = Body::concat(&[r#"{"type":"peer"}"#]);
         let (mut monitor, mut now) = (PeerMonitor::default(), Time(0));
@@ -163,10 +163,15 @@ mod tests {
     }
 
     #[test]
-    fn synchronized_gossip_to_random_peers_is_not_a_response() {
+    fn synchronized_gossip_is_not_a_response() {
         let peers = [1, 2, 2, 1, 1, 2, 1, 1];
-        let at = |times: [u64; 8]| std::array::from_fn(|index| (times[index], peers[index]));
-        assert!(!is_responsive(at([0, 100, 200, 300, 400, 500, 600, 700])));
-        assert!(is_responsive(at([0, 130, 200, 340, 400, 570, 600, 720])));
+        let exchanges_at =
+            |times: [u64; 8]| std::array::from_fn(|index| (times[index], peers[index]));
+        assert!(!is_responsive(exchanges_at([
+            0, 100, 200, 300, 400, 500, 600, 700
+        ])));
+        assert!(is_responsive(exchanges_at([
+            0, 130, 200, 340, 400, 570, 600, 720
+        ])));
     }
 }

@@ -1,12 +1,12 @@
-//! Client slots: who asks which node, and what is in flight.
+//! Client slots: the assignment of clients to nodes, and the operations in flight.
 //!
-//! A slot stays with its node for the whole run and has one operation in flight
-//! at a time. After an `info` its process number grows by the concurrency and it
-//! takes a client id that was never used before, so that a late reply to the old
-//! one cannot be mistaken for a reply to the new one.
+//! A slot is bound to one node for the whole run and has at most one operation in flight. After an
+//! `info` completion, the slot's process number increases by the concurrency, as in Jepsen. The
+//! slot also gets a fresh client id, so that a late reply cannot be taken for a reply to a new
+//! request.
 //!
 //! ```text
-//!   slot 2 (n0)   process 2, c3  |--read--|ok |--broadcast 7 ···· time-out: info
+//!   slot 2 (n0)   process 2, c3  |--read--|ok |--broadcast 7 ···· timeout: info
 //!                 process 7, c9                                  |--read--|ok
 //! ```
 
@@ -20,48 +20,48 @@ use swelkie_workloads::Invocation;
 
 use crate::Directory;
 
-/// A client that may have an operation in flight.
-pub struct Slot {
-    /// The node it asks, as an index.
+/// A sequential client of one node.
+pub(crate) struct Slot {
+    /// The index of the target node.
     pub node: usize,
-    /// Its process number.
+    /// The current process number.
     pub process: u64,
-    /// Its present client id.
+    /// The current client endpoint.
     pub client: Endpoint,
-    /// The `msg_id` of its last request.
+    /// The `msg_id` of the last request.
     pub last_msg_id: u64,
-    /// What it waits for.
-    pub flight: Option<Flight>,
+    /// The operation in flight, if any.
+    pub pending: Option<PendingOperation>,
 }
 
 /// An operation in flight.
-pub struct Flight {
-    /// Its index in the history.
+pub(crate) struct PendingOperation {
+    /// The operation's index in the history.
     pub op: usize,
-    /// What was asked.
+    /// The function and its argument.
     pub invocation: Invocation,
-    /// Whether the network lost, or still has, the request or its answer.
-    pub underway: bool,
-    /// What the node answered, while a second request is under way: the value and its JSON.
-    pub answer: Option<(Value, String)>,
+    /// `true` if the request or its reply was lost, or was still in the network at the timeout.
+    pub undelivered: bool,
+    /// The result and its JSON text, held while a follow-up request is in flight.
+    pub result: Option<(Value, String)>,
 }
 
 /// All client slots.
-pub struct Clients {
+pub(crate) struct Clients {
     slots: Vec<Slot>,
-    /// By client number: the slot whose present client it is.
+    /// The slot of each client number, or `None` if the client is not in use.
     slot_of: Vec<Option<usize>>,
-    /// Slots of the generator that have nothing in flight.
+    /// The idle slots available to the generator.
     free: Vec<usize>,
-    /// In the order of deadlines: every time-out is equally long.
+    /// The deadline, slot and operation of each timeout. Sorted, because all timeouts are equal.
     timeouts: VecDeque<(Time, usize, usize)>,
     concurrency: usize,
 }
 
 impl Clients {
-    /// `concurrency` slots, bound to the nodes in turn.
+    /// Creates `concurrency` slots, assigned to the nodes round-robin.
     #[must_use]
-    pub fn new(concurrency: usize, nodes: usize, directory: &mut Directory) -> Clients {
+    pub(crate) fn new(concurrency: usize, nodes: usize, directory: &mut Directory) -> Clients {
         let mut clients = Clients {
             slots: Vec::with_capacity(concurrency),
             slot_of: Vec::new(),
@@ -75,8 +75,8 @@ impl Clients {
         clients
     }
 
-    /// One slot per node, for final reads, with process numbers nobody has.
-    pub fn add_readers(&mut self, nodes: usize, directory: &mut Directory) -> Vec<usize> {
+    /// Adds one slot per node for final reads, with unused process numbers. Returns their indices.
+    pub(crate) fn add_readers(&mut self, nodes: usize, directory: &mut Directory) -> Vec<usize> {
         let highest = self
             .slots
             .iter()
@@ -90,70 +90,75 @@ impl Clients {
             .collect()
     }
 
-    /// A slot.
+    /// Returns the slot at `index`.
     #[must_use]
-    pub fn slot(&self, index: usize) -> &Slot {
+    pub(crate) fn slot(&self, index: usize) -> &Slot {
         &self.slots[index]
     }
 
-    /// What a client waits for, if it does.
-    pub fn flight(&mut self, slot: usize) -> Option<&mut Flight> {
-        self.slots[slot].flight.as_mut()
+    /// Returns the operation that a slot has in flight.
+    pub(crate) fn pending_mut(&mut self, slot: usize) -> Option<&mut PendingOperation> {
+        self.slots[slot].pending.as_mut()
     }
 
-    /// How many slots there are.
+    /// Returns the number of slots.
     #[must_use]
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.slots.len()
     }
 
-    /// The slot whose present client this is.
+    /// Returns the slot that currently uses the given client number.
     #[must_use]
-    pub fn slot_of(&self, client_index: usize) -> Option<usize> {
+    pub(crate) fn slot_of(&self, client_index: usize) -> Option<usize> {
         self.slot_of.get(client_index).copied().flatten()
     }
 
-    /// The slots of the generator that have nothing in flight, in no order that matters.
+    /// Returns the idle slots available to the generator, in arbitrary order.
     #[must_use]
-    pub fn free(&self) -> &[usize] {
+    pub(crate) fn free(&self) -> &[usize] {
         &self.free
     }
 
-    /// Whether nothing is in flight.
+    /// Returns `true` if no operation is in flight.
     #[must_use]
-    pub fn idle(&self) -> bool {
-        // Those that ask last are the last to be answered.
-        self.slots.iter().rev().all(|slot| slot.flight.is_none())
+    pub(crate) fn is_idle(&self) -> bool {
+        // The last slots usually finish last, so checking in reverse fails fastest.
+        self.slots.iter().rev().all(|slot| slot.pending.is_none())
     }
 
-    /// Puts an operation in flight.
-    pub fn begin(&mut self, slot: usize, flight: Flight, deadline: Time) {
-        self.timeouts.push_back((deadline, slot, flight.op));
-        if let Some(place) = self.free.iter().position(|&free| free == slot) {
-            self.free.swap_remove(place);
+    /// Marks an operation as in flight until `deadline`.
+    pub(crate) fn start_operation(
+        &mut self,
+        slot: usize,
+        pending: PendingOperation,
+        deadline: Time,
+    ) {
+        self.timeouts.push_back((deadline, slot, pending.op));
+        if let Some(position) = self.free.iter().position(|&free| free == slot) {
+            self.free.swap_remove(position);
         }
-        self.slots[slot].flight = Some(flight);
+        self.slots[slot].pending = Some(pending);
     }
 
-    /// The `msg_id` of the request that is sent now: 1, 2, 3, … without a gap, since
-    /// what is not sent takes no number.
-    pub fn next_msg_id(&mut self, slot: usize) -> u64 {
+    /// Allocates the `msg_id` for a request that is about to be sent. Each client counts from 1
+    /// without gaps.
+    pub(crate) fn next_msg_id(&mut self, slot: usize) -> u64 {
         let slot = &mut self.slots[slot];
         slot.last_msg_id += 1;
         slot.last_msg_id
     }
 
-    /// Takes the operation in flight.
-    pub fn end(&mut self, slot: usize) -> Option<Flight> {
-        let flight = self.slots[slot].flight.take()?;
+    /// Removes and returns the slot's operation in flight.
+    pub(crate) fn take_operation(&mut self, slot: usize) -> Option<PendingOperation> {
+        let pending = self.slots[slot].pending.take()?;
         if slot < self.concurrency {
             self.free.push(slot);
         }
-        Some(flight)
+        Some(pending)
     }
 
-    /// The slot goes on as another process with another client.
-    pub fn retire(&mut self, index: usize, directory: &mut Directory) {
+    /// Gives a slot a new process number and client id.
+    pub(crate) fn retire(&mut self, index: usize, directory: &mut Directory) {
         let client = directory.add_client();
         let slot = &mut self.slots[index];
         self.slot_of[directory.client_index(slot.client)] = None;
@@ -163,13 +168,13 @@ impl Clients {
         self.register(client, index, directory);
     }
 
-    /// When the next operation in flight times out.
-    pub fn next_timeout(&mut self) -> Option<Time> {
+    /// Returns the earliest deadline of an operation in flight.
+    pub(crate) fn next_timeout(&mut self) -> Option<Time> {
         while let Some(&(deadline, slot, op)) = self.timeouts.front() {
             let waiting = self.slots[slot]
-                .flight
+                .pending
                 .as_ref()
-                .is_some_and(|flight| flight.op == op);
+                .is_some_and(|pending| pending.op == op);
             if waiting {
                 return Some(deadline);
             }
@@ -178,10 +183,15 @@ impl Clients {
         None
     }
 
-    /// The slot whose operation has timed out by `now`.
-    pub fn poll_timeout(&mut self, now: Time) -> Option<usize> {
+    /// Pops a slot whose operation has timed out by `now`.
+    pub(crate) fn poll_timeout(&mut self, now: Time) -> Option<usize> {
         let due = self.next_timeout().is_some_and(|deadline| deadline <= now);
-        due.then(|| self.timeouts.pop_front().expect("just seen").1)
+        due.then(|| {
+            self.timeouts
+                .pop_front()
+                .expect("a due timeout should be queued")
+                .1
+        })
     }
 
     fn add_slot(&mut self, node: usize, process: u64, directory: &mut Directory) -> usize {
@@ -192,7 +202,7 @@ impl Clients {
             process,
             client,
             last_msg_id: 0,
-            flight: None,
+            pending: None,
         });
         self.register(client, index, directory);
         index
@@ -206,9 +216,10 @@ impl Clients {
     }
 }
 
-/// The mean-rate generator clock: intervals uniform on 0…2/rate, and never nothing: a
-/// simulation's clock would stand still.
+/// Maps a `uniform` sample from 0 to 1 to a delay between 0 and `2 / rate` seconds.
+///
+/// The delay is at least 1 ns, because virtual time would otherwise never advance.
 #[must_use]
-pub fn interval(rate: f64, uniform: f64) -> Duration {
+pub(crate) fn interval(rate: f64, uniform: f64) -> Duration {
     Duration::from_secs_f64((2.0 * uniform / rate).clamp(1e-9, 1e9))
 }

@@ -1,10 +1,10 @@
-//! What a message brings to somebody for the first time, in whatever protocol nodes speak.
+//! Detects messages that may deliver a value to their recipient for the first time.
 //!
-//! A full journal keeps first arrivals of elements alone. Which fields carry elements is not
-//! known while a run goes on, so every number that could be one counts, apart by the type of
-//! the message and the name it stands under: an element that was only asked for or
-//! acknowledged has not come yet. What is new for the field that carries elements is then
-//! always found, and beside it perhaps some that matter to nobody.
+//! Once the journal has reached its limit, it keeps only such first deliveries. The nodes' protocol
+//! is unknown during the run, so every integer that could be a value counts. Integers are tracked
+//! separately for each message type and field name, because a value that was only requested or
+//! acknowledged has not been delivered. The result may have false positives, but never misses a
+//! first delivery in the field that actually carries values.
 
 use std::fmt;
 use std::hash::{BuildHasher as _, Hash};
@@ -14,36 +14,38 @@ use rustc_hash::FxHashMap;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use swelkie_protocol::Body;
 
-/// What came to whom since the journal is full.
+/// The integers delivered to each recipient since the journal reached its limit.
 #[derive(Default)]
-pub struct Deliveries {
-    /// By receiver, and by type and name: a bit for each number.
-    came: FxHashMap<(u32, u64), Vec<u64>>,
-    /// How many words of bits there are.
+pub(crate) struct DeliveryTracker {
+    /// A bitset of integers for each recipient and hash of message type and field name.
+    delivered: FxHashMap<(u32, u64), Vec<u64>>,
+    /// The total number of words in all bitsets.
     words: usize,
 }
 
-/// More is not kept track of: 256 MiB of bits, and what the map itself takes.
-const MOST_WORDS: usize = 1 << 25;
-const MOST_FIELDS: usize = 1 << 20;
+/// Memory limits: 256 MiB of bitsets, and a bounded number of map entries.
+const MAX_WORDS: usize = 1 << 25;
+const MAX_FIELDS: usize = 1 << 20;
 
-impl Deliveries {
-    /// Whether a message names a number below `elements` that its receiver was not sent
-    /// before in the same place. None if there is no more room to know.
-    pub fn brings(&mut self, receiver: u32, body: &Body, elements: u64) -> Option<bool> {
+impl DeliveryTracker {
+    /// Records a delivery. Returns `true` if `body` has an integer below `value_count` that
+    /// `receiver` has not yet received in the same message type and field.
+    ///
+    /// Returns `None` once the memory limit is reached.
+    pub(super) fn record(&mut self, receiver: u32, body: &Body, value_count: u64) -> Option<bool> {
         let kind = body.header().map_or(0, |header| hash(&header.kind));
-        let mut new = false;
+        let mut is_new = false;
         let mut found = |name: u64, number: u64| {
-            if number >= elements {
+            if number >= value_count {
                 return;
             }
-            let bits = self.came.entry((receiver, kind ^ name)).or_default();
+            let bits = self.delivered.entry((receiver, kind ^ name)).or_default();
             let word = (number / 64) as usize;
             if word >= bits.len() {
                 self.words += word + 1 - bits.len();
                 bits.resize(word + 1, 0);
             }
-            new |= bits[word] >> (number % 64) & 1 == 0;
+            is_new |= bits[word] >> (number % 64) & 1 == 0;
             bits[word] |= 1 << (number % 64);
         };
         let mut reader = serde_json::Deserializer::from_str(body.text());
@@ -51,9 +53,9 @@ impl Deliveries {
             name: 0,
             found: &mut found,
         };
-        // What is nested too deep for a parser is new, for all we know.
-        new |= numbers.deserialize(&mut reader).is_err();
-        (self.words < MOST_WORDS && self.came.len() < MOST_FIELDS).then_some(new)
+        // Conservatively treat a body that is too deeply nested to parse as new.
+        is_new |= numbers.deserialize(&mut reader).is_err();
+        (self.words < MAX_WORDS && self.delivered.len() < MAX_FIELDS).then_some(is_new)
     }
 }
 
@@ -61,8 +63,8 @@ fn hash(text: &(impl Hash + ?Sized)) -> u64 {
     FixedState::default().hash_one(text)
 }
 
-/// Hands over every whole number of a JSON text with a hash of the name it stands under;
-/// digits in quotes are numbers too, and so are names of digits.
+/// A visitor that calls `found` with the hashed field name and value of each unsigned integer.
+/// Strings and object keys that consist of digits also count as integers.
 struct NumberVisitor<'a> {
     name: u64,
     found: &'a mut dyn FnMut(u64, u64),
@@ -80,7 +82,7 @@ impl<'de> Visitor<'de> for NumberVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str("any JSON")
+        f.write_str("any JSON value")
     }
 
     fn visit_unit<E: Error>(self) -> Result<(), E> {
@@ -129,7 +131,7 @@ impl<'de> Visitor<'de> for NumberVisitor<'_> {
                 map.next_value::<IgnoredAny>()?;
                 continue;
             }
-            // A name of digits is an element itself, not what its value stands under.
+            // A numeric key is itself a possible value, so it inherits the enclosing field name.
             let number = name.parse::<u64>();
             let name = match number {
                 Ok(_) => self.name,
@@ -152,24 +154,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_new_once_for_each_receiver_and_place() {
-        let mut news = Deliveries::default();
-        let mut brings = |receiver, text: &'static str| {
+    fn integer_is_new_once_per_receiver_and_field() {
+        let mut tracker = DeliveryTracker::default();
+        let mut is_new = |receiver, text: &'static str| {
             let body = Body::from_json(text.as_bytes().into());
-            news.brings(receiver, &body, 100).expect("room")
+            tracker
+                .record(receiver, &body, 100)
+                .expect("below the memory limit")
         };
         let gossip = r#"{"type":"gossip","messages":[1,2],"msg_id":3}"#;
-        assert!(brings(0, gossip) && !brings(0, gossip) && brings(1, gossip));
-        // To be asked for 3 is not to have it.
-        assert!(brings(0, r#"{"type":"want","messages":[3]}"#));
-        assert!(brings(0, r#"{"type":"gossip","seen":{"3":[1]}}"#));
-        assert!(brings(0, r#"{"type":"gossip","messages":["3",2]}"#));
-        assert!(!brings(
+        assert!(is_new(0, gossip) && !is_new(0, gossip) && is_new(1, gossip));
+        // A request for 3 does not count as a delivery of 3.
+        assert!(is_new(0, r#"{"type":"want","messages":[3]}"#));
+        assert!(is_new(0, r#"{"type":"gossip","seen":{"3":[1]}}"#));
+        assert!(is_new(0, r#"{"type":"gossip","messages":["3",2]}"#));
+        assert!(!is_new(
             0,
             r#"{"type":"gossip","messages":[3,1],"msg_id":7}"#
         ));
-        // No element is a number that high.
-        assert!(!brings(
+        // Integers at or above the value count cannot be values.
+        assert!(!is_new(
             0,
             r#"{"type":"gossip","round":100,"at":1.5,"x":null}"#
         ));

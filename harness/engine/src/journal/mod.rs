@@ -1,30 +1,29 @@
-//! The journal: every operation and every message, as line-oriented JSON.
+//! The journal: every operation and message of a run, as JSON lines.
 //!
-//! Pure: lines are formatted into two buffers that the driver empties into files
-//! at least every 100 ms. Bodies stand on send records only; deliveries and drops
-//! refer to them by id.
+//! The journal performs no I/O. It formats lines into two buffers, which the driver writes to files
+//! at least every 100 ms. Only `send` records carry a body; deliveries and drops refer to it by id.
 //!
 //! ```text
 //! history.jsonl
 //!   {"time":1200,"process":0,"type":"invoke","f":"broadcast","value":3,"op":7,"node":"n0","client":"c1","incarnation":0}
 //!   {"time":1900,"process":0,"type":"ok","f":"broadcast","value":3,"op":7,"node":"n0","client":"c1"}
-//!   {"time":2000,"process":"nemesis","type":"info","f":"begin","value":"cut n0 | n1 n2","fault":"partition-1"}
+//!   {"time":2000,"process":"nemesis","type":"info","f":"begin","value":"partition n0 | n1 n2","fault":"partition-1"}
 //! messages.jsonl
 //!   {"time":1210,"event":"send","id":12,"src":"c1","dest":"n0","body":{"type":"broadcast","message":3,"msg_id":1}}
 //!   {"time":1210,"event":"deliver","id":12}
-//!   {"time":1310,"event":"drop","id":13,"why":"cut","fault":"partition-1"}
+//!   {"time":1310,"event":"drop","id":13,"reason":"partition","fault":"partition-1"}
 //! ```
 //!
 //! Times are nanoseconds since the start of the run.
 //!
-//! A run may send more than a disk holds. Past its bound the journal leaves out more and more
-//! of the messages, says so in a line of its own, and goes on telling where elements come for
-//! the first time ([`Omitted`]):
+//! A run can send more than fits on disk. Past the size limit, the message log omits progressively
+//! more (see [`Omitted`]) and marks each step with an `omit` record. It still records the first
+//! delivery of each value to each recipient:
 //!
 //! ```text
 //!   {"time":7000,"event":"omit","id":90,"what":"messages"}
 //!   {"time":7100,"event":"deliver","id":91,"src":"n0","dest":"n1","body":{"type":"gossip","message":8}}
-//!   {"time":7200,"event":"drop","id":95,"src":"n0","dest":"n2","why":"cut","fault":"partition-1"}
+//!   {"time":7200,"event":"drop","id":95,"src":"n0","dest":"n2","reason":"partition","fault":"partition-1"}
 //! ```
 
 mod first_deliveries;
@@ -36,37 +35,37 @@ use serde::Serialize;
 use swelkie_protocol::{Body, NodeId, Time};
 
 use crate::config::JournalConfig;
-use first_deliveries::Deliveries;
+use first_deliveries::DeliveryTracker;
 
-/// Lines waiting to be written to the run's files.
+/// A buffer of lines for `history.jsonl` and `messages.jsonl`.
 pub struct Journal {
     config: JournalConfig,
     history: Buffer,
     messages: Buffer,
-    /// Bodies, values and messages left out since a bound was reached.
+    /// Number of bodies, values and messages omitted because of the size limit.
     omitted: u64,
-    /// What is left out of the messages by now.
-    leaves_out: Option<Omitted>,
-    news: Deliveries,
+    /// The current omission level of the message log.
+    omission: Option<Omitted>,
+    deliveries: DeliveryTracker,
 }
 
-/// What is left out of `messages.jsonl` from some moment on; each includes those before it.
+/// The level of detail dropped from `messages.jsonl`. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Omitted {
-    /// Bodies, but where a message brings an element to somebody for the first time.
+    /// Bodies are omitted, except on the first delivery of a value to a recipient.
     Bodies,
-    /// Messages, but for those first arrivals and what faults dropped.
+    /// Messages are omitted, except for first deliveries and drops caused by faults.
     Messages,
-    /// Everything.
+    /// All records are omitted.
     Everything,
 }
 
 impl Omitted {
     const ALL: [Omitted; 3] = [Omitted::Bodies, Omitted::Messages, Omitted::Everything];
 
-    /// The word for it in the file.
+    /// Returns the name used in `omit` records.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Omitted::Bodies => "bodies",
             Omitted::Messages => "messages",
@@ -74,33 +73,35 @@ impl Omitted {
         }
     }
 
-    /// What the word stands for.
+    /// Parses a name returned by [`Omitted::as_str`].
     #[must_use]
-    pub fn of(word: &str) -> Option<Omitted> {
-        Omitted::ALL.into_iter().find(|what| what.word() == word)
+    pub fn parse(name: &str) -> Option<Omitted> {
+        Omitted::ALL
+            .into_iter()
+            .find(|level| level.as_str() == name)
     }
 
-    /// The line that says so.
+    /// Formats the `omit` record for this level, including its newline.
     #[must_use]
-    pub fn line(self, time: Time, id: u64) -> Vec<u8> {
+    pub fn to_record(self, time: Time, id: u64) -> Vec<u8> {
         let mut out = Vec::new();
-        message_head(&mut out, time, "omit", id);
-        text(&mut out, ",\"what\":\"");
-        text(&mut out, self.word());
-        text(&mut out, "\"}\n");
+        write_header(&mut out, time, "omit", id);
+        write_str(&mut out, ",\"what\":\"");
+        write_str(&mut out, self.as_str());
+        write_str(&mut out, "\"}\n");
         out
     }
 }
 
-/// For a reader who wonders where the rest is: `no messages but first arrivals …`.
+/// Explains to the user which records are missing, and why.
 impl fmt::Display for Omitted {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(match self {
-            Omitted::Bodies => "no bodies are recorded but of first arrivals (--journal-limit)",
+            Omitted::Bodies => "message bodies are recorded only for first deliveries (--journal-limit)",
             Omitted::Messages => {
-                "no messages are recorded but first arrivals and what faults dropped (--journal-limit)"
+                "only first deliveries and messages dropped by faults are recorded (--journal-limit)"
             }
-            Omitted::Everything => "no messages are recorded: there was no more room",
+            Omitted::Everything => "no messages are recorded: out of space",
         })
     }
 }
@@ -108,7 +109,7 @@ impl fmt::Display for Omitted {
 #[derive(Default)]
 struct Buffer {
     lines: Vec<u8>,
-    /// Bytes handed out before.
+    /// Number of bytes that the driver has already taken.
     taken: u64,
 }
 
@@ -131,33 +132,33 @@ impl Buffer {
 }
 
 /// One line of the history.
-pub struct OpLine<'a> {
-    /// When.
+pub(crate) struct OpLine<'a> {
+    /// The time of the event.
     pub time: Time,
-    /// Who.
+    /// The process number.
     pub process: u64,
     /// `invoke`, `ok`, `fail` or `info`.
     pub kind: &'static str,
-    /// What.
+    /// The function name.
     pub f: &'static str,
-    /// Argument or result, JSON text.
+    /// The argument or result, as JSON text.
     pub value: &'a str,
-    /// The operation's index: invocation and completion share it.
+    /// The operation's index, shared by its invocation and completion.
     pub op: usize,
-    /// The node asked.
+    /// The target node.
     pub node: &'a NodeId,
-    /// How often the node had been restarted; written on invocations only.
+    /// The node's incarnation. Written only for invocations.
     pub incarnation: u32,
-    /// The client that asked.
+    /// The client's id.
     pub client: &'a NodeId,
-    /// Why it did not end ok: a word and the rest of the story.
+    /// The kind and text of the error, if any.
     pub error: Option<(&'a str, &'a str)>,
-    /// True for reads after the last heal.
+    /// `true` for operations of the recovery phase.
     pub recovery: bool,
 }
 
 impl Journal {
-    /// An empty journal.
+    /// Creates an empty journal.
     #[must_use]
     pub fn new(config: JournalConfig) -> Journal {
         Journal {
@@ -165,132 +166,132 @@ impl Journal {
             history: Buffer::default(),
             messages: Buffer::default(),
             omitted: 0,
-            leaves_out: None,
-            news: Deliveries::default(),
+            omission: None,
+            deliveries: DeliveryTracker::default(),
         }
     }
 
-    /// The lines of `history.jsonl` since the last call.
+    /// Takes the lines of `history.jsonl` recorded since the last call.
     pub fn take_history(&mut self) -> Vec<u8> {
         self.history.take()
     }
 
-    /// The lines of `messages.jsonl` since the last call.
+    /// Takes the lines of `messages.jsonl` recorded since the last call.
     pub fn take_messages(&mut self) -> Vec<u8> {
         self.messages.take()
     }
 
-    /// Gives emptied buffers back, so that the next lines need no new memory.
+    /// Accepts written buffers for reuse, to avoid allocating new ones.
     pub fn recycle(&mut self, history: Vec<u8>, messages: Vec<u8>) {
         self.history.recycle(history);
         self.messages.recycle(messages);
     }
 
-    /// Whether it should be taken now: written while still in the processor's cache, it
-    /// costs half as much.
+    /// Returns `true` if the driver should write the buffered lines now. Writing them while they
+    /// are still in the CPU cache halves the cost.
     #[must_use]
-    pub fn is_full(&self) -> bool {
-        const CACHED: usize = 256 << 10;
-        self.history.lines.len() + self.messages.lines.len() > CACHED
+    pub fn should_flush(&self) -> bool {
+        const CACHE_SIZE: usize = 256 << 10;
+        self.history.lines.len() + self.messages.lines.len() > CACHE_SIZE
     }
 
-    /// How many bodies, read results and messages were left out for the size bound.
+    /// Returns the number of bodies, read results and messages omitted because of the size limit.
     #[must_use]
     pub fn omitted(&self) -> u64 {
         self.omitted
     }
 
-    /// An operation was invoked or completed.
-    pub fn operation(&mut self, line: &OpLine) {
+    /// Records an invocation or completion.
+    pub(crate) fn record_operation(&mut self, line: &OpLine) {
         if !self.config.history {
             return;
         }
-        let full = self.history.total() > self.config.body_limit && line.value.len() > 256;
-        let value = if full { "null" } else { line.value };
-        self.omitted += u64::from(full);
+        let omit_value = self.history.total() > self.config.body_limit && line.value.len() > 256;
+        let value = if omit_value { "null" } else { line.value };
+        self.omitted += u64::from(omit_value);
         let out = &mut self.history.lines;
-        text(out, "{\"time\":");
-        number(out, line.time.nanos());
-        text(out, ",\"process\":");
-        number(out, line.process);
-        text(out, ",\"type\":\"");
-        text(out, line.kind);
-        text(out, "\",\"f\":\"");
-        text(out, line.f);
-        text(out, "\",\"value\":");
-        text(out, value);
-        text(out, ",\"op\":");
-        number(out, line.op as u64);
-        text(out, ",\"node\":\"");
-        text(out, line.node.as_str());
-        text(out, "\",\"client\":\"");
-        text(out, line.client.as_str());
-        text(out, "\"");
+        write_str(out, "{\"time\":");
+        write_u64(out, line.time.nanos());
+        write_str(out, ",\"process\":");
+        write_u64(out, line.process);
+        write_str(out, ",\"type\":\"");
+        write_str(out, line.kind);
+        write_str(out, "\",\"f\":\"");
+        write_str(out, line.f);
+        write_str(out, "\",\"value\":");
+        write_str(out, value);
+        write_str(out, ",\"op\":");
+        write_u64(out, line.op as u64);
+        write_str(out, ",\"node\":\"");
+        write_str(out, line.node.as_str());
+        write_str(out, "\",\"client\":\"");
+        write_str(out, line.client.as_str());
+        write_str(out, "\"");
         if line.kind == "invoke" {
-            text(out, ",\"incarnation\":");
-            number(out, line.incarnation.into());
+            write_str(out, ",\"incarnation\":");
+            write_u64(out, line.incarnation.into());
         }
-        if let Some((kind, story)) = line.error {
-            text(out, ",\"error\":");
-            json(out, &[kind, story]);
+        if let Some((kind, detail)) = line.error {
+            write_str(out, ",\"error\":");
+            write_json(out, &[kind, detail]);
         }
         if line.recovery {
-            text(out, ",\"recovery\":true");
+            write_str(out, ",\"recovery\":true");
         }
-        if full {
-            text(out, ",\"value_omitted\":true");
+        if omit_value {
+            write_str(out, ",\"value_omitted\":true");
         }
-        text(out, "}\n");
+        write_str(out, "}\n");
     }
 
-    /// A fault begins or ends.
-    pub fn fault(&mut self, time: Time, f: &str, name: &str, summary: &str) {
+    /// Records the start or end of a fault. `f` is `begin` or `end`.
+    pub(crate) fn record_fault(&mut self, time: Time, f: &str, name: &str, summary: &str) {
         if !self.config.history {
             return;
         }
         let out = &mut self.history.lines;
-        text(out, "{\"time\":");
-        number(out, time.nanos());
-        text(out, ",\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"");
-        text(out, f);
-        text(out, "\",\"value\":");
-        json(out, summary);
-        text(out, ",\"fault\":");
-        json(out, name);
-        text(out, "}\n");
+        write_str(out, "{\"time\":");
+        write_u64(out, time.nanos());
+        write_str(out, ",\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"");
+        write_str(out, f);
+        write_str(out, "\",\"value\":");
+        write_json(out, summary);
+        write_str(out, ",\"fault\":");
+        write_json(out, name);
+        write_str(out, "}\n");
     }
 
-    /// A message was sent. `claimed` is the sender it gives if that is not who wrote it.
-    pub fn sent(
+    /// Records a send. `claimed_src` is the message's `src` if it differs from the actual sender.
+    pub fn record_send(
         &mut self,
         time: Time,
         id: u64,
         (src, dest): (&NodeId, &str),
-        claimed: Option<&NodeId>,
+        claimed_src: Option<&NodeId>,
         body: &Body,
     ) {
         if !self.config.messages {
             return;
         }
-        self.keep_bound(time, id);
-        let full = self.leaves_out.is_some();
-        self.omitted += u64::from(full);
-        if self.leaves_out >= Some(Omitted::Messages) {
+        self.enforce_limit(time, id);
+        let omit_body = self.omission.is_some();
+        self.omitted += u64::from(omit_body);
+        if self.omission >= Some(Omitted::Messages) {
             return;
         }
         let out = &mut self.messages.lines;
-        message_head(out, time, "send", id);
-        ends(out, (src, dest));
-        if let Some(claimed) = claimed {
-            text(out, ",\"claimed_src\":");
-            json(out, claimed);
+        write_header(out, time, "send", id);
+        write_endpoints(out, (src, dest));
+        if let Some(claimed_src) = claimed_src {
+            write_str(out, ",\"claimed_src\":");
+            write_json(out, claimed_src);
         }
-        content(out, body, !full);
-        text(out, "}\n");
+        write_body(out, body, !omit_body);
+        write_str(out, "}\n");
     }
 
-    /// Leaves out more when the file has grown too long for what it has.
-    fn keep_bound(&mut self, time: Time, id: u64) {
+    /// Raises the omission level if the message log has outgrown its limit.
+    fn enforce_limit(&mut self, time: Time, id: u64) {
         let (bytes, limit) = (self.messages.total(), self.config.body_limit);
         if bytes > limit.saturating_mul(2) {
             self.omit(time, id, Omitted::Messages);
@@ -299,140 +300,149 @@ impl Journal {
         }
     }
 
-    fn omit(&mut self, time: Time, id: u64, what: Omitted) {
-        if self.leaves_out < Some(what) {
-            self.leaves_out = Some(what);
-            self.messages.lines.extend(what.line(time, id));
+    fn omit(&mut self, time: Time, id: u64, level: Omitted) {
+        if self.omission < Some(level) {
+            self.omission = Some(level);
+            self.messages.lines.extend(level.to_record(time, id));
         }
     }
 
-    /// A message was delivered to a node or a service, which has this number. There may be
-    /// so many `elements`.
-    pub fn arrived(
+    /// Records a delivery to a node or service, in full if it is a first delivery past the limit.
+    ///
+    /// `names` are the sender and recipient, and `receiver` is the recipient's endpoint number.
+    /// `value_count` is the number of values interned so far.
+    pub(crate) fn record_arrival(
         &mut self,
         time: Time,
         id: u64,
         names: (&NodeId, &NodeId),
         receiver: u32,
         body: &Body,
-        elements: usize,
+        value_count: usize,
     ) {
-        /// What is longer tells all its sender knows, and soon fills the disk again.
-        const LONGEST: usize = 4096;
-        let full = self.config.messages && self.leaves_out.is_some();
-        if !full || self.leaves_out == Some(Omitted::Everything) {
-            return self.delivered(time, id);
+        /// Longer bodies usually hold the sender's whole state, and would soon fill the disk again.
+        const MAX_BODY_LEN: usize = 4096;
+        let over_limit = self.config.messages && self.omission.is_some();
+        if !over_limit || self.omission == Some(Omitted::Everything) {
+            return self.record_delivery(time, id);
         }
-        match self.news.brings(receiver, body, elements as u64) {
+        match self.deliveries.record(receiver, body, value_count as u64) {
             None => self.omit(time, id, Omitted::Everything),
-            Some(false) => self.delivered(time, id),
+            Some(false) => self.record_delivery(time, id),
             Some(true) => {
                 let out = &mut self.messages.lines;
-                message_head(out, time, "deliver", id);
-                ends(out, (names.0, names.1.as_str()));
-                content(out, body, body.len() <= LONGEST);
-                text(out, "}\n");
+                write_header(out, time, "deliver", id);
+                write_endpoints(out, (names.0, names.1.as_str()));
+                write_body(out, body, body.len() <= MAX_BODY_LEN);
+                write_str(out, "}\n");
             }
         }
     }
 
-    /// A message was delivered.
-    pub fn delivered(&mut self, time: Time, id: u64) {
-        if !self.config.messages || self.leaves_out >= Some(Omitted::Messages) {
+    /// Records a delivery by message id only.
+    pub fn record_delivery(&mut self, time: Time, id: u64) {
+        if !self.config.messages || self.omission >= Some(Omitted::Messages) {
             return;
         }
         let out = &mut self.messages.lines;
-        message_head(out, time, "deliver", id);
-        text(out, "}\n");
+        write_header(out, time, "deliver", id);
+        write_str(out, "}\n");
     }
 
-    /// A message was duplicated by a fault: there will be two deliveries or drops.
-    pub fn duplicated(&mut self, time: Time, id: u64, fault: &str) {
-        if self.config.messages && self.leaves_out < Some(Omitted::Messages) {
+    /// Records that a fault duplicated a message, so two deliveries or drops will follow.
+    pub fn record_duplicate(&mut self, time: Time, id: u64, fault: &str) {
+        if self.config.messages && self.omission < Some(Omitted::Messages) {
             let out = &mut self.messages.lines;
-            message_head(out, time, "duplicate", id);
-            text(out, ",\"fault\":");
-            json(out, fault);
-            text(out, "}\n");
+            write_header(out, time, "duplicate", id);
+            write_str(out, ",\"fault\":");
+            write_json(out, fault);
+            write_str(out, "}\n");
         }
     }
 
-    /// A message was dropped, by no fault.
-    pub fn dropped(&mut self, time: Time, id: u64, why: &str) {
-        if !self.config.messages || self.leaves_out >= Some(Omitted::Messages) {
+    /// Records a drop that is not attributed to a fault.
+    pub fn record_drop(&mut self, time: Time, id: u64, reason: &str) {
+        if !self.config.messages || self.omission >= Some(Omitted::Messages) {
             return;
         }
         let out = &mut self.messages.lines;
-        message_head(out, time, "drop", id);
-        text(out, ",\"why\":\"");
-        text(out, why);
-        text(out, "\"}\n");
+        write_header(out, time, "drop", id);
+        write_str(out, ",\"reason\":\"");
+        write_str(out, reason);
+        write_str(out, "\"}\n");
     }
 
-    /// A message from one to another was dropped by a fault.
-    pub fn lost(&mut self, time: Time, id: u64, names: (&NodeId, &NodeId), why: &str, fault: &str) {
-        if !self.config.messages || self.leaves_out == Some(Omitted::Everything) {
+    /// Records a drop caused by `fault`. `names` are the sender and recipient.
+    pub fn record_fault_drop(
+        &mut self,
+        time: Time,
+        id: u64,
+        names: (&NodeId, &NodeId),
+        reason: &str,
+        fault: &str,
+    ) {
+        if !self.config.messages || self.omission == Some(Omitted::Everything) {
             return;
         }
         let out = &mut self.messages.lines;
-        message_head(out, time, "drop", id);
-        // Otherwise the line that sent it has them.
-        if self.leaves_out == Some(Omitted::Messages) {
-            ends(out, (names.0, names.1.as_str()));
+        write_header(out, time, "drop", id);
+        // At lower omission levels, the `send` record has the endpoints.
+        if self.omission == Some(Omitted::Messages) {
+            write_endpoints(out, (names.0, names.1.as_str()));
         }
-        text(out, ",\"why\":\"");
-        text(out, why);
-        text(out, "\",\"fault\":");
-        json(out, fault);
-        text(out, "}\n");
+        write_str(out, ",\"reason\":\"");
+        write_str(out, reason);
+        write_str(out, "\",\"fault\":");
+        write_json(out, fault);
+        write_str(out, "}\n");
     }
 }
 
-/// Who sends to whom. A destination may be any text a node wrote.
-fn ends(out: &mut Vec<u8>, (src, dest): (&NodeId, &str)) {
-    text(out, ",\"src\":\"");
-    text(out, src.as_str());
+/// Writes `src` and `dest`. The destination is arbitrary node output and may need escaping.
+fn write_endpoints(out: &mut Vec<u8>, (src, dest): (&NodeId, &str)) {
+    write_str(out, ",\"src\":\"");
+    write_str(out, src.as_str());
     let plain = dest
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
     if plain {
-        text(out, "\",\"dest\":\"");
-        text(out, dest);
-        text(out, "\"");
+        write_str(out, "\",\"dest\":\"");
+        write_str(out, dest);
+        write_str(out, "\"");
     } else {
-        text(out, "\",\"dest\":");
-        json(out, dest);
+        write_str(out, "\",\"dest\":");
+        write_json(out, dest);
     }
 }
 
-/// A body, or only how long it is.
-fn content(out: &mut Vec<u8>, body: &Body, whole: bool) {
-    if whole {
-        text(out, ",\"body\":");
+/// Writes the body if `include_body` is set, and only its size otherwise.
+fn write_body(out: &mut Vec<u8>, body: &Body, include_body: bool) {
+    if include_body {
+        write_str(out, ",\"body\":");
         out.extend_from_slice(body.as_bytes());
     } else {
-        text(out, ",\"bytes\":");
-        number(out, body.len() as u64);
+        write_str(out, ",\"bytes\":");
+        write_u64(out, body.len() as u64);
     }
 }
 
-fn message_head(out: &mut Vec<u8>, time: Time, event: &str, id: u64) {
-    text(out, "{\"time\":");
-    number(out, time.nanos());
-    text(out, ",\"event\":\"");
-    text(out, event);
-    text(out, "\",\"id\":");
-    number(out, id);
+fn write_header(out: &mut Vec<u8>, time: Time, event: &str, id: u64) {
+    write_str(out, "{\"time\":");
+    write_u64(out, time.nanos());
+    write_str(out, ",\"event\":\"");
+    write_str(out, event);
+    write_str(out, "\",\"id\":");
+    write_u64(out, id);
 }
 
-fn text(out: &mut Vec<u8>, text: &str) {
+fn write_str(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(text.as_bytes());
 }
 
-fn number(out: &mut Vec<u8>, number: u64) {
+fn write_u64(out: &mut Vec<u8>, number: u64) {
     out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
 }
 
-fn json(out: &mut Vec<u8>, value: &(impl Serialize + ?Sized)) {
-    serde_json::to_writer(out.by_ref(), value).expect("text serialises");
+fn write_json(out: &mut Vec<u8>, value: &(impl Serialize + ?Sized)) {
+    serde_json::to_writer(out.by_ref(), value).expect("strings should always serialize");
 }

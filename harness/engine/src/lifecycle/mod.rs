@@ -6,5 +6,5 @@
 mod startup;
 mod state;
 
-pub(crate) use startup::Control;
+pub(crate) use startup::ControlClient;
 pub(crate) use state::{Fleet, NodeStatus};

@@ -1,11 +1,11 @@
-//! How nodes start and end: spawn, `init`, `topology`, exits.
+//! Node startup and exit: spawning, `init`, `topology`, and the handling of crashes.
 //!
 //! ```text
-//!   Started ─► init (clock: init-timeout) ─► init_ok ─► topology (clock) ─► topology_ok ─► up
+//!   Started ─► init ─► init_ok ─► topology ─► topology_ok ─► up     (each request has a timeout)
 //! ```
 //!
-//! The first time all nodes are up is time zero of the schedule. A node that fails
-//! to come up the first time ends the run; one that fails later is crashed for good.
+//! Time zero of the fault schedule is when all nodes are first up. A node that fails to start
+//! before then ends the run. A node that fails to restart later is considered permanently crashed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -18,31 +18,33 @@ use swelkie_workloads::ReplyFields;
 
 use super::state::NodeStatus;
 use crate::{
-    Directory, Ended, Engine, Exit, Input, Offence, OffenceRecord, Output, Packet, Payload, Stage,
+    Directory, EndReason, Engine, Exit, Input, Output, Packet, Payload, Stage, Violation,
+    ViolationKind,
 };
 
-/// A node on a busy machine may take a while from one half of a line to the other.
-const LONG: Duration = Duration::from_secs(1);
-/// How long a node that did not answer has to end by itself after its stdin was closed.
-const FAREWELL: Duration = Duration::from_secs(1);
+/// The age at which a partial line counts as a violation. On a busy machine, a node may pause
+/// briefly in the middle of a line.
+const PARTIAL_LINE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time that an unresponsive node gets to exit after its stdin is closed.
+const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// The client that speaks `init` and `topology`.
-pub struct Control {
-    /// It is a client like the others.
+/// The client that sends `init` and `topology`.
+pub(crate) struct ControlClient {
+    /// The control client's endpoint, which is an ordinary client endpoint.
     pub client: Endpoint,
-    /// How many requests each node was sent. They are numbered for each node from 1, so that
-    /// all are sent the same topology, to the byte: its text is there once.
+    /// Number of requests sent to each node. `msg_id`s count from 1 per node, so that all nodes get
+    /// an identical `topology` body and can share one allocation.
     sent: FxHashMap<usize, u64>,
     /// Requests without a reply, by node and `msg_id`.
-    asked: BTreeMap<(usize, u64), PendingRequest>,
-    /// In the order of deadlines. Those that no request has any more are stale.
+    pending: BTreeMap<(usize, u64), PendingRequest>,
+    /// The request deadlines in ascending order. Entries that match no pending request are stale.
     deadlines: VecDeque<(Time, (usize, u64))>,
-    /// The last topology that was sent, and its number.
+    /// The `msg_id` and body of the last `topology` request.
     topology: Option<(u64, Body)>,
-    /// The names of all nodes, a JSON list.
+    /// The ids of all nodes, as a JSON array.
     members: String,
-    /// The first node that failed to start, and how.
-    failed: Option<(usize, Offence)>,
+    /// The first node that failed to start, and its violation.
+    failed: Option<(usize, ViolationKind)>,
     /// Nodes that failed to start and have not exited yet. Their stderr arrives with the exit.
     exiting: BTreeSet<usize>,
 }
@@ -54,14 +56,14 @@ struct PendingRequest {
     deadline: Time,
 }
 
-impl Control {
-    /// A control client that has asked nothing.
+impl ControlClient {
+    /// Creates the control client and registers it in `directory`.
     #[must_use]
-    pub fn new(directory: &mut Directory) -> Control {
-        Control {
+    pub(crate) fn new(directory: &mut Directory) -> ControlClient {
+        ControlClient {
             client: directory.add_client(),
             sent: FxHashMap::default(),
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             deadlines: VecDeque::new(),
             topology: None,
             members: String::new(),
@@ -70,20 +72,20 @@ impl Control {
         }
     }
 
-    /// Whether this node, in whichever life, was asked this.
+    /// Returns `true` if request `msg_id` was sent to any incarnation of `node`.
     #[must_use]
-    pub fn has_asked(&self, node: usize, msg_id: u64) -> bool {
+    pub(crate) fn has_sent(&self, node: usize, msg_id: u64) -> bool {
         let sent = self.sent.get(&node).copied().unwrap_or(0);
         (1..=sent).contains(&msg_id)
     }
 
-    /// When the next request times out.
-    pub fn next_deadline(&mut self) -> Option<Time> {
+    /// Returns the earliest deadline of a pending request.
+    pub(crate) fn next_deadline(&mut self) -> Option<Time> {
         while let Some((deadline, request)) = self.deadlines.front() {
             if self
-                .asked
+                .pending
                 .get(request)
-                .is_some_and(|asked| asked.deadline == *deadline)
+                .is_some_and(|pending| pending.deadline == *deadline)
             {
                 return Some(*deadline);
             }
@@ -92,41 +94,41 @@ impl Control {
         None
     }
 
-    fn ask(&mut self, node: usize, incarnation: u32, deadline: Time) -> u64 {
+    fn register(&mut self, node: usize, incarnation: u32, deadline: Time) -> u64 {
         let sent = self.sent.entry(node).or_default();
         *sent += 1;
-        let asked = PendingRequest {
+        let pending = PendingRequest {
             incarnation,
             deadline,
         };
-        self.asked.insert((node, *sent), asked);
+        self.pending.insert((node, *sent), pending);
         self.deadlines.push_back((deadline, (node, *sent)));
         *sent
     }
 
-    /// Gives a node that has not answered until a later deadline.
-    pub fn postpone(&mut self, node: usize, deadline: Time) {
-        for (&request, asked) in self.asked.range_mut((node, 0)..=(node, u64::MAX)) {
-            asked.deadline = deadline;
-            let place = self.deadlines.partition_point(|one| one.0 <= deadline);
-            self.deadlines.insert(place, (deadline, request));
+    /// Moves the deadline of the node's pending requests to `deadline`.
+    pub(crate) fn postpone(&mut self, node: usize, deadline: Time) {
+        for (&request, pending) in self.pending.range_mut((node, 0)..=(node, u64::MAX)) {
+            pending.deadline = deadline;
+            let position = self.deadlines.partition_point(|entry| entry.0 <= deadline);
+            self.deadlines.insert(position, (deadline, request));
         }
     }
 }
 
 impl Engine {
-    /// The run begins: every node is to be started.
-    pub(crate) fn begin(&mut self) {
+    /// Starts the run by queuing every node for spawning.
+    pub(crate) fn start_nodes(&mut self) {
         let members = serde_json::to_string(&self.config.nodes);
-        self.control.members = members.expect("names are text");
+        self.control.members = members.expect("strings should always serialize");
         for node in 0..self.config.nodes.len() {
             self.fleet.enqueue(node);
         }
-        self.spawn_more();
+        self.spawn_queued();
     }
 
-    /// Starts nodes that wait, as far as there is room.
-    pub(crate) fn spawn_more(&mut self) {
+    /// Spawns queued nodes, up to the spawn limit.
+    pub(crate) fn spawn_queued(&mut self) {
         while self.control.failed.is_none()
             && let Some(node) = self.fleet.next_spawn()
         {
@@ -140,11 +142,11 @@ impl Engine {
         }
     }
 
-    /// What happened to a process.
-    pub(crate) fn node_event(&mut self, now: Time, input: Input) {
+    /// Handles an event about a node's process.
+    pub(crate) fn handle_node_event(&mut self, now: Time, input: Input) {
         match input {
             Input::Started { node, incarnation } if self.fleet.is_current(node, incarnation) => {
-                self.started(now, node);
+                self.handle_started(now, node);
             }
             Input::SpawnFailed {
                 node,
@@ -152,45 +154,47 @@ impl Engine {
                 error,
             } if self.fleet.is_current(node, incarnation) => {
                 let name = self.config.nodes[node].clone();
-                self.crash(now, node, Offence::SpawnFailed, || {
-                    format!("{name} could not be started: {error}; check --bin, its permissions and its first line (#!)")
+                self.crash(now, node, ViolationKind::SpawnFailed, || {
+                    format!("{name} could not be started: {error}; check the `--bin` path, its permissions and its shebang line")
                 });
             }
-            Input::Fragment {
+            Input::DiscardedLine {
                 node,
                 incarnation,
-                start,
+                prefix,
                 len,
                 too_long,
             } if self.fleet.is_current(node, incarnation) => {
-                self.fragment(now, node, &start, len, too_long);
+                self.handle_discarded_line(now, node, &prefix, len, too_long);
             }
-            Input::Unfinished {
+            Input::PartialLine {
                 node,
                 incarnation,
-                start,
+                prefix,
                 len,
             } if self.fleet.is_current(node, incarnation) => {
-                let shown = excerpt(&start, 120);
-                let story = format!("{len} bytes and no newline after them: `{shown}`");
-                let unfinished = &mut self.fleet.node_mut(node).unfinished;
-                // It may have grown.
-                let since = unfinished.as_ref().map_or(now, |(since, _)| *since);
-                *unfinished = Some((since, story));
+                let snippet = excerpt(&prefix, 120);
+                let description = format!("{len} bytes without a trailing newline: `{snippet}`");
+                let partial_line = &mut self.fleet.node_mut(node).partial_line;
+                // The same line may be reported again as it grows, so keep the original time.
+                let since = partial_line.as_ref().map_or(now, |(since, _)| *since);
+                *partial_line = Some((since, description));
             }
-            Input::Closed { node, incarnation } if self.fleet.is_current(node, incarnation) => {
-                let name = &self.config.nodes[node];
-                self.conduct.charge(Offence::StdoutClosed, node, now, || {
-                    format!("{name} closed its stdout and lives on: it can never answer again; expected stdout to stay open until stdin ends")
-                });
-            }
-            Input::Deaf { node, incarnation }
-                if self.fleet.is_current(node, incarnation)
-                    && self.fleet.node(node).spoke_at_end.is_none() =>
+            Input::StdoutClosed { node, incarnation }
+                if self.fleet.is_current(node, incarnation) =>
             {
                 let name = &self.config.nodes[node];
-                self.conduct.charge(Offence::StdinClosed, node, now, || {
-                    format!("{name} closed its stdin and lives on: it can hear nothing any more; expected it to read stdin until it ends")
+                self.violations.record(ViolationKind::StdoutClosed, node, now, || {
+                    format!("{name} closed its stdout but is still running, so it can no longer reply; expected stdout to stay open until EOF on stdin")
+                });
+            }
+            Input::StdinClosed { node, incarnation }
+                if self.fleet.is_current(node, incarnation)
+                    && self.fleet.node(node).wrote_after_eof.is_none() =>
+            {
+                let name = &self.config.nodes[node];
+                self.violations.record(ViolationKind::StdinClosed, node, now, || {
+                    format!("{name} closed its stdin but is still running, so it can no longer receive messages; expected it to read stdin until EOF")
                 });
             }
             Input::Exited {
@@ -199,23 +203,24 @@ impl Engine {
                 exit,
                 stderr_tail,
             } if self.fleet.node(node).incarnation == incarnation => {
-                self.exited(now, node, exit, &stderr_tail);
+                self.handle_exit(now, node, exit, &stderr_tail);
             }
             _ => {}
         }
-        self.settle(now);
+        self.update_stage(now);
     }
 
-    fn started(&mut self, now: Time, node: usize) {
-        if self.fleet.node(node).life != NodeStatus::Spawning {
+    fn handle_started(&mut self, now: Time, node: usize) {
+        if self.fleet.node(node).status != NodeStatus::Spawning {
             return;
         }
-        self.fleet.set_life(node, NodeStatus::Init);
+        self.fleet.set_status(node, NodeStatus::Init);
         if self.fleet.node(node).pauses > 0 {
             self.pause(node);
             self.nemesis.note_paused(node);
         }
-        let name = serde_json::to_string(&self.config.nodes[node]).expect("a name is text");
+        let name = serde_json::to_string(&self.config.nodes[node])
+            .expect("strings should always serialize");
         let members = &self.control.members;
         let init = [
             "{\"type\":\"init\",\"node_id\":",
@@ -225,223 +230,255 @@ impl Engine {
             "}",
         ];
         let init = Body::concat(&init);
-        self.ask(now, node, |msg_id| {
+        self.send_control_request(now, node, |msg_id| {
             init.with_field("msg_id", &msg_id.to_string())
         });
     }
 
-    /// Sends a control request and starts its clock.
-    fn ask(&mut self, now: Time, node: usize, body: impl FnOnce(u64) -> Body) {
+    /// Sends a control request and starts its timeout. `body` receives the `msg_id`.
+    fn send_control_request(&mut self, now: Time, node: usize, body: impl FnOnce(u64) -> Body) {
         let incarnation = self.fleet.node(node).incarnation;
         let deadline = now + self.config.init_timeout;
-        let msg_id = self.control.ask(node, incarnation, deadline);
-        let (body, claimed) = (body(msg_id), None);
+        let msg_id = self.control.register(node, incarnation, deadline);
+        let (body, claimed_src) = (body(msg_id), None);
         let dest = Endpoint(node as u32);
-        self.send(now, self.control.client, dest, Payload { body, claimed });
+        self.send(
+            now,
+            self.control.client,
+            dest,
+            Payload { body, claimed_src },
+        );
     }
 
-    /// A message for the control client.
-    pub(crate) fn control_reply(&mut self, now: Time, packet: &Packet<Payload>) {
+    /// Handles a message that was delivered to the control client.
+    pub(crate) fn handle_control_reply(&mut self, now: Time, packet: &Packet<Payload>) {
         let node = packet.src.index();
         let body = &packet.payload.body;
         let header = body.header();
         let reply_to = header.as_ref().ok().and_then(|header| header.in_reply_to());
         let request = (node, reply_to.unwrap_or(0));
-        let asked = self.control.asked.get(&request);
+        let pending = self.control.pending.get(&request);
         let state = self.fleet.node(node);
-        if asked.is_none_or(|asked| asked.incarnation != state.incarnation) {
-            let answers = header.as_ref().is_ok_and(|header| header.kind == "init_ok");
-            if state.life == NodeStatus::Init && answers && reply_to.is_none() {
-                // Nothing else will come.
-                self.journal.delivered(now, packet.id);
-                self.traffic.delivered(packet.src, packet.dest, 0);
-                self.unrelated(now, node, body);
-                self.settle(now);
+        if pending.is_none_or(|pending| pending.incarnation != state.incarnation) {
+            let is_init_ok = header.as_ref().is_ok_and(|header| header.kind == "init_ok");
+            if state.status == NodeStatus::Init && is_init_ok && reply_to.is_none() {
+                // This was the node's reply, so there is no point in waiting for the timeout.
+                self.journal.record_delivery(now, packet.id);
+                self.traffic.record_delivery(packet.src, packet.dest, 0);
+                self.handle_uncorrelated_init_ok(now, node, body);
+                self.update_stage(now);
             } else {
-                self.unawaited(now, packet);
+                self.handle_unexpected_reply(now, packet);
             }
             return;
         }
-        self.journal.delivered(now, packet.id);
-        self.traffic.delivered(packet.src, packet.dest, 0);
-        let step = state.life;
-        self.control.asked.remove(&request);
+        self.journal.record_delivery(now, packet.id);
+        self.traffic.record_delivery(packet.src, packet.dest, 0);
+        let status = state.status;
+        self.control.pending.remove(&request);
         let kind = header.map(|header| header.kind).unwrap_or_default();
-        match step {
-            NodeStatus::Init if kind == "init_ok" => self.initialised(now, node),
+        match status {
+            NodeStatus::Init if kind == "init_ok" => self.handle_init_ok(now, node),
             NodeStatus::Topology if kind == "topology_ok" => {
-                self.compare(now, packet, &ReplyFields::of(body), None);
-                self.up(now, node);
+                self.check_reply_schema(now, packet, &ReplyFields::parse(body), None);
+                self.mark_up(now, node);
             }
-            NodeStatus::Init => self.refused(now, node, Offence::InitRefused, "init", body),
+            NodeStatus::Init => {
+                self.handle_rejection(now, node, ViolationKind::InitRejected, "init", body)
+            }
             NodeStatus::Topology => {
-                self.refused(now, node, Offence::TopologyRefused, "topology", body)
+                self.handle_rejection(now, node, ViolationKind::TopologyRejected, "topology", body)
             }
             _ => {}
         }
-        self.settle(now);
+        self.update_stage(now);
     }
 
-    fn initialised(&mut self, now: Time, node: usize) {
-        self.fleet.set_life(node, NodeStatus::Topology);
-        self.spawn_more();
+    fn handle_init_ok(&mut self, now: Time, node: usize) {
+        self.fleet.set_status(node, NodeStatus::Topology);
+        self.spawn_queued();
         match self.config.topology.clone() {
             Some(topology) => {
                 let last = self.control.topology.take();
                 let mut numbered = None;
-                self.ask(now, node, |msg_id| {
-                    let same = last.filter(|(number, _)| *number == msg_id);
+                self.send_control_request(now, node, |msg_id| {
+                    let cached = last.filter(|(number, _)| *number == msg_id);
                     let fresh = || topology.with_field("msg_id", &msg_id.to_string());
-                    let body = same.map_or_else(fresh, |(_, body)| body);
+                    let body = cached.map_or_else(fresh, |(_, body)| body);
                     numbered = Some((msg_id, body.clone()));
                     body
                 });
                 self.control.topology = numbered;
             }
-            None => self.up(now, node),
+            None => self.mark_up(now, node),
         }
-        self.release_waiting(now, node);
+        self.deliver_queued(now, node);
     }
 
-    fn up(&mut self, now: Time, node: usize) {
-        self.fleet.set_life(node, NodeStatus::Up);
-        self.history.nodes[node].served = now.nanos();
+    fn mark_up(&mut self, now: Time, node: usize) {
+        self.fleet.set_status(node, NodeStatus::Up);
+        self.history.nodes[node].last_served = now.nanos();
         self.monitors.remove(&node);
         if self.stage != Stage::Starting {
-            self.fleet.node_mut(node).touched = Some(now);
+            self.fleet.node_mut(node).last_affected = Some(now);
             self.nemesis.note_restarted(node);
         }
     }
 
-    fn refused(&mut self, now: Time, node: usize, kind: Offence, request: &str, body: &Body) {
+    fn handle_rejection(
+        &mut self,
+        now: Time,
+        node: usize,
+        kind: ViolationKind,
+        request: &str,
+        body: &Body,
+    ) {
         let name = self.config.nodes[node].clone();
-        let shown = excerpt(body.as_bytes(), 120);
+        let snippet = excerpt(body.as_bytes(), 120);
         self.crash(now, node, kind, || {
-            format!("{name} answered {request} with `{shown}`; expected {{\"type\":\"{request}_ok\",\"in_reply_to\":…}}")
+            format!("{name} replied to {request} with `{snippet}`; expected {{\"type\":\"{request}_ok\",\"in_reply_to\":…}}")
         });
     }
 
-    /// An answer to `init` that does not say so.
-    fn unrelated(&mut self, now: Time, node: usize, body: &Body) {
+    /// Handles an `init_ok` that has no valid `in_reply_to`.
+    fn handle_uncorrelated_init_ok(&mut self, now: Time, node: usize, body: &Body) {
         let name = self.config.nodes[node].clone();
-        let shown = excerpt(body.as_bytes(), 120);
-        self.crash(now, node, Offence::InitRefused, || {
-            format!("{name} answered init, but without a number in `in_reply_to`: `{shown}`; it has to be the `msg_id` of the request")
+        let snippet = excerpt(body.as_bytes(), 120);
+        self.crash(now, node, ViolationKind::InitRejected, || {
+            format!("{name} replied to init without an integer `in_reply_to`: `{snippet}`; expected the `msg_id` of the request")
         });
     }
 
-    /// A node did not answer `init` or `topology` in time.
-    pub(crate) fn startup_timeout(&mut self, now: Time) {
+    /// Handles the expiry of the earliest `init` or `topology` deadline.
+    pub(crate) fn handle_startup_timeout(&mut self, now: Time) {
         let Some((_, request)) = self.control.deadlines.pop_front() else {
             return;
         };
-        let Some(&PendingRequest { incarnation, .. }) = self.control.asked.get(&request) else {
+        let Some(&PendingRequest { incarnation, .. }) = self.control.pending.get(&request) else {
             return;
         };
         let node = request.0;
         let state = self.fleet.node(node);
         if state.incarnation == incarnation && state.paused {
-            // A paused node cannot answer; its clock starts anew when it resumes.
+            // A paused node cannot reply. Its timeout restarts when it resumes.
             self.control.postpone(node, now + self.config.init_timeout);
             return;
         }
-        if state.incarnation == incarnation && self.is_mute(node) {
-            // Its answer may be in a buffer that it never flushes.
-            self.fleet.node_mut(node).spoke_at_end = Some(false);
-            self.control.postpone(node, now + FAREWELL);
-            self.outputs.push_back(Output::Close { node });
+        if state.incarnation == incarnation && self.has_no_output(node) {
+            // The reply may be stuck in an unflushed buffer. Closing stdin makes the node flush it.
+            self.fleet.node_mut(node).wrote_after_eof = Some(false);
+            self.control.postpone(node, now + EXIT_GRACE_PERIOD);
+            self.outputs.push_back(Output::CloseStdin { node });
             return;
         }
-        self.control.asked.remove(&request);
+        self.control.pending.remove(&request);
         if state.incarnation == incarnation {
-            self.unanswered(now, node);
+            self.fail_startup(now, node);
         }
     }
 
-    /// Whether a node has never said anything.
-    fn is_mute(&self, node: usize) -> bool {
+    /// Returns `true` if a node in its first `init` has written nothing and still has its stdin.
+    fn has_no_output(&self, node: usize) -> bool {
         let state = self.fleet.node(node);
-        let new = state.incarnation == 0 && state.life == NodeStatus::Init;
-        let charged = || self.conduct.charges().any(|charge| charge.node == node);
-        new && state.spoke_at_end.is_none() && state.unfinished.is_none() && !charged()
+        let is_first_init = state.incarnation == 0 && state.status == NodeStatus::Init;
+        let has_violation = || {
+            self.violations
+                .iter()
+                .any(|violation| violation.node == node)
+        };
+        is_first_init
+            && state.wrote_after_eof.is_none()
+            && state.partial_line.is_none()
+            && !has_violation()
     }
 
-    /// A node did not answer `init` or `topology`.
-    fn unanswered(&mut self, now: Time, node: usize) {
+    /// Fails a node that did not reply to `init` or `topology`.
+    fn fail_startup(&mut self, now: Time, node: usize) {
         let state = self.fleet.node(node);
-        let (kind, request) = match state.life {
-            NodeStatus::Init => (Offence::InitTimeout, "init"),
-            NodeStatus::Topology => (Offence::TopologyTimeout, "topology"),
+        let (kind, request) = match state.status {
+            NodeStatus::Init => (ViolationKind::InitTimeout, "init"),
+            NodeStatus::Topology => (ViolationKind::TopologyTimeout, "topology"),
             _ => return,
         };
-        let spoke_at_end = state.spoke_at_end == Some(true);
+        let wrote_after_eof = state.wrote_after_eof == Some(true);
         let name = self.config.nodes[node].clone();
-        let limit = self.config.init_timeout;
-        let wrote = self.wrote_unfinished(node);
-        // An answer that was none: what was wrong with it comes first.
-        let spoils = |charge: &&OffenceRecord| charge.node == node && charge.kind.spoils_answers();
-        let spoilt = self.conduct.charges().find(spoils);
-        let spoilt = spoilt.map(|charge| charge.story.clone());
-        self.crash(now, node, kind, || match spoilt {
-            _ if spoke_at_end => format!("{name} did not answer {request} within {limit:?}, but as soon as its stdin was closed: its stdout is buffered; expected it to be flushed after every line"),
-            Some(story) => format!("{story}. It did not answer {request} within {limit:?}"),
-            None => format!("{name} did not answer {request} within {limit:?}{wrote}; expected {{\"type\":\"{request}_ok\",\"in_reply_to\":…}} and a newline on stdout, flushed (--init-timeout allows more)"),
+        let timeout = self.config.init_timeout;
+        let partial_line = self.partial_line_note(node);
+        // If the node wrote a malformed reply, lead with that violation.
+        let lost_reply =
+            |violation: &&Violation| violation.node == node && violation.kind.can_lose_reply();
+        let bad_reply = self.violations.iter().find(lost_reply);
+        let bad_reply = bad_reply.map(|violation| violation.description.clone());
+        self.crash(now, node, kind, || match bad_reply {
+            _ if wrote_after_eof => format!("{name} did not reply to {request} within {timeout:?}, but wrote output as soon as its stdin was closed, so its stdout is buffered; flush stdout after every line"),
+            Some(description) => format!("{description}. It did not reply to {request} within {timeout:?}"),
+            None => format!("{name} did not reply to {request} within {timeout:?}{partial_line}; expected {{\"type\":\"{request}_ok\",\"in_reply_to\":…}} and a newline on stdout, flushed (use `--init-timeout` to wait longer)"),
         });
     }
 
-    /// `; it wrote … and no newline after it`, if that is so: why an answer may be missing.
-    pub(crate) fn wrote_unfinished(&self, node: usize) -> String {
-        let unfinished = self.fleet.node(node).unfinished.as_ref();
-        unfinished.map_or_else(String::new, |(_, line)| format!("; it wrote {line}"))
+    /// Returns a clause about the node's partial line, which may explain a missing reply. Returns
+    /// an empty string if there is no partial line.
+    pub(crate) fn partial_line_note(&self, node: usize) -> String {
+        let partial_line = self.fleet.node(node).partial_line.as_ref();
+        partial_line.map_or_else(String::new, |(_, line)| format!("; it wrote {line}"))
     }
 
-    /// The run is over: a line that was not finished for long will not be.
-    pub(crate) fn charge_unfinished(&mut self, now: Time) {
+    /// Records a violation for each line that has long been incomplete at the end of the run.
+    pub(crate) fn report_partial_lines(&mut self, now: Time) {
         for (node, name) in self.config.nodes.iter().enumerate() {
-            let unfinished = self.fleet.node_mut(node).unfinished.take();
-            if let Some((since, line)) = unfinished.filter(|(since, _)| now - *since >= LONG) {
-                self.conduct.charge(Offence::HalfLine, node, since, || {
-                    format!("{name} wrote {line}, up to the end of the run; expected a newline after every message, and stdout to be flushed")
+            let partial_line = self.fleet.node_mut(node).partial_line.take();
+            if let Some((since, line)) =
+                partial_line.filter(|(since, _)| now - *since >= PARTIAL_LINE_TIMEOUT)
+            {
+                self.violations.record(ViolationKind::IncompleteLine, node, since, || {
+                    format!("{name} wrote {line}, and never completed the line; end every message with a newline and flush stdout")
                 });
             }
         }
     }
 
-    fn fragment(&mut self, now: Time, node: usize, start: &[u8], len: u64, too_long: bool) {
+    fn handle_discarded_line(
+        &mut self,
+        now: Time,
+        node: usize,
+        prefix: &[u8],
+        len: u64,
+        too_long: bool,
+    ) {
         let name = &self.config.nodes[node];
-        let shown = excerpt(start, 120);
+        let snippet = excerpt(prefix, 120);
         if too_long {
-            self.conduct.charge(Offence::LineTooLong, node, now, || {
-                format!("{name} wrote a line of {len} bytes, more than a line may have; it was dropped: `{shown}`")
+            self.violations.record(ViolationKind::LineTooLong, node, now, || {
+                format!("{name} wrote a line of {len} bytes, which exceeds the length limit and was discarded: `{snippet}`")
             });
         } else {
-            self.conduct.charge(Offence::HalfLine, node, now, || {
-                format!("{name} wrote half a line of {len} bytes and no newline before its stdout ended: `{shown}`; expected a newline after every message, and stdout to be flushed")
+            self.violations.record(ViolationKind::IncompleteLine, node, now, || {
+                format!("{name} wrote {len} bytes without a trailing newline before its stdout ended: `{snippet}`; end every message with a newline and flush stdout")
             });
         }
     }
 
-    /// A process ended.
-    fn exited(&mut self, now: Time, node: usize, exit: Exit, stderr_tail: &str) {
-        self.drop_waiting(now, node);
+    /// Handles the exit of a node's process.
+    fn handle_exit(&mut self, now: Time, node: usize, exit: Exit, stderr_tail: &str) {
+        self.drop_queued(now, node);
         let state = self.fleet.node_mut(node);
         (state.paused, state.stopping) = (false, false);
-        state.unfinished = None;
-        match self.fleet.node(node).life {
+        state.partial_line = None;
+        match self.fleet.node(node).status {
             NodeStatus::Dying => {
-                self.fleet.set_life(node, NodeStatus::Down);
+                self.fleet.set_status(node, NodeStatus::Down);
                 self.maybe_restart(node);
                 return;
             }
-            // It failed before, and we ended it.
+            // The node had already failed, and the engine killed it.
             NodeStatus::Crashed => {
-                self.conduct.attach_stderr(node, stderr_tail);
+                self.violations.attach_stderr(node, stderr_tail);
                 self.control.exiting.remove(&node);
                 return;
             }
-            NodeStatus::Init if self.fleet.node(node).spoke_at_end.is_some() => {
-                self.unanswered(now, node);
-                self.conduct.attach_stderr(node, stderr_tail);
+            NodeStatus::Init if self.fleet.node(node).wrote_after_eof.is_some() => {
+                self.fail_startup(now, node);
+                self.violations.attach_stderr(node, stderr_tail);
                 self.control.exiting.remove(&node);
                 return;
             }
@@ -449,12 +486,10 @@ impl Engine {
             NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {}
         }
         let name = self.config.nodes[node].clone();
-        self.crash(now, node, Offence::Crashed, || {
-            format!(
-                "{name} {exit} though nobody asked it to; expected it to run until its stdin ends"
-            )
+        self.crash(now, node, ViolationKind::Crashed, || {
+            format!("{name} {exit} unexpectedly; a node must keep running until EOF on stdin")
         });
-        self.conduct.attach_stderr(node, stderr_tail);
+        self.violations.attach_stderr(node, stderr_tail);
     }
 
     /// Ends the run if a node failed to start and all the evidence has arrived.
@@ -465,22 +500,25 @@ impl Engine {
         let Some((node, kind)) = self.control.failed else {
             return;
         };
-        let timed_out = matches!(kind, Offence::InitTimeout | Offence::TopologyTimeout);
+        let timed_out = matches!(
+            kind,
+            ViolationKind::InitTimeout | ViolationKind::TopologyTimeout
+        );
         let is_starting = |node| {
             matches!(
-                self.fleet.node(node).life,
+                self.fleet.node(node).status,
                 NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology
             )
         };
         let waiting = timed_out && (0..self.config.nodes.len()).any(is_starting);
         if !waiting && self.control.exiting.is_empty() {
-            self.finish(now, Ended::StartFailed { node });
+            self.finish(now, EndReason::StartFailed { node });
         }
     }
 
-    /// Ends whatever a node was doing when it went down.
+    /// Drops the queued messages of a node that went down, and completes its operations.
     pub(crate) fn abandon(&mut self, now: Time, node: usize) {
-        self.drop_waiting(now, node);
+        self.drop_queued(now, node);
         for slot in 0..self.clients.len() {
             if self.clients.slot(slot).node == node {
                 self.abandon_operation(now, slot);
@@ -488,36 +526,43 @@ impl Engine {
         }
     }
 
-    pub(crate) fn drop_waiting(&mut self, now: Time, node: usize) {
-        for packet in self.fleet.take_waiting(node) {
-            let why = crate::DropReason::NodeDown;
-            self.traffic.dropped(why);
-            self.journal.dropped(now, packet.id, why.word());
+    pub(crate) fn drop_queued(&mut self, now: Time, node: usize) {
+        for packet in self.fleet.take_queued(node) {
+            let reason = crate::DropReason::NodeDown;
+            self.traffic.record_drop(reason);
+            self.journal.record_drop(now, packet.id, reason.as_str());
         }
     }
 
-    /// A node is gone for good, or will be at once. Before time zero that ends the run.
-    fn crash(&mut self, now: Time, node: usize, kind: Offence, story: impl FnOnce() -> String) {
-        self.conduct.charge(kind, node, now, story);
-        self.fleet.set_life(node, NodeStatus::Crashed);
-        self.history.nodes[node].judged = false;
+    /// Marks a node as permanently crashed and kills it if necessary. During startup, this ends
+    /// the run.
+    fn crash(
+        &mut self,
+        now: Time,
+        node: usize,
+        kind: ViolationKind,
+        description: impl FnOnce() -> String,
+    ) {
+        self.violations.record(kind, node, now, description);
+        self.fleet.set_status(node, NodeStatus::Crashed);
+        self.history.nodes[node].checked = false;
         self.abandon(now, node);
-        let lives = !matches!(kind, Offence::Crashed | Offence::SpawnFailed);
-        if lives {
-            let power = false;
-            self.outputs.push_back(Output::Kill { node, power });
+        let is_running = !matches!(kind, ViolationKind::Crashed | ViolationKind::SpawnFailed);
+        if is_running {
+            let power_loss = false;
+            self.outputs.push_back(Output::Kill { node, power_loss });
         }
         match (self.stage, kind) {
-            (Stage::Starting, Offence::SpawnFailed) => {
-                self.finish(now, Ended::SpawnFailed { node });
+            (Stage::Starting, ViolationKind::SpawnFailed) => {
+                self.finish(now, EndReason::SpawnFailed { node });
             }
-            // Its exit brings what it wrote to stderr, which may say why.
-            (Stage::Starting, _) if lives => {
+            // Wait for the exit, which brings the stderr that may explain the failure.
+            (Stage::Starting, _) if is_running => {
                 self.control.failed.get_or_insert((node, kind));
                 self.control.exiting.insert(node);
             }
-            (Stage::Starting, _) => self.finish(now, Ended::StartFailed { node }),
-            _ => self.spawn_more(),
+            (Stage::Starting, _) => self.finish(now, EndReason::StartFailed { node }),
+            _ => self.spawn_queued(),
         }
     }
 }

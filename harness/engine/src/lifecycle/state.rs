@@ -1,15 +1,14 @@
-//! The nodes' lives, as the engine sees them.
+//! The status of each node, as tracked by the engine.
 //!
 //! ```text
-//!   Waiting ─ room ─► Spawning ─► Init ─ init_ok ─► Topology ─ topology_ok ─► Up
+//!   Waiting ─ slot ─► Spawning ─► Init ─ init_ok ─► Topology ─ topology_ok ─► Up
 //!      ▲                 └───────────┴──────┬───────────┴──────────────────────┤
-//!      │                        kill, stop  ▼                    exits unasked ▼
-//!      └── last fault that kept it down ── Down ◄─ exited ─ Dying           Crashed
-//!          ends
+//!      │                        kill, stop  ▼                  unexpected exit ▼
+//!      └── last kill fault ends ────────── Down ◄─ exited ─ Dying           Crashed
 //! ```
 //!
-//! Kills and pauses are counted, so that faults compose: a node is down while any
-//! kill lasts, paused while any pause lasts.
+//! Kills and pauses are counted so that faults compose: a node is down while any kill is active,
+//! and paused while any pause is active.
 
 use std::collections::VecDeque;
 
@@ -18,177 +17,177 @@ use swelkie_protocol::Time;
 
 use crate::Payload;
 
-/// Where a node stands.
+/// A stage in a node's life cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeStatus {
-    /// To be started as soon as there is room among those starting.
+pub(crate) enum NodeStatus {
+    /// Queued until the spawn limit allows it to start.
     Waiting,
-    /// The driver starts it.
+    /// The driver is starting the process.
     Spawning,
-    /// `init` is sent.
+    /// Waiting for the reply to `init`.
     Init,
-    /// `topology` is sent.
+    /// Waiting for the reply to `topology`.
     Topology,
-    /// It takes part.
+    /// Initialized and serving clients.
     Up,
-    /// We ended it; its exit has not been seen yet.
+    /// Killed by the engine, but the exit has not been reported yet.
     Dying,
-    /// We ended it.
+    /// Killed by the engine, or not yet started.
     Down,
-    /// It ended by itself, or never came up: for good.
+    /// Exited unexpectedly or failed to start. A crashed node is never restarted.
     Crashed,
 }
 
-/// One node.
-pub struct NodeState {
-    /// Where it stands.
-    pub life: NodeStatus,
-    /// Its present life, or the last one; from 0.
+/// The engine's state for one node.
+pub(crate) struct NodeState {
+    /// The current life cycle stage.
+    pub status: NodeStatus,
+    /// The current or most recent incarnation, starting at 0.
     pub incarnation: u32,
-    /// How many faults keep it down.
+    /// Number of active faults that keep the node down.
     pub kills: u32,
-    /// Down for good.
+    /// `true` if the node was killed permanently.
     pub forever: bool,
-    /// How many faults pause it.
+    /// Number of active faults that pause the node.
     pub pauses: u32,
-    /// Whether the process is stopped.
+    /// `true` if the process is currently paused.
     pub paused: bool,
-    /// How many faults act on it, those of its links apart.
+    /// Number of active process faults on the node. Link faults are not counted.
     pub faults: u32,
-    /// When such a fault touched it last.
-    pub touched: Option<Time>,
-    /// Whether it was asked to end and may still ignore that.
+    /// The last time that a process fault started or ended, or the node restarted.
+    pub last_affected: Option<Time>,
+    /// `true` if the node was sent `SIGTERM` and has not exited yet.
     pub stopping: bool,
-    /// Whether it wrote something after its stdin was closed, because it had not answered; none if
-    /// that is open.
-    pub spoke_at_end: Option<bool>,
-    /// A line that it began and did not go on with, for people; since when.
-    pub unfinished: Option<(Time, String)>,
+    /// `None` unless the engine closed the node's stdin after an `init` timeout. Then, `true` if
+    /// the node wrote a line afterward.
+    pub wrote_after_eof: Option<bool>,
+    /// The start time and description of a line that the node has left incomplete.
+    pub partial_line: Option<(Time, String)>,
     spawned_before: bool,
-    waiting: VecDeque<Packet<Payload>>,
+    inbox: VecDeque<Packet<Payload>>,
 }
 
 impl NodeState {
-    /// Whether a fault has touched the node since then: what it failed to do meanwhile it
-    /// need not answer for.
+    /// Returns `true` if a process fault has affected the node since `since`, which excuses
+    /// requests that failed in that period.
     #[must_use]
-    pub fn touched_since(&self, since: Time) -> bool {
-        let down = !matches!(self.life, NodeStatus::Up | NodeStatus::Crashed);
-        down || self.faults > 0 || self.touched >= Some(since)
+    pub(crate) fn affected_since(&self, since: Time) -> bool {
+        let down = !matches!(self.status, NodeStatus::Up | NodeStatus::Crashed);
+        down || self.faults > 0 || self.last_affected >= Some(since)
     }
 }
 
-/// All nodes.
-pub struct Fleet {
+/// The state of all nodes, and the spawn queue.
+pub(crate) struct Fleet {
     nodes: Vec<NodeState>,
     /// Nodes in [`NodeStatus::Waiting`], in order.
     queue: VecDeque<usize>,
     starting: usize,
     spawn_limit: usize,
-    waiting_bytes: u64,
-    begun: bool,
+    queued_bytes: u64,
+    started: bool,
 }
 
 impl Fleet {
-    /// Nodes that have not been started.
+    /// Creates `count` nodes that have not been started.
     #[must_use]
-    pub fn new(count: usize, spawn_limit: usize) -> Fleet {
+    pub(crate) fn new(count: usize, spawn_limit: usize) -> Fleet {
         let node = || NodeState {
-            life: NodeStatus::Down,
+            status: NodeStatus::Down,
             incarnation: 0,
             kills: 0,
             forever: false,
             pauses: 0,
             paused: false,
             faults: 0,
-            touched: None,
+            last_affected: None,
             stopping: false,
-            spoke_at_end: None,
-            unfinished: None,
+            wrote_after_eof: None,
+            partial_line: None,
             spawned_before: false,
-            waiting: VecDeque::new(),
+            inbox: VecDeque::new(),
         };
         Fleet {
             nodes: (0..count).map(|_| node()).collect(),
             queue: VecDeque::new(),
             starting: 0,
             spawn_limit: spawn_limit.max(1),
-            waiting_bytes: 0,
-            begun: false,
+            queued_bytes: 0,
+            started: false,
         }
     }
 
-    /// A node.
+    /// Returns the state of a node.
     #[must_use]
-    pub fn node(&self, node: usize) -> &NodeState {
+    pub(crate) fn node(&self, node: usize) -> &NodeState {
         &self.nodes[node]
     }
 
-    /// A node, to change its counts.
-    pub fn node_mut(&mut self, node: usize) -> &mut NodeState {
+    /// Returns the state of a node mutably. Use [`Fleet::set_status`] to change its status.
+    pub(crate) fn node_mut(&mut self, node: usize) -> &mut NodeState {
         &mut self.nodes[node]
     }
 
-    /// Whether starting has begun.
+    /// Returns `true` once any node has been queued for spawning.
     #[must_use]
-    pub fn begun(&self) -> bool {
-        self.begun
+    pub(crate) fn has_started(&self) -> bool {
+        self.started
     }
 
-    /// Puts a node in the queue of those to be started.
-    pub fn enqueue(&mut self, node: usize) {
-        self.begun = true;
-        self.nodes[node].life = NodeStatus::Waiting;
+    /// Queues a node for spawning.
+    pub(crate) fn enqueue(&mut self, node: usize) {
+        self.started = true;
+        self.nodes[node].status = NodeStatus::Waiting;
         self.queue.push_back(node);
     }
 
-    /// The next node to spawn, if there is room; it gets its new incarnation.
-    pub fn next_spawn(&mut self) -> Option<usize> {
+    /// Dequeues the next node if the spawn limit allows it, and assigns its new incarnation.
+    pub(crate) fn next_spawn(&mut self) -> Option<usize> {
         if self.starting >= self.spawn_limit {
             return None;
         }
         let node = self.queue.pop_front()?;
         self.starting += 1;
         let state = &mut self.nodes[node];
-        state.life = NodeStatus::Spawning;
+        state.status = NodeStatus::Spawning;
         state.incarnation += u32::from(state.spawned_before);
         state.spawned_before = true;
         Some(node)
     }
 
-    /// Changes where a node stands, which may make room for others to start.
-    pub fn set_life(&mut self, node: usize, life: NodeStatus) {
-        let starts = |life| matches!(life, NodeStatus::Spawning | NodeStatus::Init);
-        let was = std::mem::replace(&mut self.nodes[node].life, life);
-        if starts(was) && !starts(life) {
+    /// Sets a node's status, which may free a spawn slot.
+    pub(crate) fn set_status(&mut self, node: usize, status: NodeStatus) {
+        let is_starting = |status| matches!(status, NodeStatus::Spawning | NodeStatus::Init);
+        let previous = std::mem::replace(&mut self.nodes[node].status, status);
+        if is_starting(previous) && !is_starting(status) {
             self.starting -= 1;
         }
-        if was == NodeStatus::Waiting {
+        if previous == NodeStatus::Waiting {
             self.queue.retain(|&queued| queued != node);
         }
     }
 
-    /// Whether this is the node's present life (a dying one may still speak).
+    /// Returns `true` if `incarnation` is the node's live process. A dying process is still live.
     #[must_use]
-    pub fn is_current(&self, node: usize, incarnation: u32) -> bool {
+    pub(crate) fn is_current(&self, node: usize, incarnation: u32) -> bool {
         let state = &self.nodes[node];
         let alive = !matches!(
-            state.life,
+            state.status,
             NodeStatus::Waiting | NodeStatus::Down | NodeStatus::Crashed
         );
         alive && state.incarnation == incarnation
     }
 
-    /// Whether operations can be invoked on it.
+    /// Returns `true` if the node can serve operations.
     #[must_use]
-    pub fn is_up(&self, node: usize) -> bool {
-        self.nodes[node].life == NodeStatus::Up
+    pub(crate) fn is_up(&self, node: usize) -> bool {
+        self.nodes[node].status == NodeStatus::Up
     }
 
-    /// Whether every node is up, or down for good.
+    /// Returns `true` if every node is either up and not paused, or permanently down.
     #[must_use]
-    pub fn settled(&self) -> bool {
-        self.nodes.iter().all(|state| match state.life {
+    pub(crate) fn is_settled(&self) -> bool {
+        self.nodes.iter().all(|state| match state.status {
             NodeStatus::Up => !state.paused,
             NodeStatus::Crashed => true,
             NodeStatus::Down => state.forever,
@@ -196,42 +195,42 @@ impl Fleet {
         })
     }
 
-    /// Whether no node can ever do anything again.
+    /// Returns `true` if every node has crashed.
     #[must_use]
-    pub fn all_crashed(&self) -> bool {
+    pub(crate) fn all_crashed(&self) -> bool {
         self.nodes
             .iter()
-            .all(|state| state.life == NodeStatus::Crashed)
+            .all(|state| state.status == NodeStatus::Crashed)
     }
 
-    /// A message waits until the node has started or is resumed.
-    pub fn wait(&mut self, node: usize, packet: Packet<Payload>) {
-        self.waiting_bytes += u64::from(packet.size);
-        self.nodes[node].waiting.push_back(packet);
+    /// Queues a message until the node has started or resumed.
+    pub(crate) fn queue_message(&mut self, node: usize, packet: Packet<Payload>) {
+        self.queued_bytes += u64::from(packet.size);
+        self.nodes[node].inbox.push_back(packet);
     }
 
-    /// What waited for the node, in order.
-    pub fn take_waiting(&mut self, node: usize) -> VecDeque<Packet<Payload>> {
-        let waiting = std::mem::take(&mut self.nodes[node].waiting);
-        self.waiting_bytes -= waiting
+    /// Takes the messages queued for a node, in arrival order.
+    pub(crate) fn take_queued(&mut self, node: usize) -> VecDeque<Packet<Payload>> {
+        let inbox = std::mem::take(&mut self.nodes[node].inbox);
+        self.queued_bytes -= inbox
             .iter()
             .map(|packet| u64::from(packet.size))
             .sum::<u64>();
-        waiting
+        inbox
     }
 
-    /// How many messages wait.
+    /// Returns the number of queued messages.
     #[must_use]
-    pub fn waiting(&self) -> u64 {
+    pub(crate) fn queued_messages(&self) -> u64 {
         self.nodes
             .iter()
-            .map(|state| state.waiting.len() as u64)
+            .map(|state| state.inbox.len() as u64)
             .sum()
     }
 
-    /// Bytes of all messages that wait.
+    /// Returns the total size of the queued messages, in bytes.
     #[must_use]
-    pub fn waiting_bytes(&self) -> u64 {
-        self.waiting_bytes
+    pub(crate) fn queued_bytes(&self) -> u64 {
+        self.queued_bytes
     }
 }

@@ -1,144 +1,151 @@
-//! The way of a message: from the line a node wrote, through the network, to
-//! whoever it is for.
+//! Message routing, from a line that a node wrote to its recipient.
 //!
 //! ```text
-//!   line ─ parse ─► accept ─ known name? ─► send ─► network ─► arrive ─┬─► node: hand over, or wait
-//!            │                    │                   │                ├─► service: answers at once
-//!            └ offence            └ dropped           └ lost, cut      └─► client: completes an operation
+//!   line ─ parse ─► accept ─ known dest? ─► send ─► network ─► arrive ─┬─► node: deliver, or queue
+//!            │                    │                   │                ├─► service: reply
+//!            └ violation          └ dropped           └ dropped        └─► client: complete
 //! ```
 //!
-//! A node that is starting hears only `init` and services; what else is due waits,
-//! as it does for a paused node.
+//! A node that is initializing receives only `init` and replies from services. Other messages are
+//! queued, as they are for a paused node.
 
 use bytes::Bytes;
-use swelkie_network::{Arrival, Endpoint, Packet, Role, Sent};
+use swelkie_network::{Arrival, Endpoint, Packet, Role, SendOutcome};
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, NodeId, Time};
 
 use super::wire;
 use crate::lifecycle::NodeStatus;
-use crate::{DropReason, Ended, Engine, Offence, Output, Payload, PeerMonitor};
+use crate::{DropReason, EndReason, Engine, Output, Payload, PeerMonitor, ViolationKind};
 
 impl Engine {
-    /// A node wrote a line.
-    pub(crate) fn read_line(&mut self, now: Time, node: usize, line: &Bytes) {
+    /// Parses and routes a line that a node wrote to stdout.
+    pub(crate) fn handle_line(&mut self, now: Time, node: usize, line: &Bytes) {
         let state = self.fleet.node_mut(node);
-        state.unfinished = None;
-        if let Some(spoke) = &mut state.spoke_at_end {
-            *spoke = true;
+        state.partial_line = None;
+        if let Some(wrote) = &mut state.wrote_after_eof {
+            *wrote = true;
             return;
         }
         match wire::parse(line) {
             Ok(parsed) => {
-                let forged = parsed.src != self.config.nodes[node].as_str();
-                let claimed = forged.then(|| self.forged(now, node, &parsed.src));
-                if let Some(kind) = parsed.odd {
+                let is_forged = parsed.src != self.config.nodes[node].as_str();
+                let claimed_src = is_forged.then(|| self.report_forged_src(now, node, &parsed.src));
+                if let Some(kind) = parsed.violation {
                     let name = &self.config.nodes[node];
-                    self.conduct
-                        .charge(kind, node, now, || format!("{name} {}", wire::oddity(line)));
+                    self.violations.record(kind, node, now, || {
+                        format!("{name} {}", wire::describe_violation(line))
+                    });
                 }
-                self.accept(now, node, claimed, &parsed.dest, parsed.body);
+                self.accept(now, node, claimed_src, &parsed.dest, parsed.body);
             }
-            Err((kind, story)) => {
+            Err((kind, description)) => {
                 let name = &self.config.nodes[node];
-                self.conduct
-                    .charge(kind, node, now, || format!("{name} {story}"));
+                self.violations
+                    .record(kind, node, now, || format!("{name} {description}"));
             }
         }
     }
 
-    fn forged(&mut self, now: Time, node: usize, src: &str) -> Box<NodeId> {
+    fn report_forged_src(&mut self, now: Time, node: usize, src: &str) -> Box<NodeId> {
         let name = &self.config.nodes[node];
-        let (kind, whose) = match self.directory.find(src) {
-            Some(_) => (Offence::ForgedSource, ""),
-            None => (Offence::UnknownSource, ", a name that nobody has"),
+        let (kind, detail) = match self.directory.find(src) {
+            Some(_) => (ViolationKind::ForgedSource, ""),
+            None => (ViolationKind::UnknownSource, ", which does not exist"),
         };
-        self.conduct.charge(kind, node, now, || {
+        self.violations.record(kind, node, now, || {
             let src = excerpt(src.as_bytes(), 60);
-            format!("{name} sent a message as `{src}`{whose}; expected its own name as src: it travels over {name}'s link all the same")
+            format!("{name} sent a message as `{src}`{detail}; expected its own id as `src` (the message still travels over {name}'s link)")
         });
         Box::new(NodeId::from(src))
     }
 
-    /// A node sends a message.
+    /// Routes a message from a node, or drops it if `dest` does not exist.
     pub(crate) fn accept(
         &mut self,
         now: Time,
         node: usize,
-        claimed: Option<Box<NodeId>>,
+        claimed_src: Option<Box<NodeId>>,
         dest: &str,
         body: Body,
     ) {
         let src = Endpoint(node as u32);
         if let Some(dest) = self.directory.find(dest) {
-            self.send(now, src, dest, Payload { body, claimed });
+            self.send(now, src, dest, Payload { body, claimed_src });
             return;
         }
-        let id = self.next_message;
-        self.next_message += 1;
+        let id = self.next_message_id;
+        self.next_message_id += 1;
         let name = &self.config.nodes[node];
-        self.traffic.sent_to_nobody(body.len());
-        self.traffic.dropped(DropReason::UnknownDestination);
+        self.traffic.record_unroutable(body.len());
+        self.traffic.record_drop(DropReason::UnknownDestination);
         self.journal
-            .sent(now, id, (name, dest), claimed.as_deref(), &body);
-        let why = DropReason::UnknownDestination.word();
-        self.journal.dropped(now, id, why);
-        self.conduct.charge(Offence::UnknownDestination, node, now, || {
+            .record_send(now, id, (name, dest), claimed_src.as_deref(), &body);
+        let reason = DropReason::UnknownDestination.as_str();
+        self.journal.record_drop(now, id, reason);
+        self.violations.record(ViolationKind::UnknownDestination, node, now, || {
             let dest = excerpt(dest.as_bytes(), 60);
             let body = excerpt(body.as_bytes(), 120);
-            format!("{name} sent to `{dest}`, which does not exist: `{body}`; expected one of the names in init's node_ids, a client it heard from, or a service")
+            format!("{name} sent to `{dest}`, which does not exist: `{body}`; expected an id from `node_ids` in init, a client that sent it a request, or a service")
         });
     }
 
     /// Puts a message into the network.
-    pub(crate) fn send(&mut self, now: Time, src: Endpoint, dest: Endpoint, letter: Payload) {
-        let id = self.next_message;
-        self.next_message += 1;
-        let size = letter.body.len();
-        self.traffic.sent(src, dest, size);
+    pub(crate) fn send(&mut self, now: Time, src: Endpoint, dest: Endpoint, payload: Payload) {
+        let id = self.next_message_id;
+        self.next_message_id += 1;
+        let size = payload.body.len();
+        self.traffic.record_send(src, dest, size);
         if let Some(monitor) = self.monitor(src, dest) {
-            monitor.on_send(now, dest.index(), &letter.body);
+            monitor.on_send(now, dest.index(), &payload.body);
         }
-        if let Some(watch) = &mut self.storm
+        if let Some(detector) = &mut self.storm
             && self.directory.role(src) == Role::Node
         {
             match self.directory.role(dest) {
-                Role::Node => watch.said(src),
-                Role::Client => watch.answered(src, dest),
+                Role::Node => detector.on_peer_send(src),
+                Role::Client => detector.on_client_reply(src, dest),
                 Role::Service => {}
             }
         }
-        let ends = (self.directory.name(src), self.directory.name(dest).as_str());
-        self.journal
-            .sent(now, id, ends, letter.claimed.as_deref(), &letter.body);
+        let endpoints = (self.directory.name(src), self.directory.name(dest).as_str());
+        self.journal.record_send(
+            now,
+            id,
+            endpoints,
+            payload.claimed_src.as_deref(),
+            &payload.body,
+        );
         let packet = Packet {
             id,
             src,
             dest,
             size: u32::try_from(size).unwrap_or(u32::MAX),
-            payload: letter,
+            payload,
         };
-        // What starts a node is not part of the experiment: no fault acts on it.
+        // `init` and `topology` are not part of the test, so they bypass faults.
         if src == self.control.client || dest == self.control.client {
             let due = now;
             self.arrive(now, Arrival::Delivered { packet, due });
             return;
         }
         match self.network.send(now, packet) {
-            Sent::Queued => {}
-            Sent::Duplicated(fault) => {
+            SendOutcome::Queued => {}
+            SendOutcome::Duplicated(fault) => {
                 self.traffic.duplicates += 1;
-                self.journal.duplicated(now, id, self.nemesis.name(fault));
+                self.journal
+                    .record_duplicate(now, id, self.nemesis.name(fault));
             }
-            Sent::Lost(fault) => {
-                self.traffic.dropped(DropReason::Loss);
-                self.lost_between(src, dest);
+            SendOutcome::Lost(fault) => {
+                self.traffic.record_drop(DropReason::Loss);
+                self.mark_undelivered(src, dest);
                 let names = (self.directory.name(src), self.directory.name(dest));
-                let (why, fault) = (DropReason::Loss.word(), self.nemesis.name(fault));
-                self.journal.lost(now, id, names, why, fault);
+                let (reason, fault) = (DropReason::Loss.as_str(), self.nemesis.name(fault));
+                self.journal
+                    .record_fault_drop(now, id, names, reason, fault);
             }
         }
-        self.look_for_storm(now);
+        self.maybe_scan_for_storm(now);
     }
 
     /// Returns the monitor of `node`, if it has one and `peer` is another node.
@@ -147,24 +154,26 @@ impl Engine {
         (peer != node && self.directory.role(peer) == Role::Node).then_some(monitor)
     }
 
-    /// Looks at what is on its way to nodes, each time there is twice as much.
-    fn look_for_storm(&mut self, now: Time) {
+    /// Scans the messages in flight for a storm each time their number has doubled.
+    fn maybe_scan_for_storm(&mut self, now: Time) {
         let messages = self.network.in_flight().messages + self.outputs.len() as u64;
         if self
             .storm
             .as_ref()
-            .is_some_and(|one| one.wants_to_see(messages))
+            .is_some_and(|detector| detector.should_scan(messages))
         {
-            self.show_to_watch(now, messages);
+            self.scan_for_storm(now, messages);
         }
     }
 
     #[cold]
-    fn show_to_watch(&mut self, now: Time, messages: u64) {
-        let Some(watch) = &mut self.storm else { return };
-        let network = self.network.underway();
+    fn scan_for_storm(&mut self, now: Time, messages: u64) {
+        let Some(detector) = &mut self.storm else {
+            return;
+        };
+        let network = self.network.queued();
         let network = network.map(|packet| (packet.src, packet.dest, &packet.payload.body));
-        // Without latency all of it waits for the driver.
+        // With zero latency, the messages are in the output queue instead of the network.
         let outputs = self.outputs.iter().filter_map(|output| match output {
             Output::Deliver {
                 node, src, body, ..
@@ -175,34 +184,35 @@ impl Engine {
             )),
             _ => None,
         });
-        let is_node = |end| self.directory.role(end) == Role::Node;
-        let between = network.chain(outputs);
-        let between = between.filter(|&(src, dest, _)| is_node(src) && is_node(dest));
-        if let Some(sighting) = watch.see(now, messages, between) {
-            self.finish(now, Ended::Storm(sighting));
+        let is_node = |endpoint| self.directory.role(endpoint) == Role::Node;
+        let between_nodes = network.chain(outputs);
+        let between_nodes = between_nodes.filter(|&(src, dest, _)| is_node(src) && is_node(dest));
+        if let Some(evidence) = detector.scan(now, messages, between_nodes) {
+            self.finish(now, EndReason::Storm(evidence));
         }
     }
 
-    /// The network lost a message: if it was a request or an answer, a client waits in vain.
-    fn lost_between(&mut self, src: Endpoint, dest: Endpoint) {
+    /// If a lost message was a client's request or reply, marks that operation as undelivered.
+    fn mark_undelivered(&mut self, src: Endpoint, dest: Endpoint) {
         let client = src.max(dest);
         if self.directory.role(client) == Role::Client
             && let Some(slot) = self.clients.slot_of(self.directory.client_index(client))
-            && let Some(flight) = self.clients.flight(slot)
+            && let Some(pending) = self.clients.pending_mut(slot)
         {
-            flight.underway = true;
+            pending.undelivered = true;
         }
     }
 
-    /// A message reached the end of its way.
+    /// Handles a message that the network delivered or dropped at a partition.
     pub(crate) fn arrive(&mut self, now: Time, arrival: Arrival<Payload>) {
         let (packet, due) = match arrival {
             Arrival::Delivered { packet, due } => (packet, due),
-            Arrival::Cut { packet, fault } => {
-                self.traffic.dropped(DropReason::Cut);
-                let names = [packet.src, packet.dest].map(|end| self.directory.name(end));
-                let (why, fault) = (DropReason::Cut.word(), self.nemesis.name(fault));
-                self.journal.lost(now, packet.id, names.into(), why, fault);
+            Arrival::Dropped { packet, fault } => {
+                self.traffic.record_drop(DropReason::Partition);
+                let names = [packet.src, packet.dest].map(|endpoint| self.directory.name(endpoint));
+                let (reason, fault) = (DropReason::Partition.as_str(), self.nemesis.name(fault));
+                self.journal
+                    .record_fault_drop(now, packet.id, names.into(), reason, fault);
                 return;
             }
         };
@@ -215,51 +225,52 @@ impl Engine {
 
     fn arrive_at_service(&mut self, now: Time, packet: Packet<Payload>) {
         let body = &packet.payload.body;
-        // To answer an answer would start a loop that never ends.
-        let answer = body
+        // Replying to a reply could start an endless loop.
+        let is_reply = body
             .header()
             .is_ok_and(|header| header.in_reply_to.is_some() || header.kind == "error");
-        if answer {
-            let why = DropReason::NotARequest;
-            self.traffic.dropped(why);
-            self.journal.dropped(now, packet.id, why.word());
+        if is_reply {
+            let reason = DropReason::NotARequest;
+            self.traffic.record_drop(reason);
+            self.journal.record_drop(now, packet.id, reason.as_str());
             return;
         }
         self.record_arrival(now, &packet);
-        self.traffic.delivered(packet.src, packet.dest, 0);
+        self.traffic.record_delivery(packet.src, packet.dest, 0);
         let index = packet.dest.index() - self.config.nodes.len();
         let service = &mut self.config.services[index];
         let body = service.handle(packet.src, body, &mut self.services_rng);
-        let claimed = None;
-        self.send(now, packet.dest, packet.src, Payload { body, claimed });
+        let claimed_src = None;
+        self.send(now, packet.dest, packet.src, Payload { body, claimed_src });
     }
 
     fn arrive_at_node(&mut self, now: Time, packet: Packet<Payload>, due: Time) {
         let node = packet.dest.index();
-        let gone = matches!(
-            self.fleet.node(node).life,
+        let is_down = matches!(
+            self.fleet.node(node).status,
             NodeStatus::Dying | NodeStatus::Down | NodeStatus::Crashed
         );
-        if gone {
-            let why = DropReason::NodeDown;
-            self.traffic.dropped(why);
-            self.journal.dropped(now, packet.id, why.word());
-        } else if self.hears(node, packet.src) {
-            self.hand_over(now, packet, due);
+        if is_down {
+            let reason = DropReason::NodeDown;
+            self.traffic.record_drop(reason);
+            self.journal.record_drop(now, packet.id, reason.as_str());
+        } else if self.can_receive(node, packet.src) {
+            self.deliver(now, packet, due);
         } else {
-            self.fleet.wait(node, packet);
+            self.fleet.queue_message(node, packet);
         }
     }
 
-    /// Whether a node is to be given now what this sender sent it.
-    fn hears(&self, node: usize, src: Endpoint) -> bool {
+    /// Returns `true` if `node` can currently receive a message from `src`.
+    fn can_receive(&self, node: usize, src: Endpoint) -> bool {
         let state = self.fleet.node(node);
-        match state.life {
+        match state.status {
             NodeStatus::Up | NodeStatus::Topology => !state.paused,
-            // Services answer during init; everybody else waits for init_ok.
+            // Services can reply during init. All other senders must wait for `init_ok`.
             NodeStatus::Init => {
-                let early = src == self.control.client || self.directory.role(src) == Role::Service;
-                early && !state.paused
+                let allowed =
+                    src == self.control.client || self.directory.role(src) == Role::Service;
+                allowed && !state.paused
             }
             NodeStatus::Waiting
             | NodeStatus::Spawning
@@ -269,59 +280,59 @@ impl Engine {
         }
     }
 
-    /// Gives a message to the driver.
-    fn hand_over(&mut self, now: Time, packet: Packet<Payload>, due: Time) {
+    /// Passes a message to the driver for delivery.
+    fn deliver(&mut self, now: Time, packet: Packet<Payload>, due: Time) {
         self.record_arrival(now, &packet);
         self.traffic
-            .delivered(packet.src, packet.dest, now.nanos() - due.nanos());
-        let ends = (packet.src, packet.dest);
-        let letter = packet.payload;
+            .record_delivery(packet.src, packet.dest, now.nanos() - due.nanos());
+        let endpoints = (packet.src, packet.dest);
+        let payload = packet.payload;
         if let Some(monitor) = self.monitor(packet.dest, packet.src) {
-            monitor.on_receive(now, packet.src.index(), &letter.body);
+            monitor.on_receive(now, packet.src.index(), &payload.body);
         }
-        let sighting = match (&mut self.storm, self.directory.role(packet.src)) {
-            (Some(watch), Role::Node) => watch.heard(now, ends, &letter.body),
-            (Some(watch), Role::Client) => {
-                watch.asked(now, packet.dest, packet.src);
+        let evidence = match (&mut self.storm, self.directory.role(packet.src)) {
+            (Some(detector), Role::Node) => detector.on_peer_receive(now, endpoints, &payload.body),
+            (Some(detector), Role::Client) => {
+                detector.on_client_request(now, packet.dest, packet.src);
                 None
             }
             _ => None,
         };
-        let src = match letter.claimed {
-            Some(claimed) => *claimed,
+        let src = match payload.claimed_src {
+            Some(claimed_src) => *claimed_src,
             None => self.directory.name(packet.src).clone(),
         };
         self.outputs.push_back(Output::Deliver {
             node: packet.dest.index(),
             id: packet.id,
             src,
-            body: letter.body,
+            body: payload.body,
         });
-        if let Some(sighting) = sighting {
-            self.finish(now, Ended::Storm(sighting));
+        if let Some(evidence) = evidence {
+            self.finish(now, EndReason::Storm(evidence));
         }
     }
 
     fn record_arrival(&mut self, now: Time, packet: &Packet<Payload>) {
-        // What starts a node brings nothing.
+        // `init` and `topology` carry no values.
         if packet.src == self.control.client {
-            return self.journal.delivered(now, packet.id);
+            return self.journal.record_delivery(now, packet.id);
         }
-        let names = [packet.src, packet.dest].map(|end| self.directory.name(end));
-        let (receiver, elements) = (packet.dest.0, self.history.elements.len());
+        let names = [packet.src, packet.dest].map(|endpoint| self.directory.name(endpoint));
+        let (receiver, value_count) = (packet.dest.0, self.history.values.len());
         let body = &packet.payload.body;
         self.journal
-            .arrived(now, packet.id, names.into(), receiver, body, elements);
+            .record_arrival(now, packet.id, names.into(), receiver, body, value_count);
     }
 
-    /// Gives a node what waited for it, as far as it is to hear that now.
-    pub(crate) fn release_waiting(&mut self, now: Time, node: usize) {
-        for packet in self.fleet.take_waiting(node) {
-            if self.hears(node, packet.src) {
-                // Waiting was not the harness being late.
-                self.hand_over(now, packet, now);
+    /// Delivers the queued messages that a node can now receive.
+    pub(crate) fn deliver_queued(&mut self, now: Time, node: usize) {
+        for packet in self.fleet.take_queued(node) {
+            if self.can_receive(node, packet.src) {
+                // Time spent in the queue does not count as harness lateness.
+                self.deliver(now, packet, now);
             } else {
-                self.fleet.wait(node, packet);
+                self.fleet.queue_message(node, packet);
             }
         }
     }

@@ -1,28 +1,28 @@
-//! Names and numbers of everything that can send or receive.
+//! The mapping between names and network endpoints.
 //!
-//! Nodes, services and clients share one number space ([`Endpoint`]); clients
-//! are numbered as they appear and their names are never used twice.
+//! Nodes, services and clients share one range of [`Endpoint`] numbers. Clients are numbered in
+//! order of creation, and their names are never reused.
 
 use rustc_hash::FxHashMap;
 use swelkie_network::{Endpoint, Layout, Role};
 use swelkie_protocol::NodeId;
 
-/// Who is who in a run.
+/// The names of all nodes, services and clients in a run.
 pub struct Directory {
     layout: Layout,
-    /// By endpoint number.
+    /// The name of each endpoint.
     names: Vec<NodeId>,
-    /// Nodes and services; a client's number is in its name.
+    /// Nodes and services only. A client's endpoint is computed from its name.
     by_name: FxHashMap<NodeId, Endpoint>,
-    /// True if node i is called `n{i}`, so that its number is in its name too.
-    plain_names: bool,
+    /// `true` if each node `i` is named `n{i}`, so that its endpoint can be computed too.
+    default_names: bool,
 }
 
 impl Directory {
-    /// A directory of these nodes and services, without clients yet.
+    /// Creates a directory with the given nodes and services, and no clients.
     #[must_use]
     pub fn new(nodes: &[NodeId], services: &[&str]) -> Directory {
-        let plain = |(index, name): (usize, &NodeId)| name.as_str() == format!("n{index}");
+        let is_default = |(index, name): (usize, &NodeId)| name.as_str() == format!("n{index}");
         let services = services.iter().map(|&name| NodeId::from(name));
         let names: Vec<NodeId> = nodes.iter().cloned().chain(services.clone()).collect();
         let by_name = (0..).map(Endpoint);
@@ -32,61 +32,64 @@ impl Directory {
                 services: services.len() as u32,
             },
             by_name: names.iter().cloned().zip(by_name).collect(),
-            plain_names: nodes.iter().enumerate().all(plain),
+            default_names: nodes.iter().enumerate().all(is_default),
             names,
         }
     }
 
-    /// How many there are of each kind.
+    /// Returns the number of nodes and services.
     #[must_use]
     pub fn layout(&self) -> Layout {
         self.layout
     }
 
-    /// A client that has not been there before: `c0`, `c1`, …
-    pub fn add_client(&mut self) -> Endpoint {
+    /// Adds a client with the next unused name: `c0`, `c1` and so on.
+    pub(crate) fn add_client(&mut self) -> Endpoint {
         let endpoint = Endpoint(self.names.len() as u32);
         let number = self.names.len() - self.first_client();
         self.names.push(NodeId::from(format!("c{number}")));
         endpoint
     }
 
-    /// The number of a client among the clients, in the order of appearance.
+    /// Returns the number of a client, such as 4 for `c4`. `endpoint` must be a client.
     #[must_use]
-    pub fn client_index(&self, endpoint: Endpoint) -> usize {
+    pub(crate) fn client_index(&self, endpoint: Endpoint) -> usize {
         endpoint.index() - self.first_client()
     }
 
-    /// The name of an endpoint.
+    /// Returns the name of an endpoint.
+    ///
+    /// # Panics
+    /// Panics if the endpoint is not in this directory.
     #[must_use]
     pub fn name(&self, endpoint: Endpoint) -> &NodeId {
         &self.names[endpoint.index()]
     }
 
-    /// What kind of thing an endpoint is.
+    /// Returns the role of an endpoint: node, service or client.
     #[must_use]
     pub fn role(&self, endpoint: Endpoint) -> Role {
         self.layout.role(endpoint)
     }
 
-    /// The endpoint of this name.
+    /// Looks up an endpoint by name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<Endpoint> {
-        if let Some(number) = numbered(name, b'n').filter(|_| self.plain_names) {
+        if let Some(number) = parse_number(name, b'n').filter(|_| self.default_names) {
             return (number < self.layout.nodes as usize).then_some(Endpoint(number as u32));
         }
         if let Some(endpoint) = self.by_name.get(name) {
             return Some(*endpoint);
         }
-        let index = self.first_client() + numbered(name, b'c')?;
+        let index = self.first_client() + parse_number(name, b'c')?;
         (index < self.names.len()).then_some(Endpoint(index as u32))
     }
 
-    /// Whether this is the name of a client.
+    /// Returns `true` if `name` belongs to an existing client.
     #[must_use]
     pub fn is_client(&self, name: &str) -> bool {
         let found = self.find(name);
-        found.is_some_and(|one| self.role(one) == Role::Client)
+        found.is_some_and(|endpoint| self.role(endpoint) == Role::Client)
     }
 
     fn first_client(&self) -> usize {
@@ -94,8 +97,8 @@ impl Directory {
     }
 }
 
-/// The number in a name like `n12`: one letter, digits, no leading zero.
-fn numbered(name: &str, letter: u8) -> Option<usize> {
+/// Parses the number in a name such as `n12`: `letter`, then digits without a leading zero.
+fn parse_number(name: &str, letter: u8) -> Option<usize> {
     let digits = match name.as_bytes() {
         [first, digits @ ..] if *first == letter && (1..10).contains(&digits.len()) => digits,
         _ => return None,
@@ -114,20 +117,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plain_names_services_and_clients_are_found_and_strangers_are_not() {
+    fn finds_only_existing_names() {
         let nodes = ["n0", "n1"].map(NodeId::from);
         let mut directory = Directory::new(&nodes, &["lin-kv"]);
         let client = directory.add_client();
         assert_eq!(directory.find("n1"), Some(Endpoint(1)));
         assert_eq!(directory.find("lin-kv"), Some(Endpoint(2)));
         assert_eq!(directory.find("c0"), Some(client));
-        for stranger in ["n2", "n01", "c1", "n", "", "n-1", "n99999999999999", "N0"] {
-            assert_eq!(directory.find(stranger), None, "{stranger}");
+        for unknown in ["n2", "n01", "c1", "n", "", "n-1", "n99999999999999", "N0"] {
+            assert_eq!(directory.find(unknown), None, "{unknown}");
         }
     }
 
     #[test]
-    fn names_of_the_users_choice_are_found() {
+    fn finds_custom_node_names() {
         let nodes = ["a", "n0", "b"].map(NodeId::from);
         let directory = Directory::new(&nodes, &[]);
         assert_eq!(directory.find("n0"), Some(Endpoint(1)));

@@ -1,19 +1,19 @@
-//! How many messages, how many bytes, from whom to whom, and what became of them.
+//! Network statistics: message and byte counts per link, drops and lateness.
 //!
-//! Counted the way the reference counts: a message once, however often it is
-//! delivered; `servers` are messages with a client at neither end (services count).
+//! As in Maelstrom, a message counts once regardless of how often it is delivered, and `servers`
+//! covers all messages without a client at either end, including those of services.
 
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use swelkie_network::{Endpoint, Layout, Role};
 
-/// Messages and bytes.
+/// A number of messages and their total size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Volume {
-    /// How many messages.
+    /// Number of messages.
     pub messages: u64,
-    /// The sum of their bodies' sizes.
+    /// Total size of the bodies, in bytes.
     pub bytes: u64,
 }
 
@@ -24,30 +24,30 @@ impl Volume {
     }
 }
 
-/// Why a message was not delivered.
+/// The reason that a message was not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DropReason {
-    /// Lost by chance.
+    /// Random packet loss.
     Loss,
-    /// A cut link.
-    Cut,
-    /// Its destination was down when it was due.
+    /// A partition blocked the link.
+    Partition,
+    /// The recipient was down at the delivery time.
     NodeDown,
-    /// Nobody has that name.
+    /// The recipient does not exist.
     UnknownDestination,
-    /// The client it answers has given up.
+    /// The client was not waiting for the message.
     ClientGone,
-    /// A service was sent something that is no request.
+    /// A reply or error was sent to a service.
     NotARequest,
 }
 
 impl DropReason {
-    /// The word for it in files and figures.
+    /// Returns the name used in the journal and in metrics, such as `node-down`.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             DropReason::Loss => "loss",
-            DropReason::Cut => "cut",
+            DropReason::Partition => "partition",
             DropReason::NodeDown => "node-down",
             DropReason::UnknownDestination => "unknown-destination",
             DropReason::ClientGone => "client-gone",
@@ -56,39 +56,39 @@ impl DropReason {
     }
 }
 
-/// The network's statistics of a run.
+/// The network statistics of a run.
 pub struct Traffic {
     layout: Layout,
-    /// Sent with a client at one end.
+    /// Messages sent to or from a client.
     pub clients: Volume,
-    /// Sent with a client at neither end.
+    /// Messages sent between nodes and services.
     pub servers: Volume,
-    /// Those of them that were sent before the last operation had completed.
+    /// The value of `servers` when the recovery phase started.
     pub at_settled: Volume,
-    /// Those of them that were sent before the nodes recovered, if they have.
+    /// The value of `servers` when the nodes recovered, if they did.
     pub at_recovery: Volume,
-    /// Deliveries, copies included, with a client at neither end.
+    /// Number of deliveries between nodes and services, including duplicates.
     pub servers_delivered: u64,
-    /// Copies made by duplication.
+    /// Number of copies created by duplication faults.
     pub duplicates: u64,
-    /// Dropped, by reason.
+    /// Number of dropped messages, by reason.
     pub dropped: BTreeMap<DropReason, u64>,
-    /// Sent between nodes and services: by source times width plus destination
-    /// while that is small, by pair beyond.
+    /// The volume of each link between nodes and services, indexed by `src * width + dest`. Empty
+    /// for large clusters, which use `sparse` instead.
     dense: Vec<Volume>,
     sparse: BTreeMap<(u32, u32), Volume>,
     width: usize,
-    /// Delivered minus due, nanoseconds.
+    /// The delay of each late delivery past its due time, in nanoseconds.
     late: Histogram<u64>,
-    punctual: u64,
+    on_time: u64,
 }
 
 impl Traffic {
     const DENSE_LIMIT: usize = 1 << 20;
-    /// An hour, nanoseconds: what is later than that counts as that.
-    const LATEST: u64 = 3_600_000_000_000;
+    /// One hour, in nanoseconds. Longer delays are clamped to this.
+    const MAX_LATENESS_NS: u64 = 3_600_000_000_000;
 
-    /// Nothing counted yet.
+    /// Creates empty statistics.
     #[must_use]
     pub fn new(layout: Layout) -> Traffic {
         let width = (layout.nodes + layout.services) as usize;
@@ -106,13 +106,14 @@ impl Traffic {
             dense: vec![Volume::default(); dense],
             sparse: BTreeMap::new(),
             width,
-            late: Histogram::new_with_max(Self::LATEST, 2).expect("two digits up to an hour"),
-            punctual: 0,
+            late: Histogram::new_with_max(Self::MAX_LATENESS_NS, 2)
+                .expect("the histogram bounds should be valid"),
+            on_time: 0,
         }
     }
 
-    /// A message was sent.
-    pub fn sent(&mut self, src: Endpoint, dest: Endpoint, bytes: usize) {
+    /// Counts a sent message.
+    pub fn record_send(&mut self, src: Endpoint, dest: Endpoint, bytes: usize) {
         if self.is_client(src) || self.is_client(dest) {
             self.clients.add(bytes);
             return;
@@ -125,60 +126,60 @@ impl Traffic {
         }
     }
 
-    /// A message was sent to nobody: it counts, but has no link.
-    pub fn sent_to_nobody(&mut self, bytes: usize) {
+    /// Counts a message to an unknown destination, which belongs to no link.
+    pub(crate) fn record_unroutable(&mut self, bytes: usize) {
         self.servers.add(bytes);
     }
 
-    /// A message was delivered this long after it was due.
-    pub fn delivered(&mut self, src: Endpoint, dest: Endpoint, late_ns: u64) {
+    /// Counts a delivery that happened `late_ns` nanoseconds after it was due.
+    pub fn record_delivery(&mut self, src: Endpoint, dest: Endpoint, late_ns: u64) {
         if !self.is_client(src) && !self.is_client(dest) {
             self.servers_delivered += 1;
         }
         if late_ns == 0 {
-            self.punctual += 1;
+            self.on_time += 1;
         } else {
             self.late.saturating_record(late_ns);
         }
     }
 
-    /// A message was dropped.
-    pub fn dropped(&mut self, reason: DropReason) {
+    /// Counts a dropped message.
+    pub fn record_drop(&mut self, reason: DropReason) {
         *self.dropped.entry(reason).or_default() += 1;
     }
 
-    /// The links that carried most bytes, for a person who asks who filled the network.
+    /// Returns the `count` links that carried the most bytes, in descending order.
     #[must_use]
-    pub fn busiest_links(&self, count: usize) -> Vec<(Endpoint, Endpoint, Volume)> {
+    pub(crate) fn busiest_links(&self, count: usize) -> Vec<(Endpoint, Endpoint, Volume)> {
         let mut links: Vec<_> = self.links().collect();
         links.sort_by_key(|link| std::cmp::Reverse(link.2.bytes));
         links.truncate(count);
         links
     }
 
-    /// Every link between nodes and services that carried anything.
+    /// Returns the source, destination and volume of each used link between nodes and services.
     pub fn links(&self) -> impl Iterator<Item = (Endpoint, Endpoint, Volume)> {
         let width = self.width.max(1);
-        let at = move |(index, tally): (usize, &Volume)| {
+        let to_link = move |(index, volume): (usize, &Volume)| {
             let (src, dest) = ((index / width) as u32, (index % width) as u32);
-            (Endpoint(src), Endpoint(dest), *tally)
+            (Endpoint(src), Endpoint(dest), *volume)
         };
-        let dense = self.dense.iter().enumerate().map(at);
+        let dense = self.dense.iter().enumerate().map(to_link);
         let sparse = (self.sparse.iter())
-            .map(|(&(src, dest), &tally)| (Endpoint(src), Endpoint(dest), tally));
+            .map(|(&(src, dest), &volume)| (Endpoint(src), Endpoint(dest), volume));
         dense.chain(sparse).filter(|link| link.2.messages > 0)
     }
 
-    /// Quantile `q` of how late deliveries were against their due time, nanoseconds.
+    /// Returns quantile `q` of the delay between due time and delivery, in nanoseconds.
     #[must_use]
     pub fn lateness(&self, q: f64) -> u64 {
-        let total = self.punctual + self.late.len();
+        let total = self.on_time + self.late.len();
         let rank = (q * total as f64).ceil() as u64;
-        if rank <= self.punctual {
+        if rank <= self.on_time {
             return 0;
         }
-        let of_late = (rank - self.punctual) as f64 / self.late.len() as f64;
-        self.late.value_at_quantile(of_late)
+        let late_quantile = (rank - self.on_time) as f64 / self.late.len() as f64;
+        self.late.value_at_quantile(late_quantile)
     }
 
     fn is_client(&self, endpoint: Endpoint) -> bool {
@@ -191,15 +192,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_to_a_service_counts_as_servers_and_one_to_a_client_does_not() {
+    fn service_traffic_counts_as_server_traffic() {
         let layout = Layout {
             nodes: 2,
             services: 1,
         };
         let mut traffic = Traffic::new(layout);
-        traffic.sent(Endpoint(0), Endpoint(1), 10);
-        traffic.sent(Endpoint(0), Endpoint(2), 20);
-        traffic.sent(Endpoint(0), Endpoint(3), 40);
+        traffic.record_send(Endpoint(0), Endpoint(1), 10);
+        traffic.record_send(Endpoint(0), Endpoint(2), 20);
+        traffic.record_send(Endpoint(0), Endpoint(3), 40);
         assert_eq!(
             traffic.servers,
             Volume {
@@ -218,13 +219,13 @@ mod tests {
     }
 
     #[test]
-    fn lateness_counts_punctual_deliveries_too() {
+    fn lateness_includes_on_time_deliveries() {
         let mut traffic = Traffic::new(Layout {
             nodes: 2,
             services: 0,
         });
         for late in [0, 0, 0, 0, 0, 0, 0, 0, 0, 5_000_000] {
-            traffic.delivered(Endpoint(0), Endpoint(1), late);
+            traffic.record_delivery(Endpoint(0), Endpoint(1), late);
         }
         assert_eq!(traffic.lateness(0.9), 0);
         assert!(traffic.lateness(0.99) > 4_900_000);

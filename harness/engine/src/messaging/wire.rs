@@ -1,4 +1,4 @@
-//! From a line that a node wrote to a message, or to what is wrong with it.
+//! Parses the lines that nodes write, and diagnoses those that are not messages.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,25 +12,25 @@ use swelkie_protocol::envelope::Envelope;
 use swelkie_protocol::json::present;
 use swelkie_protocol::text::excerpt;
 
-use crate::violations::Offence;
+use crate::violations::ViolationKind;
 
-/// A line, taken apart without a copy.
+/// A message that borrows from its line.
 #[derive(Debug)]
-pub struct Parsed<'a> {
-    /// The sender it names.
+pub(crate) struct Parsed<'a> {
+    /// The stated sender.
     pub src: Cow<'a, str>,
-    /// The destination it names.
+    /// The stated recipient.
     pub dest: Cow<'a, str>,
-    /// Its body, a JSON object.
+    /// The body, which is a JSON object.
     pub body: Body,
-    /// What is odd about it beside these three, and matters to the reference alone.
-    pub odd: Option<Offence>,
+    /// A defect of the envelope that Swelkie tolerates but Maelstrom rejects.
+    pub violation: Option<ViolationKind>,
 }
 
-/// A message as the reference wants it.
+/// The envelope that Maelstrom accepts.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Listed<'a> {
+struct StrictEnvelope<'a> {
     #[serde(borrow)]
     src: Cow<'a, str>,
     #[serde(borrow)]
@@ -41,95 +41,103 @@ struct Listed<'a> {
     id: Option<&'a RawValue>,
 }
 
-/// Whether JSON is an integer, of whatever size.
-pub fn is_integer(json: &RawValue) -> bool {
+/// Returns `true` if `json` is an integer of any size.
+pub(crate) fn is_integer(json: &RawValue) -> bool {
     let text = json.get();
     let digits = text.strip_prefix('-').unwrap_or(text);
     digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Takes a line apart.
+/// Parses a line as a message.
 ///
 /// # Errors
-/// With the kind of offence and its story.
-pub fn parse<'a>(line: &'a Bytes) -> Result<Parsed<'a>, (Offence, String)> {
-    let (envelope, odd) = match serde_json::from_slice(line) {
-        Ok(Listed {
+/// Returns the violation kind and its description if the line is not a single valid message.
+pub(crate) fn parse<'a>(line: &'a Bytes) -> Result<Parsed<'a>, (ViolationKind, String)> {
+    let (envelope, violation) = match serde_json::from_slice(line) {
+        Ok(StrictEnvelope {
             src,
             dest,
             body,
             id,
         }) => {
-            let odd = id.is_some_and(|id| !is_integer(id));
-            (Envelope { src, dest, body }, odd.then_some(Offence::OddId))
+            let has_invalid_id = id.is_some_and(|id| !is_integer(id));
+            (
+                Envelope { src, dest, body },
+                has_invalid_id.then_some(ViolationKind::InvalidId),
+            )
         }
         Err(_) => {
             let envelope = serde_json::from_slice(line);
-            let envelope: Envelope<'a> = envelope.map_err(|err| explain(line, &err))?;
-            (envelope, Some(Offence::ExtraField))
+            let envelope: Envelope<'a> = envelope.map_err(|err| diagnose(line, &err))?;
+            (envelope, Some(ViolationKind::ExtraField))
         }
     };
     let body = envelope.body.get().as_bytes();
     if body.first() != Some(&b'{') {
-        let story = format!(
-            "wrote a message whose body is not an object: `{}`; expected {SHAPE}",
+        let description = format!(
+            "wrote a message whose body is not an object: `{}`; expected {EXPECTED}",
             excerpt(line, 120)
         );
-        return Err((Offence::NotAMessage, story));
+        return Err((ViolationKind::NotAMessage, description));
     }
     Ok(Parsed {
         src: envelope.src,
         dest: envelope.dest,
         body: Body::from_json(line.slice_ref(body)),
-        odd,
+        violation,
     })
 }
 
-/// What is odd about a message, for its author.
-pub fn oddity(line: &[u8]) -> String {
+/// Describes the violation in [`Parsed::violation`] for a line.
+pub(crate) fn describe_violation(line: &[u8]) -> String {
     let fields: BTreeMap<Cow<str>, IgnoredAny> = serde_json::from_slice(line).unwrap_or_default();
-    let listed = ["src", "dest", "body", "id"];
-    let extra = fields.keys().find(|name| !listed.contains(&&***name));
-    let what = match extra {
-        Some(name) => format!("has no field `{}`", excerpt(name.as_bytes(), 60)),
-        None => "has one `id`, an integer, or none".to_owned(),
+    let known = ["src", "dest", "body", "id"];
+    let extra = fields.keys().find(|name| !known.contains(&&***name));
+    let problem = match extra {
+        Some(name) => format!(
+            "unexpected top-level field `{}`",
+            excerpt(name.as_bytes(), 60)
+        ),
+        None => "expected at most one `id`, which must be an integer".to_owned(),
     };
-    format!("wrote `{}`; a message {what}", excerpt(line, 120))
+    format!("wrote `{}`; {problem}", excerpt(line, 120))
 }
 
-const SHAPE: &str = r#"one {"src": string, "dest": string, "body": object} per line"#;
+const EXPECTED: &str = r#"one {"src": string, "dest": string, "body": object} per line"#;
 
-/// The cold path: why a line is no message.
-fn explain(line: &[u8], err: &serde_json::Error) -> (Offence, String) {
-    let shown = excerpt(line, 120);
+/// Determines why a line failed to parse. This is the cold path.
+fn diagnose(line: &[u8], err: &serde_json::Error) -> (ViolationKind, String) {
+    let snippet = excerpt(line, 120);
     if line.iter().all(u8::is_ascii_whitespace) {
         return (
-            Offence::BlankLine,
-            format!("wrote a blank line; expected {SHAPE}"),
+            ViolationKind::BlankLine,
+            format!("wrote a blank line; expected {EXPECTED}"),
         );
     }
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<&RawValue>();
     let first = values.next();
-    let more = values.next();
-    match (first, more) {
+    let second = values.next();
+    match (first, second) {
         (Some(Ok(_)), Some(Ok(_))) => (
-            Offence::SeveralObjects,
+            ViolationKind::SeveralObjects,
             format!(
-                "wrote several JSON values on one line: `{shown}`; expected {SHAPE}: print a newline after each"
+                "wrote several JSON values on one line: `{snippet}`; expected {EXPECTED}; print a newline after each message"
             ),
         ),
         (Some(Ok(_)), None) => (
-            Offence::NotAMessage,
-            format!("wrote JSON that is not a message: `{shown}` ({err}); expected {SHAPE}"),
+            ViolationKind::NotAMessage,
+            format!("wrote JSON that is not a message: `{snippet}` ({err}); expected {EXPECTED}"),
         ),
         _ if line.starts_with(b"{'") => (
-            Offence::NotJson,
-            format!("wrote a Python dict, not JSON: `{shown}`; print(json.dumps(message)) instead"),
+            ViolationKind::NotJson,
+            format!(
+                "wrote a Python dict, not JSON: `{snippet}`; use `print(json.dumps(message))` instead"
+            ),
         ),
         _ => (
-            Offence::NotJson,
+            ViolationKind::NotJson,
             format!(
-                "wrote a line that is not JSON: `{shown}` ({err}); expected {SHAPE}: write logs to stderr, not stdout"
+                "wrote a line that is not JSON: `{snippet}` ({err}); expected {EXPECTED}; write logs to stderr, not stdout"
             ),
         ),
     }
@@ -139,18 +147,18 @@ fn explain(line: &[u8], err: &serde_json::Error) -> (Offence, String) {
 mod tests {
     use super::*;
 
-    fn offence(line: &'static [u8]) -> Offence {
+    fn violation_kind(line: &'static [u8]) -> ViolationKind {
         match parse(&Bytes::from_static(line)) {
-            Ok(_) => panic!("accepted"),
+            Ok(_) => panic!("the line should be rejected"),
             Err((kind, _)) => kind,
         }
     }
 
     #[test]
-    fn a_body_is_passed_on_to_the_byte() {
+    fn preserves_body_bytes() {
         let line = br#"{"id": 18446744073709551999, "src":"n0","dest":"n1","x":[], "body": {"a" : 1e400,"a":"\u00e9"} }"#;
         let line = Bytes::from_static(line);
-        let parsed = parse(&line).expect("a message");
+        let parsed = parse(&line).expect("the line should parse");
         assert_eq!(
             parsed.body.as_bytes(),
             &br#"{"a" : 1e400,"a":"\u00e9"}"#[..]
@@ -159,56 +167,62 @@ mod tests {
     }
 
     #[test]
-    fn what_the_reference_would_refuse_about_a_message_is_told() {
-        let odd = |more: &str| {
-            let line = format!(r#"{{"src": "n0", "dest": "n1", "body": {{}}{more}}}"#);
+    fn reports_envelopes_that_maelstrom_rejects() {
+        let violation_for = |extra: &str| {
+            let line = format!(r#"{{"src": "n0", "dest": "n1", "body": {{}}{extra}}}"#);
             let line = Bytes::from(line);
-            let odd = parse(&line).expect("a message").odd;
-            odd.map(|kind| (kind, oddity(&line)))
+            let violation = parse(&line).expect("the line should parse").violation;
+            violation.map(|kind| (kind, describe_violation(&line)))
         };
-        for usual in ["", r#", "id": 7"#, r#", "id": 18446744073709551999"#] {
-            assert_eq!(odd(usual), None, "{usual}");
+        for valid in ["", r#", "id": 7"#, r#", "id": 18446744073709551999"#] {
+            assert_eq!(violation_for(valid), None, "{valid}");
         }
-        for (more, kind, expected) in [
+        for (extra, kind, expected) in [
             (
                 r#", "id": null"#,
-                Offence::OddId,
-                "one `id`, an integer, or none",
+                ViolationKind::InvalidId,
+                "at most one `id`",
             ),
-            (r#", "id": "7""#, Offence::OddId, "an integer"),
-            (r#", "id": 7.0"#, Offence::OddId, "an integer"),
-            (r#", "x\ty": 7"#, Offence::ExtraField, "no field `x\\ty`"),
+            (r#", "id": "7""#, ViolationKind::InvalidId, "an integer"),
+            (r#", "id": 7.0"#, ViolationKind::InvalidId, "an integer"),
+            (
+                r#", "x\ty": 7"#,
+                ViolationKind::ExtraField,
+                "top-level field `x\\ty`",
+            ),
         ] {
-            let (found, story) = odd(more).expect(more);
-            assert_eq!(found, kind, "{more}");
-            assert!(story.contains(expected), "{story}");
+            let (found, description) = violation_for(extra).expect(extra);
+            assert_eq!(found, kind, "{extra}");
+            assert!(description.contains(expected), "{description}");
         }
     }
 
     #[test]
-    fn each_way_to_write_garbage_has_its_own_name() {
-        assert_eq!(offence(b"hello"), Offence::NotJson);
-        assert_eq!(offence(b"{\"src\":\"n0\""), Offence::NotJson);
-        assert_eq!(offence(b"\xff\xfe{}"), Offence::NotJson);
-        assert_eq!(offence(b"  "), Offence::BlankLine);
-        assert_eq!(offence(b"{}"), Offence::NotAMessage);
-        assert_eq!(offence(b"[1]"), Offence::NotAMessage);
+    fn classifies_invalid_lines() {
+        assert_eq!(violation_kind(b"hello"), ViolationKind::NotJson);
+        assert_eq!(violation_kind(b"{\"src\":\"n0\""), ViolationKind::NotJson);
+        assert_eq!(violation_kind(b"\xff\xfe{}"), ViolationKind::NotJson);
+        assert_eq!(violation_kind(b"  "), ViolationKind::BlankLine);
+        assert_eq!(violation_kind(b"{}"), ViolationKind::NotAMessage);
+        assert_eq!(violation_kind(b"[1]"), ViolationKind::NotAMessage);
         assert_eq!(
-            offence(br#"{"src":"n0","dest":"n1","body":[]}"#),
-            Offence::NotAMessage
+            violation_kind(br#"{"src":"n0","dest":"n1","body":[]}"#),
+            ViolationKind::NotAMessage
         );
         assert_eq!(
-            offence(br#"{"src":"n0","dest":"n1","body":{}}{"src":"n0","dest":"n1","body":{}}"#),
-            Offence::SeveralObjects
+            violation_kind(
+                br#"{"src":"n0","dest":"n1","body":{}}{"src":"n0","dest":"n1","body":{}}"#
+            ),
+            ViolationKind::SeveralObjects
         );
         assert_eq!(
-            offence(b"{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"a\":\"\x00\"}}"),
-            Offence::NotJson
+            violation_kind(b"{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"a\":\"\x00\"}}"),
+            ViolationKind::NotJson
         );
     }
 
     #[test]
-    fn deeply_nested_bodies_do_not_overflow_the_stack() {
+    fn deep_nesting_does_not_overflow_the_stack() {
         let deep = format!(
             r#"{{"src":"n0","dest":"n1","body":{{"a":{}{}}}}}"#,
             "[".repeat(1_000_000),

@@ -1,4 +1,4 @@
-//! What the stores have in common: the operations on one key.
+//! The single-key operations that all key-value services share.
 
 use swelkie_checkers::canonical;
 use swelkie_protocol::ErrorCode;
@@ -6,15 +6,15 @@ use swelkie_protocol::text::short;
 
 use super::request::{Request, ServiceReply, malformed, unsupported};
 
-/// An operation on one key. Values are JSON texts as their authors wrote them.
+/// An operation on one key. Values are JSON text, exactly as the node wrote them.
 pub(super) struct KeyOperation<'a> {
-    /// The key's canonical text: equal JSON values are equal keys.
+    /// The key as canonical JSON, so that equal values are equal keys.
     pub key: String,
-    /// What is done to it.
+    /// The operation to apply.
     pub action: KeyAction<'a>,
 }
 
-/// What is done to a key.
+/// A read, write or compare-and-set.
 pub(super) enum KeyAction<'a> {
     Read,
     Write {
@@ -23,25 +23,25 @@ pub(super) enum KeyAction<'a> {
     Cas {
         from: &'a str,
         to: &'a str,
-        /// Whether a key that is not there is created.
+        /// `true` to create the key if it does not exist.
         create: bool,
     },
 }
 
-/// What an action does to a key in a certain state.
+/// The result of applying a [`KeyAction`] to a key's current value.
 pub(super) struct Transition<'v> {
-    /// The answer it gets there.
-    pub answer: ServiceReply<'v>,
-    /// The value it gives the key, if it gives it one.
+    /// The reply to send.
+    pub reply: ServiceReply<'v>,
+    /// The key's new value, if the action writes one.
     pub value: Option<&'v str>,
 }
 
 impl<'a> KeyOperation<'a> {
-    /// The operation a request asks `service` for.
+    /// Parses a request to `service`.
     ///
     /// # Errors
-    /// With the answer, if the type is unknown, or the key is missing or malformed.
-    pub fn of(
+    /// Returns the error reply if the type is unknown, or the key is missing or malformed.
+    pub(super) fn parse(
         service: &str,
         request: &Request<'a>,
     ) -> Result<KeyOperation<'a>, ServiceReply<'static>> {
@@ -52,45 +52,47 @@ impl<'a> KeyOperation<'a> {
                 value: request.value(),
             },
             "cas" => {
-                let ((from, to), create) = (request.exchange(), request.creates());
+                let ((from, to), create) = (request.cas_values(), request.creates_key());
                 KeyAction::Cas { from, to, create }
             }
             other => return Err(unsupported(service, "read, write and cas", other)),
         };
         let key = canonical(request.key(&kind)?);
-        let key = key.map_err(|error| malformed(format!("`key` cannot be a key: {error}")))?;
+        let key = key.map_err(|error| malformed(format!("invalid `key`: {error}")))?;
         Ok(KeyOperation { key, action })
     }
 }
 
 impl<'a> KeyAction<'a> {
-    /// What it does to a key whose value is `current`, none if the key is not there.
-    pub fn on<'v>(&self, current: Option<&'v str>) -> Transition<'v>
+    /// Applies the action to a key's `current` value, which is `None` if the key does not exist.
+    pub(super) fn apply<'v>(&self, current: Option<&'v str>) -> Transition<'v>
     where
         'a: 'v,
     {
-        let refused = |code, story: &str| Transition {
-            answer: ServiceReply::Refused(code, story.to_owned()),
+        let error = |code, text: &str| Transition {
+            reply: ServiceReply::Error(code, text.to_owned()),
             value: None,
         };
-        let absent = || refused(ErrorCode::KeyDoesNotExist, "key does not exist");
+        let absent = || error(ErrorCode::KeyDoesNotExist, "key does not exist");
         match (self, current) {
             (KeyAction::Read, Some(value)) => Transition {
-                answer: ServiceReply::Value(value),
+                reply: ServiceReply::Value(value),
                 value: None,
             },
             (KeyAction::Write { value }, _) => Transition {
-                answer: ServiceReply::Done("write_ok"),
+                reply: ServiceReply::Ack("write_ok"),
                 value: Some(value),
             },
-            (KeyAction::Cas { from, to, .. }, Some(value)) if same(value, from) => Transition {
-                answer: ServiceReply::Done("cas_ok"),
-                value: Some(to),
-            },
+            (KeyAction::Cas { from, to, .. }, Some(value)) if json_equal(value, from) => {
+                Transition {
+                    reply: ServiceReply::Ack("cas_ok"),
+                    value: Some(to),
+                }
+            }
             (KeyAction::Cas { from, .. }, Some(value)) => {
                 let (value, from) = (short(value), short(from));
-                let story = format!("current value {value} is not {from}");
-                refused(ErrorCode::PreconditionFailed, &story)
+                let text = format!("current value {value} is not {from}");
+                error(ErrorCode::PreconditionFailed, &text)
             }
             (
                 KeyAction::Cas {
@@ -98,7 +100,7 @@ impl<'a> KeyAction<'a> {
                 },
                 None,
             ) => Transition {
-                answer: ServiceReply::Done("cas_ok"),
+                reply: ServiceReply::Ack("cas_ok"),
                 value: Some(to),
             },
             (KeyAction::Read | KeyAction::Cas { .. }, None) => absent(),
@@ -106,8 +108,8 @@ impl<'a> KeyAction<'a> {
     }
 }
 
-/// Whether two JSON texts are the same value.
-pub(super) fn same(one: &str, other: &str) -> bool {
-    one == other
-        || matches!((canonical(one), canonical(other)), (Ok(one), Ok(other)) if one == other)
+/// Returns `true` if two JSON texts represent the same value.
+pub(super) fn json_equal(left: &str, right: &str) -> bool {
+    left == right
+        || matches!((canonical(left), canonical(right)), (Ok(left), Ok(right)) if left == right)
 }

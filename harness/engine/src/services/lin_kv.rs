@@ -1,4 +1,4 @@
-//! `lin-kv`: one linearizable map. Requests take effect in the order they arrive.
+//! `lin-kv`: a linearizable key-value store. Requests take effect in arrival order.
 
 use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
@@ -8,10 +8,10 @@ use super::Service;
 use super::kv::KeyOperation;
 use super::request::respond;
 
-/// The linearizable store.
+/// The linearizable key-value store.
 #[derive(Default)]
 pub struct LinKv {
-    /// Values as their authors wrote them, by canonical key.
+    /// The values exactly as written, by canonical key.
     values: FxHashMap<String, Box<str>>,
 }
 
@@ -22,9 +22,9 @@ impl Service for LinKv {
 
     fn handle(&mut self, _client: Endpoint, body: &Body, _rng: &mut Rng) -> Body {
         respond(body, |request| {
-            let KeyOperation { key, action } = KeyOperation::of("lin-kv", request)?;
-            let effect = action.on(self.values.get(&key).map(|value| &**value));
-            let reply = request.reply(&effect.answer);
+            let KeyOperation { key, action } = KeyOperation::parse("lin-kv", request)?;
+            let effect = action.apply(self.values.get(&key).map(|value| &**value));
+            let reply = request.reply(&effect.reply);
             if let Some(value) = effect.value.map(Box::from) {
                 self.values.insert(key, value);
             }

@@ -1,4 +1,4 @@
-//! `lin-tso`: a timestamp oracle. The first timestamp is 0, each next one is greater.
+//! `lin-tso`: a linearizable timestamp oracle. Timestamps start at 0 and strictly increase.
 
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng};

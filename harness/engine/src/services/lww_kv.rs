@@ -1,15 +1,15 @@
-//! `lww-kv`: an eventually consistent map, two replicas that merge at random.
+//! `lww-kv`: an eventually consistent key-value store with two replicas that merge at random.
 //!
-//! Before each request one replica may take over what the other has; the request
-//! is then served by either, so a client may miss what it just wrote.
+//! Before each request, one replica may merge the other's state. A random replica then serves the
+//! request, so a client may not see its own writes.
 //!
 //! ```text
-//!   replica 0   x = 1 at clock 0 ·······►·  merge: the later clock wins
+//!   replica 0   x = 1 at clock 0 ·······►·  merge: the higher clock wins
 //!   replica 1          x = 2 at clock 0     equal clocks: the greater text wins
 //! ```
 //!
-//! Each replica has a Lamport clock: one tick per write, and a merge takes the
-//! later of the two. "Later" is by these clocks, not by the order of requests.
+//! Each replica has a Lamport clock that ticks once per write and takes the maximum on a merge. The
+//! "last" write is defined by these clocks, not by the order of requests.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use super::Service;
 use super::kv::{KeyAction, KeyOperation};
 use super::request::respond;
 
-/// The last-write-wins store.
+/// The last-write-wins key-value store.
 #[derive(Default)]
 pub struct LwwKv {
     replicas: [Replica; 2],
@@ -32,11 +32,11 @@ pub struct LwwKv {
 struct Replica {
     clock: u64,
     values: FxHashMap<String, Stamped>,
-    /// The keys that changed since the other replica last took over what is here.
-    news: BTreeSet<String>,
+    /// The keys written since the other replica last merged from this one.
+    dirty: BTreeSet<String>,
 }
 
-/// A value and the clock at which it was written, in the order in which it wins.
+/// A value and its Lamport timestamp. The greater of two wins a merge.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Stamped {
     clock: u64,
@@ -59,12 +59,12 @@ impl Service for LwwKv {
         }
         let replica: &mut Replica = &mut self.replicas[serving];
         respond(body, |request| {
-            let KeyOperation { key, mut action } = KeyOperation::of("lww-kv", request)?;
+            let KeyOperation { key, mut action } = KeyOperation::parse("lww-kv", request)?;
             if let KeyAction::Cas { create, .. } = &mut action {
                 *create = false;
             }
-            let effect = action.on(replica.values.get(&key).map(|stamped| &*stamped.value));
-            let reply = request.reply(&effect.answer);
+            let effect = action.apply(replica.values.get(&key).map(|stamped| &*stamped.value));
+            let reply = request.reply(&effect.reply);
             if let Some(value) = effect.value.map(Box::from) {
                 replica.write(key, value);
             }
@@ -74,12 +74,12 @@ impl Service for LwwKv {
 }
 
 impl LwwKv {
-    /// The other replica takes over what replica `from` has.
+    /// Merges replica `from` into the other replica.
     fn merge(&mut self, from: usize) {
         let [first, second] = &mut self.replicas;
         match from {
-            0 => second.take_over(first),
-            _ => first.take_over(second),
+            0 => second.merge_from(first),
+            _ => first.merge_from(second),
         }
     }
 }
@@ -88,16 +88,16 @@ impl Replica {
     fn write(&mut self, key: String, value: Box<str>) {
         let clock = self.clock;
         self.clock += 1;
-        self.news.insert(key.clone());
+        self.dirty.insert(key.clone());
         self.values.insert(key, Stamped { clock, value });
     }
 
-    fn take_over(&mut self, other: &mut Replica) {
+    fn merge_from(&mut self, other: &mut Replica) {
         self.clock = self.clock.max(other.clock);
-        for key in std::mem::take(&mut other.news) {
-            let theirs = &other.values[&key];
-            if self.values.get(&key).is_none_or(|ours| ours < theirs) {
-                self.values.insert(key, theirs.clone());
+        for key in std::mem::take(&mut other.dirty) {
+            let remote = &other.values[&key];
+            if self.values.get(&key).is_none_or(|local| local < remote) {
+                self.values.insert(key, remote.clone());
             }
         }
     }
@@ -108,41 +108,45 @@ mod tests {
     use proptest::prelude::*;
     use swelkie_protocol::Seed;
 
-    use super::super::tests::{ask, field};
+    use super::super::tests::{call, field};
     use super::*;
 
     const READ: &str = r#"{"type":"read","key":"x"}"#;
 
     #[test]
-    fn a_client_may_miss_its_own_write() {
+    fn client_may_miss_its_own_write() {
         let missed = (0..100).filter(|&seed| {
             let mut service = LwwKv::default();
             let mut rng = Seed(seed).fork("services");
-            ask(
+            call(
                 &mut service,
                 0,
                 r#"{"type":"write","key":"x","value":1}"#,
                 &mut rng,
             );
-            let read = ask(&mut service, 0, READ, &mut rng);
+            let read = call(&mut service, 0, READ, &mut rng);
             field(&read, "code").as_deref() == Some("20")
         });
-        // Missed when the other replica answers (1/2) and did not take over before (3/4).
+        // The write is missed if the other replica serves the read (1/2) without merging first
+        // (3/4).
         let missed = missed.count();
-        assert!((20..55).contains(&missed), "{missed} of 100, not about 38");
+        assert!(
+            (20..55).contains(&missed),
+            "expected about 38 of 100 misses, found {missed}"
+        );
     }
 
     #[test]
-    fn a_cas_never_creates_a_key() {
+    fn cas_never_creates_a_key() {
         let mut service = LwwKv::default();
         let mut rng = Seed(7).fork("services");
         let cas = r#"{"type":"cas","key":"x","from":0,"to":1,"create_if_not_exists":true}"#;
-        let reply = ask(&mut service, 0, cas, &mut rng);
+        let reply = call(&mut service, 0, cas, &mut rng);
         assert_eq!(field(&reply, "code").as_deref(), Some("20"), "{reply}");
     }
 
     #[test]
-    fn a_rewritten_value_gets_a_new_clock_and_wins() {
+    fn rewritten_value_wins_with_new_clock() {
         let mut service = LwwKv::default();
         let [first, second] = &mut service.replicas;
         first.write("x".to_owned(), "1".into());
@@ -157,7 +161,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn reads_show_what_was_written_and_agree_in_the_end(
+        fn reads_return_written_values_and_replicas_converge(
             steps in prop::collection::vec((0..3usize, any::<bool>()), 0..100),
             seed: u64,
         ) {
@@ -169,7 +173,7 @@ mod tests {
                     true => format!(r#"{{"type":"write","key":{key},"value":{number}}}"#),
                     false => format!(r#"{{"type":"read","key":{key}}}"#),
                 };
-                let reply = ask(&mut service, 0, &body, &mut rng);
+                let reply = call(&mut service, 0, &body, &mut rng);
                 if write {
                     written[key].insert(number.to_string());
                 } else if let Some(value) = field(&reply, "value") {

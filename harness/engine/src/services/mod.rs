@@ -1,20 +1,20 @@
-//! The services nodes may send requests to: stores and a clock of the harness's own.
+//! Maelstrom's built-in services: three key-value stores and a timestamp oracle.
 //!
-//! Each is a pure state machine: a request goes in, its reply comes out. They
-//! answer any node at any time, during `init` too, and survive every fault.
+//! Each service is a pure state machine that maps a request to a reply. Services reply to any node
+//! at any time, including during `init`, and survive every fault.
 //!
-//! | service | what it promises |
+//! | service | guarantee |
 //! |---|---|
-//! | `lin-kv` | one linearizable map |
-//! | `seq-kv` | sequential consistency: a client may see an old state, never one older than it saw |
-//! | `lww-kv` | eventual: two replicas that merge at random, the last write wins |
-//! | `lin-tso` | timestamps that strictly increase |
+//! | `lin-kv` | linearizability |
+//! | `seq-kv` | sequential consistency: reads may be stale, but never go backward for a client |
+//! | `lww-kv` | eventual consistency: two replicas merge at random, and the last write wins |
+//! | `lin-tso` | strictly increasing timestamps |
 //!
-//! The stores know `read {key}` → `read_ok {value}`, `write {key, value}` → `write_ok`
-//! and `cas {key, from, to}` → `cas_ok`, the clock `ts` → `ts_ok {ts}`. Keys and
-//! values are any JSON; a missing `value`, `from` or `to` is null. An unknown type gets
-//! error 10, a missing key error 12.
-//! Replies carry the request's `msg_id`, whatever JSON it is, as `in_reply_to`.
+//! The stores support `read {key}` → `read_ok {value}`, `write {key, value}` → `write_ok` and
+//! `cas {key, from, to}` → `cas_ok`. The oracle supports `ts` → `ts_ok {ts}`. Keys and values can
+//! be any JSON, and a missing `value`, `from` or `to` is treated as null. An unknown type results
+//! in error 10, and a missing `key` field in error 12. A reply's `in_reply_to` is a verbatim copy
+//! of the request's `msg_id`.
 
 mod kv;
 mod lin_kv;
@@ -31,18 +31,20 @@ pub use lin_tso::LinTso;
 pub use lww_kv::LwwKv;
 pub use seq_kv::SeqKv;
 
-/// A service: it answers requests at once and never forgets what it answered.
+/// A service that nodes can send requests to. It replies immediately and never loses state.
 pub trait Service: Send {
-    /// Its id on the network.
+    /// Returns the service's id on the network, such as `lin-kv`.
     fn name(&self) -> &'static str;
 
-    /// The reply to a request of `client`. `rng` decides what the service's
-    /// promises leave open. Replies (messages with an `in_reply_to`) are not to be
-    /// handed in: the error they would get might be answered with another.
+    /// Handles a request from `client` and returns the reply.
+    ///
+    /// `rng` makes the choices that the service's consistency model leaves open. `body` must not be
+    /// a reply (a message with `in_reply_to`), because the resulting error could start an endless
+    /// loop.
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body;
 }
 
-/// Every service with its initial state, in the order of their endpoints.
+/// Returns every service in its initial state, in endpoint order.
 #[must_use]
 pub fn all() -> Vec<Box<dyn Service>> {
     vec![

@@ -1,4 +1,4 @@
-//! What a service is asked, and how it answers.
+//! Parsing of service requests and formatting of replies.
 
 use std::borrow::Cow;
 
@@ -8,8 +8,8 @@ use swelkie_protocol::json::present;
 use swelkie_protocol::text::short;
 use swelkie_protocol::{Body, ErrorCode};
 
-/// The fields services know, as the node wrote them. A key that is null is there; of all
-/// that has a value, what is missing is null.
+/// The unparsed fields of a service request. A null `key` is distinct from a missing one, but a
+/// missing `value`, `from` or `to` is treated as null.
 #[derive(Deserialize)]
 pub(super) struct Request<'a> {
     #[serde(rename = "type", borrow, default, deserialize_with = "present")]
@@ -28,89 +28,93 @@ pub(super) struct Request<'a> {
     create_if_not_exists: Option<&'a RawValue>,
 }
 
-/// Reads a request and lets `serve` answer it.
+/// Parses a request and passes it to `serve`, turning any error into an error reply.
 pub(super) fn respond(
     body: &Body,
     serve: impl FnOnce(&Request) -> Result<Body, ServiceReply<'static>>,
 ) -> Body {
     match body.parse::<Request>() {
-        Ok(request) => serve(&request).unwrap_or_else(|refused| request.reply(&refused)),
+        Ok(request) => serve(&request).unwrap_or_else(|error| request.reply(&error)),
         Err(error) => {
-            // A field is there twice; the type or the id may be one of them.
+            // A field is duplicated. If it is `type` or `msg_id`, the header is unreadable too.
             let header = body.header().ok();
             malformed(error.to_string()).body(header.and_then(|header| header.msg_id))
         }
     }
 }
 
-/// What a service answers.
+/// A service's reply, before it is addressed to a request.
 pub(super) enum ServiceReply<'v> {
     /// `read_ok` with this JSON text as its value.
     Value(&'v str),
     /// `ts_ok` with this timestamp.
     Timestamp(u64),
-    /// A reply of this type and no more.
-    Done(&'static str),
-    /// An error with its story.
-    Refused(ErrorCode, String),
+    /// A reply of this type with no other fields.
+    Ack(&'static str),
+    /// An error with its code and text.
+    Error(ErrorCode, String),
 }
 
 impl<'a> Request<'a> {
-    /// Its type.
+    /// Returns the request's `type`.
     ///
     /// # Errors
-    /// With the answer, if it is missing or not a string.
-    pub fn kind(&self) -> Result<Cow<'a, str>, ServiceReply<'static>> {
+    /// Returns the error reply if `type` is missing or not a string.
+    pub(super) fn kind(&self) -> Result<Cow<'a, str>, ServiceReply<'static>> {
         let Some(kind) = self.kind else {
             return Err(malformed("`type` is missing".to_owned()));
         };
         let string = serde_json::from_str::<String>(kind.get());
-        let string = string.map_err(|_| malformed(format!("`type` is {}", short(kind.get()))));
+        let string = string.map_err(|_| {
+            malformed(format!(
+                "`type` must be a string, found {}",
+                short(kind.get())
+            ))
+        });
         string.map(Cow::Owned)
     }
 
-    /// The key that this type of request is about, as JSON text.
+    /// Returns the request's `key` as JSON text. `kind` is the request's type, for the error text.
     ///
     /// # Errors
-    /// With the answer, if it is missing.
-    pub fn key(&self, kind: &str) -> Result<&'a str, ServiceReply<'static>> {
-        let missing = || malformed(format!("a {kind} wants `key`, which is missing"));
+    /// Returns the error reply if `key` is missing.
+    pub(super) fn key(&self, kind: &str) -> Result<&'a str, ServiceReply<'static>> {
+        let missing = || malformed(format!("missing field `key` in {kind} request"));
         self.key.map(RawValue::get).ok_or_else(missing)
     }
 
-    /// What a write gives the key.
-    pub fn value(&self) -> &'a str {
+    /// Returns the `value` of a write.
+    pub(super) fn value(&self) -> &'a str {
         self.value.map_or("null", RawValue::get)
     }
 
-    /// What a cas expects, and what it gives the key.
-    pub fn exchange(&self) -> (&'a str, &'a str) {
+    /// Returns the `from` and `to` of a `cas`.
+    pub(crate) fn cas_values(&self) -> (&'a str, &'a str) {
         let text = |value: Option<&'a RawValue>| value.map_or("null", RawValue::get);
         (text(self.from), text(self.to))
     }
 
-    /// Whether a cas creates a key that is not there: `create_if_not_exists` is neither
-    /// missing, null nor false.
-    pub fn creates(&self) -> bool {
+    /// Returns `true` if `create_if_not_exists` is present and neither null nor false.
+    pub(crate) fn creates_key(&self) -> bool {
         self.create_if_not_exists
             .is_some_and(|create| create.get() != "false")
     }
 
-    /// The reply that gives this answer to this request.
-    pub fn reply(&self, answer: &ServiceReply) -> Body {
-        answer.body(self.msg_id)
+    /// Formats the body of a reply to this request.
+    pub(super) fn reply(&self, reply: &ServiceReply) -> Body {
+        reply.body(self.msg_id)
     }
 }
 
-/// The answer to a request that cannot be understood.
-pub(super) fn malformed(story: String) -> ServiceReply<'static> {
-    ServiceReply::Refused(ErrorCode::MalformedRequest, story)
+/// Creates a `malformed-request` error.
+pub(super) fn malformed(text: String) -> ServiceReply<'static> {
+    ServiceReply::Error(ErrorCode::MalformedRequest, text)
 }
 
-/// The answer to a request of a type the service does not know.
-pub(super) fn unsupported(service: &str, knows: &str, kind: &str) -> ServiceReply<'static> {
-    let story = format!("{service} answers {knows}, not {}", short(kind));
-    ServiceReply::Refused(ErrorCode::NotSupported, story)
+/// Creates a `not-supported` error for a request of type `kind`.
+pub(super) fn unsupported(service: &str, supported: &str, kind: &str) -> ServiceReply<'static> {
+    let text = format!("{service} supports {supported}, not {}", short(kind));
+    ServiceReply::Error(ErrorCode::NotSupported, text)
 }
 
 impl ServiceReply<'_> {
@@ -122,10 +126,12 @@ impl ServiceReply<'_> {
             text: &'a str,
         }
         let body = match self {
-            ServiceReply::Value(value) => plain(format!(r#"{{"type":"read_ok","value":{value}}}"#)),
-            ServiceReply::Timestamp(ts) => plain(format!(r#"{{"type":"ts_ok","ts":{ts}}}"#)),
-            ServiceReply::Done(kind) => plain(format!(r#"{{"type":"{kind}"}}"#)),
-            ServiceReply::Refused(code, text) => Body::encode(&Error {
+            ServiceReply::Value(value) => {
+                raw_body(format!(r#"{{"type":"read_ok","value":{value}}}"#))
+            }
+            ServiceReply::Timestamp(ts) => raw_body(format!(r#"{{"type":"ts_ok","ts":{ts}}}"#)),
+            ServiceReply::Ack(kind) => raw_body(format!(r#"{{"type":"{kind}"}}"#)),
+            ServiceReply::Error(code, text) => Body::encode(&Error {
                 r#type: "error",
                 code: code.code(),
                 text,
@@ -138,6 +144,6 @@ impl ServiceReply<'_> {
     }
 }
 
-fn plain(text: String) -> Body {
+fn raw_body(text: String) -> Body {
     Body::from_json(text.into())
 }

@@ -1,22 +1,22 @@
-//! `seq-kv`: a map that is sequentially consistent and as stale as that allows.
+//! `seq-kv`: a sequentially consistent key-value store that deliberately serves stale reads.
 //!
-//! A client's view never goes back, and it sees its own changes. Those of others it may
-//! miss for a while, but one that goes on reading gets to the newest state.
+//! A client's view never goes backward and includes its own writes. A client may miss the writes of
+//! others for a while, but eventually reaches the newest state if it keeps reading.
 //!
 //! ```text
 //!   state      0 ──────── 1 ──────── 2 ──────── 3       (one per change)
 //!            empty      x = 1      y = 1      x = 2
-//!   client a              └─ last saw 1; drawn from 1…3 ─┘ a read of x in state 2: 1
-//!   client b  last saw 0; its cas x 1→5 fails in a drawn state 0 (error 20),
-//!             would change state 1, hence is redone on state 3 (error 22)
+//!   client a              └─ last saw 1; picks from 1…3 ─┘ reading x in state 2 returns 1
+//!   client b  last saw 0; its cas x 1→5 fails if state 0 is picked (error 20). It would
+//!             modify state 1, so in that case it is applied to state 3 instead (error 22)
 //! ```
 //!
-//! Every state from the client's last to the newest, both included, is as likely as
-//! the others, as in the reference.
+//! As in Maelstrom, a request is served from a state chosen uniformly between the client's last
+//! state and the newest one, inclusive.
 //!
-//! Old states are kept for the clients that may still be shown them, as the
-//! superseded values of each key. When these pass a bound, the oldest states are
-//! given up: clients that far behind jump forward, never back.
+//! Old states are stored as the superseded values of each key, for as long as some client can still
+//! observe them. If they exceed a size limit, the oldest states are discarded, and clients that are
+//! that far behind skip forward.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -26,29 +26,29 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng};
 
 use super::Service;
-use super::kv::{KeyAction, KeyOperation, Transition, same};
+use super::kv::{KeyAction, KeyOperation, Transition, json_equal};
 use super::request::respond;
 
-/// The number of a state: how many changes led to it.
+/// A state of the store, identified by the number of changes that led to it.
 type State = u64;
 
-/// Bytes of superseded keys and values that are kept.
+/// The maximum total size of superseded keys and values, in bytes.
 const HISTORY_LIMIT: usize = 64 << 20;
 
-/// What a superseded value costs beside its text, roughly.
+/// The approximate memory overhead of a superseded value, in bytes.
 const OVERHEAD: usize = 64;
 
-/// The sequentially consistent store.
+/// The sequentially consistent key-value store.
 pub struct SeqKv {
-    /// Per key its values with the state each appeared in, oldest first.
+    /// The values of each key, oldest first, each with the state that introduced it.
     values: BTreeMap<Arc<str>, VecDeque<(State, Box<str>)>>,
     /// The keys of the changes after `oldest`, in order.
     changes: VecDeque<Arc<str>>,
-    /// The oldest state that is kept, beside the empty one, which always is.
+    /// The oldest retained state. The empty state 0 is always available as well.
     oldest: State,
-    /// What each client saw last, by its state.
+    /// The last state that each client observed.
     seen: BTreeMap<Endpoint, State>,
-    /// Bytes of superseded keys and values.
+    /// The total size of superseded keys and values, in bytes.
     superseded: usize,
     limit: usize,
 }
@@ -66,23 +66,23 @@ impl Service for SeqKv {
 
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body {
         respond(body, |request| {
-            let KeyOperation { key, action } = KeyOperation::of("seq-kv", request)?;
-            let drawn = self.draw(client, rng);
-            if let Some(effect) = self.without_change(&key, &action, drawn) {
-                let reply = request.reply(&effect.answer);
-                self.seen.insert(client, drawn);
+            let KeyOperation { key, action } = KeyOperation::parse("seq-kv", request)?;
+            let picked = self.pick_state(client, rng);
+            if let Some(effect) = self.apply_read_only(&key, &action, picked) {
+                let reply = request.reply(&effect.reply);
+                self.seen.insert(client, picked);
                 return Ok(reply);
             }
             let newest = self.newest();
-            let effect = action.on(self.value(&key, newest));
-            let reply = request.reply(&effect.answer);
-            if self.without_change(&key, &action, newest).is_none()
+            let effect = action.apply(self.value(&key, newest));
+            let reply = request.reply(&effect.reply);
+            if self.apply_read_only(&key, &action, newest).is_none()
                 && let Some(value) = effect.value.map(Box::from)
             {
-                self.change(key, value);
+                self.append(key, value);
             }
             self.seen.insert(client, self.newest());
-            self.forget();
+            self.compact();
             Ok(reply)
         })
     }
@@ -104,16 +104,16 @@ impl SeqKv {
         self.oldest + self.changes.len() as State
     }
 
-    /// A state the client may be shown.
-    fn draw(&self, client: Endpoint, rng: &mut Rng) -> State {
+    /// Picks a random state that the client is allowed to observe.
+    fn pick_state(&self, client: Endpoint, rng: &mut Rng) -> State {
         let (seen, newest) = (self.seen.get(&client).copied().unwrap_or(0), self.newest());
         match rng.random_range(seen..=newest) {
             0 => 0,
-            drawn => drawn.max(self.oldest),
+            picked => picked.max(self.oldest),
         }
     }
 
-    /// The value of a key in a state that is kept.
+    /// Returns the value of a key in a retained state.
     fn value(&self, key: &str, state: State) -> Option<&str> {
         let values = self.values.get(key)?;
         let until = values.partition_point(|&(since, _)| since <= state);
@@ -121,24 +121,24 @@ impl SeqKv {
         Some(value)
     }
 
-    /// What the action does in this state, if it would leave the state as it is.
-    fn without_change<'v>(
+    /// Applies `action` to `state`, or returns `None` if it would modify that state.
+    fn apply_read_only<'v>(
         &'v self,
         key: &str,
         action: &KeyAction<'v>,
         state: State,
     ) -> Option<Transition<'v>> {
         let current = self.value(key, state);
-        let effect = action.on(current);
+        let effect = action.apply(current);
         let unchanged = match (effect.value, current) {
             (None, _) => true,
-            (Some(new), Some(current)) => same(new, current),
+            (Some(new), Some(current)) => json_equal(new, current),
             (Some(_), None) => false,
         };
         unchanged.then_some(effect)
     }
 
-    fn change(&mut self, key: String, value: Box<str>) {
+    fn append(&mut self, key: String, value: Box<str>) {
         let key: Arc<str> = key.into();
         let state = self.newest() + 1;
         let values = self.values.entry(Arc::clone(&key)).or_default();
@@ -149,32 +149,35 @@ impl SeqKv {
         self.changes.push_back(key);
     }
 
-    /// Gives up the states that every client is past, and more if they are too large.
-    fn forget(&mut self) {
-        /// Looking for the slowest client at every change would cost more than it saves.
-        const EVERY: State = 256;
-        let slowest = match self.newest() % EVERY {
+    /// Discards the states that all clients have passed, and more if the size limit is exceeded.
+    fn compact(&mut self) {
+        /// Finding the slowest client on every change would cost more than it saves.
+        const SCAN_INTERVAL: State = 256;
+        let slowest = match self.newest() % SCAN_INTERVAL {
             0 => self.seen.values().min().copied().unwrap_or(0),
             _ => 0,
         };
         while self.oldest < slowest || (self.superseded > self.limit && !self.changes.is_empty()) {
-            self.forget_oldest();
+            self.discard_oldest();
         }
     }
 
-    fn forget_oldest(&mut self) {
+    fn discard_oldest(&mut self) {
         let key = self
             .changes
             .pop_front()
-            .expect("a change after the oldest state");
+            .expect("there should be a change after the oldest state");
         self.oldest += 1;
-        let values = self.values.get_mut(&key).expect("a changed key");
-        // The change that leads to the oldest state supersedes what was before it.
+        let values = self
+            .values
+            .get_mut(&key)
+            .expect("a changed key should have values");
+        // The change that led to the new oldest state supersedes the key's previous value.
         if values
             .get(1)
             .is_some_and(|&(since, _)| since == self.oldest)
         {
-            let (_, value) = values.pop_front().expect("two values");
+            let (_, value) = values.pop_front().expect("the key should have two values");
             self.superseded -= key.len() + value.len() + OVERHEAD;
         }
     }
@@ -185,34 +188,33 @@ mod tests {
     use proptest::prelude::*;
     use swelkie_protocol::Seed;
 
-    use super::super::tests::{ask, field};
+    use super::super::tests::{call, field};
     use super::*;
 
-    /// Every value of every key with the states it is current in: what a client
-    /// may have been shown.
+    /// A model of all states of the store.
     #[derive(Default)]
     struct Timeline {
-        /// (key, value, since) in the order of changes; the n-th change makes state n.
+        /// The key and value of each change. The n-th change produces state n.
         changes: Vec<(usize, u64)>,
     }
 
     impl Timeline {
-        /// The first state from `from` on in which the key has this value (none: is absent).
+        /// Returns the first state at or after `from` in which `key` has `value` (`None`: absent).
         fn first_state(&self, from: usize, key: usize, value: Option<u64>) -> Option<usize> {
-            let at = |state: usize| {
+            let value_at = |state: usize| {
                 let changes = self.changes[..state].iter().rev();
                 changes
                     .copied()
                     .find(|change| change.0 == key)
                     .map(|change| change.1)
             };
-            (from..=self.changes.len()).find(|&state| at(state) == value)
+            (from..=self.changes.len()).find(|&state| value_at(state) == value)
         }
     }
 
-    /// Runs requests of several clients on a service and checks that each answer is
-    /// explained by a state no older than the client's last.
-    fn assert_no_view_goes_back(limit: usize, steps: &[(u32, usize, bool)], seed: u64) {
+    /// Runs requests from several clients, and asserts that each reply matches a state no older
+    /// than that client's last.
+    fn assert_monotonic_views(limit: usize, steps: &[(u32, usize, bool)], seed: u64) {
         let mut service = SeqKv::with_limit(limit);
         let mut rng = Seed(seed).fork("services");
         let mut timeline = Timeline::default();
@@ -222,7 +224,7 @@ mod tests {
             if write {
                 let body = format!(r#"{{"type":"write","key":{key},"value":{number}}}"#);
                 assert_eq!(
-                    ask(&mut service, client, &body, &mut rng),
+                    call(&mut service, client, &body, &mut rng),
                     r#"{"type":"write_ok"}"#
                 );
                 timeline.changes.push((key, number));
@@ -230,7 +232,7 @@ mod tests {
                 continue;
             }
             let body = format!(r#"{{"type":"read","key":{key}}}"#);
-            let reply = ask(&mut service, client, &body, &mut rng);
+            let reply = call(&mut service, client, &body, &mut rng);
             let value = field(&reply, "value").map(|value| value.parse().unwrap());
             let state = timeline.first_state(*view, key, value);
             *view = state.unwrap_or_else(|| {
@@ -241,114 +243,113 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_clients_view_goes_back(
+        fn client_views_are_monotonic(
             steps in prop::collection::vec((0..4u32, 0..3usize, any::<bool>()), 0..200),
             seed: u64,
         ) {
-            assert_no_view_goes_back(HISTORY_LIMIT, &steps, seed);
+            assert_monotonic_views(HISTORY_LIMIT, &steps, seed);
         }
 
         #[test]
-        fn no_clients_view_goes_back_when_old_states_are_given_up(
+        fn client_views_are_monotonic_after_compaction(
             steps in prop::collection::vec((0..4u32, 0..3usize, any::<bool>()), 0..200),
             limit in 0..2000usize,
             seed: u64,
         ) {
-            assert_no_view_goes_back(limit, &steps, seed);
+            assert_monotonic_views(limit, &steps, seed);
         }
     }
 
     #[test]
-    fn a_client_that_only_reads_lags_and_catches_up_and_one_that_changes_sees_its_change() {
+    fn writer_sees_own_writes_and_reader_catches_up() {
         let mut service = SeqKv::default();
         let mut rng = Seed(7).fork("services");
         for value in 1..=100 {
             let write = format!(r#"{{"type":"write","key":"x","value":{value}}}"#);
-            ask(&mut service, 0, &write, &mut rng);
-            let read = ask(&mut service, 0, r#"{"type":"read","key":"x"}"#, &mut rng);
+            call(&mut service, 0, &write, &mut rng);
+            let read = call(&mut service, 0, r#"{"type":"read","key":"x"}"#, &mut rng);
             assert_eq!(field(&read, "value"), Some(value.to_string()));
         }
         let mut last = 0;
         for _ in 0..1000 {
-            let read = ask(&mut service, 1, r#"{"type":"read","key":"x"}"#, &mut rng);
+            let read = call(&mut service, 1, r#"{"type":"read","key":"x"}"#, &mut rng);
             let value = field(&read, "value").map_or(0, |value| value.parse().unwrap());
             assert!((last..=100).contains(&value), "{value} after {last}");
             last = value;
         }
-        assert_eq!(last, 100, "it gets to the newest state");
+        assert_eq!(last, 100, "the reader should reach the newest state");
     }
 
     #[test]
-    fn every_state_up_to_the_newest_is_drawn_as_often_so_a_cas_may_fail_though_it_would_succeed_now()
-     {
-        let mut answers = BTreeMap::new();
+    fn states_are_picked_uniformly() {
+        let mut outcomes = BTreeMap::new();
         for seed in 0..400 {
             let mut service = SeqKv::default();
             let mut rng = Seed(seed).fork("services");
             for value in [1, 2, 3] {
                 let write = format!(r#"{{"type":"write","key":"x","value":{value}}}"#);
-                ask(&mut service, 0, &write, &mut rng);
+                call(&mut service, 0, &write, &mut rng);
             }
             let cas = r#"{"type":"cas","key":"x","from":3,"to":4}"#;
-            let reply = ask(&mut service, 1, cas, &mut rng);
-            let answer = field(&reply, "code").unwrap_or_else(|| "ok".to_owned());
-            *answers.entry(answer).or_insert(0) += 1;
+            let reply = call(&mut service, 1, cas, &mut rng);
+            let outcome = field(&reply, "code").unwrap_or_else(|| "ok".to_owned());
+            *outcomes.entry(outcome).or_insert(0) += 1;
         }
-        // The empty state, those with another value, and the newest.
-        for (answer, expected) in [("20", 100), ("22", 200), ("ok", 100)] {
-            let count = answers.get(answer).copied().unwrap_or(0);
+        // The states are: empty (error 20), two with other values (error 22), and the newest (ok).
+        for (outcome, expected) in [("20", 100), ("22", 200), ("ok", 100)] {
+            let count = outcomes.get(outcome).copied().unwrap_or(0);
             assert!(
                 (expected - 40..expected + 40).contains(&count),
-                "{answers:?}"
+                "{outcomes:?}"
             );
         }
     }
 
     #[test]
-    fn a_change_is_made_to_the_newest_state() {
+    fn writes_apply_to_the_newest_state() {
         let mut service = SeqKv::default();
         let mut rng = Seed(7).fork("services");
-        ask(
+        call(
             &mut service,
             0,
             r#"{"type":"write","key":"x","value":1}"#,
             &mut rng,
         );
-        ask(
+        call(
             &mut service,
             0,
             r#"{"type":"write","key":"x","value":2}"#,
             &mut rng,
         );
-        // In state 0 or 1 this would create or set x; on the newest it is there.
+        // The cas would succeed in state 0 or 1, but a write must be applied to the newest state.
         let cas = r#"{"type":"cas","key":"x","from":1,"to":9,"create_if_not_exists":true}"#;
-        let reply = ask(&mut service, 1, cas, &mut rng);
+        let reply = call(&mut service, 1, cas, &mut rng);
         assert_eq!(field(&reply, "code").as_deref(), Some("22"), "{reply}");
-        let read = ask(&mut service, 1, r#"{"type":"read","key":"x"}"#, &mut rng);
+        let read = call(&mut service, 1, r#"{"type":"read","key":"x"}"#, &mut rng);
         assert_eq!(field(&read, "value").as_deref(), Some("2"));
     }
 
     #[test]
-    fn what_nobody_can_be_shown_any_more_is_forgotten() {
+    fn discards_unobservable_states() {
         let mut rng = Seed(7).fork("services");
         let mut change = |service: &mut SeqKv, client, number: usize| {
             let key = number % 10;
             let body = format!(r#"{{"type":"write","key":{key},"value":{number}}}"#);
-            ask(service, client, &body, &mut rng);
+            call(service, client, &body, &mut rng);
         };
-        let mut together = SeqKv::default();
-        (0..5000).for_each(|number| change(&mut together, number as u32 % 5, number));
+        let mut in_step = SeqKv::default();
+        (0..5000).for_each(|number| change(&mut in_step, number as u32 % 5, number));
         assert!(
-            together.changes.len() < 300,
+            in_step.changes.len() < 300,
             "{} changes kept",
-            together.changes.len()
+            in_step.changes.len()
         );
 
-        let mut behind = SeqKv::with_limit(10_000);
-        change(&mut behind, 1, 0);
-        (0..5000).for_each(|number| change(&mut behind, 0, number));
-        assert!(behind.superseded <= 10_000);
-        let kept: usize = behind.values.values().map(VecDeque::len).sum();
+        let mut lagging = SeqKv::with_limit(10_000);
+        change(&mut lagging, 1, 0);
+        (0..5000).for_each(|number| change(&mut lagging, 0, number));
+        assert!(lagging.superseded <= 10_000);
+        let kept: usize = lagging.values.values().map(VecDeque::len).sum();
         assert!(kept <= 10_000 / OVERHEAD + 10, "{kept} values kept");
     }
 }

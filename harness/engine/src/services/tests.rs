@@ -1,4 +1,4 @@
-//! What every service must do, and the linearizable ones beside a model.
+//! Tests of the behavior common to all services, and model tests of the linearizable ones.
 
 use std::collections::BTreeMap;
 
@@ -10,75 +10,83 @@ use swelkie_protocol::{Body, Rng, Seed};
 
 use super::{LinKv, LinTso, Service, all};
 
-/// The text of the reply to a request.
-pub(super) fn ask(service: &mut dyn Service, client: u32, request: &str, rng: &mut Rng) -> String {
+/// Sends a request and returns the text of the reply.
+pub(super) fn call(service: &mut dyn Service, client: u32, request: &str, rng: &mut Rng) -> String {
     let body = Body::from_json(Bytes::copy_from_slice(request.as_bytes()));
     let reply = service.handle(Endpoint(client), &body, rng);
     String::from_utf8(reply.as_bytes().to_vec()).unwrap()
 }
 
-/// The JSON text of a field of a reply.
+/// Returns the JSON text of a field of a reply.
 pub(super) fn field(reply: &str, name: &str) -> Option<String> {
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(reply).unwrap();
     fields.get(name).map(|field| field.get().to_owned())
 }
 
-/// What a fresh service answers to these requests of one client, in order.
-fn answers<const N: usize>(service: &mut dyn Service, requests: [&str; N]) -> [String; N] {
+/// Sends requests from one client in order, and returns the replies.
+fn replies<const N: usize>(service: &mut dyn Service, requests: [&str; N]) -> [String; N] {
     let mut rng = Seed(7).fork("services");
-    requests.map(|request| ask(service, 0, request, &mut rng))
+    requests.map(|request| call(service, 0, request, &mut rng))
 }
 
 #[test]
-fn services_come_in_their_fixed_order() {
+fn services_have_a_fixed_order() {
     let services = all();
     let names: Vec<_> = services.iter().map(|service| service.name()).collect();
     assert_eq!(names, ["lin-kv", "seq-kv", "lww-kv", "lin-tso"]);
 }
 
 #[test]
-fn the_reply_carries_the_msg_id_as_it_was_written() {
+fn in_reply_to_copies_msg_id_verbatim() {
     for mut service in all() {
-        for (id, reply) in [
+        for (id, expected) in [
             ("7", Some("7")),
             ("0", Some("0")),
             (r#""uuid""#, Some(r#""uuid""#)),
             ("null", None),
         ] {
             let request = format!(r#"{{"type":"read","key":1,"msg_id":{id}}}"#);
-            let [answer] = answers(&mut *service, [&request]);
-            assert_eq!(field(&answer, "in_reply_to").as_deref(), reply, "{answer}");
+            let [answer] = replies(&mut *service, [&request]);
+            assert_eq!(
+                field(&answer, "in_reply_to").as_deref(),
+                expected,
+                "{answer}"
+            );
         }
-        let [answer] = answers(&mut *service, [r#"{"type":"read","key":1}"#]);
-        assert_eq!(field(&answer, "in_reply_to"), None, "{answer}");
+        let [reply] = replies(&mut *service, [r#"{"type":"read","key":1}"#]);
+        assert_eq!(field(&reply, "in_reply_to"), None, "{reply}");
     }
 }
 
 #[test]
-fn what_a_service_cannot_understand_gets_an_error_with_its_story() {
-    let stores = |name: &str| name != "lin-tso";
-    for (request, code, story) in [
+fn invalid_requests_get_descriptive_errors() {
+    let is_store = |name: &str| name != "lin-tso";
+    for (request, code, text) in [
         (
             r#"{"type":"delete","key":1}"#,
             "10",
-            "answers read, write and cas, not delete",
+            "supports read, write and cas, not delete",
         ),
         (
             r#"{"type":"ts"}"#,
             "10",
-            "answers read, write and cas, not ts",
+            "supports read, write and cas, not ts",
         ),
         (r#"{"key":1}"#, "12", "`type` is missing"),
-        (r#"{"type":7,"key":1}"#, "12", "`type` is 7"),
+        (
+            r#"{"type":7,"key":1}"#,
+            "12",
+            "`type` must be a string, found 7",
+        ),
         (
             r#"{"type":"read"}"#,
             "12",
-            "a read wants `key`, which is missing",
+            "missing field `key` in read request",
         ),
         (
             r#"{"type":"write","value":1}"#,
             "12",
-            "a write wants `key`, which is missing",
+            "missing field `key` in write request",
         ),
         (
             r#"{"type":"read","key":1,"key":2}"#,
@@ -86,43 +94,43 @@ fn what_a_service_cannot_understand_gets_an_error_with_its_story() {
             "duplicate field `key`",
         ),
     ] {
-        for mut service in all().into_iter().filter(|service| stores(service.name())) {
+        for mut service in all().into_iter().filter(|service| is_store(service.name())) {
             let request = request.replacen('{', r#"{"msg_id":5,"#, 1);
-            let [answer] = answers(&mut *service, [&request]);
+            let [reply] = replies(&mut *service, [&request]);
             assert_eq!(
-                field(&answer, "type").as_deref(),
+                field(&reply, "type").as_deref(),
                 Some("\"error\""),
-                "{answer}"
+                "{reply}"
             );
-            assert_eq!(field(&answer, "code").as_deref(), Some(code), "{answer}");
+            assert_eq!(field(&reply, "code").as_deref(), Some(code), "{reply}");
             assert_eq!(
-                field(&answer, "in_reply_to").as_deref(),
+                field(&reply, "in_reply_to").as_deref(),
                 Some("5"),
-                "{answer}"
+                "{reply}"
             );
-            assert!(field(&answer, "text").unwrap().contains(story), "{answer}");
+            assert!(field(&reply, "text").unwrap().contains(text), "{reply}");
         }
     }
-    let [answer] = answers(&mut LinTso::default(), [r#"{"type":"tso"}"#]);
+    let [reply] = replies(&mut LinTso::default(), [r#"{"type":"tso"}"#]);
     assert_eq!(
-        answer,
-        r#"{"type":"error","code":10,"text":"lin-tso answers ts, not tso"}"#
+        reply,
+        r#"{"type":"error","code":10,"text":"lin-tso supports ts, not tso"}"#
     );
 }
 
 #[test]
-fn a_key_nested_beyond_reason_is_refused_and_overflows_no_stack() {
+fn rejects_deeply_nested_keys() {
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
     let read = format!(r#"{{"type":"read","key":{deep}}}"#);
-    let [answer] = answers(&mut LinKv::default(), [&read]);
-    assert_eq!(field(&answer, "code").as_deref(), Some("12"), "{answer}");
+    let [reply] = replies(&mut LinKv::default(), [&read]);
+    assert_eq!(field(&reply, "code").as_deref(), Some("12"), "{reply}");
 }
 
 #[test]
-fn keys_are_equal_as_values_and_values_keep_their_text() {
+fn keys_are_canonical_and_values_verbatim() {
     let value = r#"{"z":123456789012345678901234567890, "a":1.50}"#;
     let write = format!(r#"{{"type":"write","key":{{"b":1,"a":[2]}},"value":{value}}}"#);
-    let [_, read, number, string] = answers(
+    let [_, read, number, string] = replies(
         &mut LinKv::default(),
         [
             &write,
@@ -137,8 +145,8 @@ fn keys_are_equal_as_values_and_values_keep_their_text() {
 }
 
 #[test]
-fn null_is_a_value_that_is_there() {
-    let [write, read, cas] = answers(
+fn null_is_a_valid_key_and_value() {
+    let [write, read, cas] = replies(
         &mut LinKv::default(),
         [
             r#"{"type":"write","key":null,"value":null}"#,
@@ -152,29 +160,29 @@ fn null_is_a_value_that_is_there() {
 }
 
 #[test]
-fn a_value_that_is_missing_is_null() {
+fn missing_value_is_null() {
     for mut service in all()
         .into_iter()
         .filter(|service| service.name() != "lin-tso")
     {
-        // The replicas of lww-kv merge when they like.
+        // The replicas of lww-kv merge at random, so retry until a request succeeds.
         let mut rng = Seed(7).fork("services");
-        let mut told = |request: &str| {
-            let mut answers = (0..50).map(|_| ask(&mut *service, 0, request, &mut rng));
-            answers.find(|answer| !answer.contains("error"))
+        let mut retry = |request: &str| {
+            let mut replies = (0..50).map(|_| call(&mut *service, 0, request, &mut rng));
+            replies.find(|reply| !reply.contains("error"))
         };
         let read = r#"{"type":"read","key":1}"#;
-        assert!(told(r#"{"type":"write","key":1}"#).is_some());
-        assert_eq!(told(read).unwrap(), r#"{"type":"read_ok","value":null}"#);
-        assert!(told(r#"{"type":"cas","key":1,"to":2}"#).is_some());
-        assert!(told(r#"{"type":"cas","key":1,"from":2}"#).is_some());
-        assert!(told(r#"{"type":"cas","key":1,"from":null,"to":3}"#).is_some());
+        assert!(retry(r#"{"type":"write","key":1}"#).is_some());
+        assert_eq!(retry(read).unwrap(), r#"{"type":"read_ok","value":null}"#);
+        assert!(retry(r#"{"type":"cas","key":1,"to":2}"#).is_some());
+        assert!(retry(r#"{"type":"cas","key":1,"from":2}"#).is_some());
+        assert!(retry(r#"{"type":"cas","key":1,"from":null,"to":3}"#).is_some());
     }
 }
 
 #[test]
-fn a_cas_compares_values_and_not_their_spelling_and_says_why_it_fails() {
-    let [absent, created, failed, done, read] = answers(
+fn cas_compares_canonical_values() {
+    let [absent, created, failed, done, read] = replies(
         &mut LinKv::default(),
         [
             r#"{"type":"cas","key":"x","from":0,"to":1}"#,
@@ -199,13 +207,13 @@ fn a_cas_compares_values_and_not_their_spelling_and_says_why_it_fails() {
 }
 
 #[test]
-fn timestamps_start_at_0_and_strictly_increase_whoever_asks() {
+fn timestamps_increase_from_zero_across_clients() {
     let mut service = LinTso::default();
     let mut rng = Seed(7).fork("services");
     for expected in 0..100 {
         let client = expected % 3;
-        ask(&mut service, client, r#"{"type":"read","key":1}"#, &mut rng);
-        let reply = ask(
+        call(&mut service, client, r#"{"type":"read","key":1}"#, &mut rng);
+        let reply = call(
             &mut service,
             client,
             r#"{"type":"ts","msg_id":1}"#,
@@ -220,7 +228,7 @@ fn timestamps_start_at_0_and_strictly_increase_whoever_asks() {
 
 proptest! {
     #[test]
-    fn lin_kv_answers_as_a_map_does(
+    fn lin_kv_matches_a_map_model(
         steps in prop::collection::vec((0..3u32, 0..3u8, 0..3u8, 0..3u8, 0..3u8, any::<bool>()), 0..100),
     ) {
         let mut service = LinKv::default();
@@ -250,7 +258,7 @@ proptest! {
                     (format!(r#"{{"type":"cas",{fields},"create_if_not_exists":{create}}}"#), expected)
                 }
             };
-            let reply = ask(&mut service, client, &request, &mut rng);
+            let reply = call(&mut service, client, &request, &mut rng);
             match expected {
                 Ok(value) => {
                     prop_assert!(!reply.contains("error"), "{} got {}", request, reply);

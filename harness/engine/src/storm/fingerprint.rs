@@ -1,7 +1,7 @@
 //! Detects copies of a message without knowing the nodes' protocol.
 //!
 //! Two bodies are copies if they have the same fields, in any order, except for `msg_id`. Replies
-//! are never copies, because all acknowledgements look alike.
+//! are never copies, because all acknowledgments look alike.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -32,15 +32,15 @@ pub fn fingerprint(body: &[u8]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn alike(one: &str, other: &str) -> bool {
-        fingerprint(one.as_bytes()) == fingerprint(other.as_bytes())
+    fn are_copies(left: &str, right: &str) -> bool {
+        fingerprint(left.as_bytes()) == fingerprint(right.as_bytes())
     }
 
     #[test]
-    fn the_order_of_members_and_the_number_of_the_request_make_no_difference() {
-        let told = r#"{"type":"tell","message":3,"to":["n1","n2"]}"#;
-        assert!(alike(
-            told,
+    fn ignores_field_order_and_msg_id() {
+        let original = r#"{"type":"tell","message":3,"to":["n1","n2"]}"#;
+        assert!(are_copies(
+            original,
             r#"{"msg_id":7, "to":["n1","n2"],"message":3 ,"type":"tell"}"#
         ));
         for other in [
@@ -48,12 +48,12 @@ mod tests {
             r#"{"type":"tell","message":3,"to":["n2","n1"]}"#,
             r#"{"type":"tell","message":3,"to":["n1","n2"],"hops":1}"#,
         ] {
-            assert!(!alike(told, other), "{other}");
+            assert!(!are_copies(original, other), "{other}");
         }
     }
 
     #[test]
-    fn answers_and_errors_are_copies_of_nothing() {
+    fn replies_and_errors_have_no_fingerprint() {
         for body in [
             r#"{"type":"tell_ok","in_reply_to":4}"#,
             r#"{"type":"error","code":11,"text":"not now"}"#,

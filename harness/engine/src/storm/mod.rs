@@ -1,58 +1,62 @@
-//! Storms: nodes that answer each copy of a message with more copies of it, and so never stop.
+//! Detects message storms, in which nodes respond to each copy of a message with more copies.
 //!
 //! ```text
-//!   broadcast 3 ─► n0 ─► n1 ─► n0 ─► n1 ─► …       1, 2, 4, 8, … copies on their way,
-//!                    └─► n2 ─► n0 ─► n2 ─► …       and clients wait behind them
+//!   broadcast 3 ─► n0 ─► n1 ─► n0 ─► n1 ─► …       1, 2, 4, 8, … copies in flight,
+//!                    └─► n2 ─► n0 ─► n2 ─► …       with client requests queued behind them
 //! ```
 //!
-//! **A storm is one message of which ever more copies are on their way from one node to
-//! another: sent, and not yet read.** `Watch` counts copies, never time, so that slow nodes
-//! have the same storms as fast ones, later. Clients show how far a node has read: what it
-//! was handed after a request that it has not answered is not read. (A node that answers at once
-//! and passes on what it heard in a thread of its own is not seen through; what is new waits
-//! behind its copies, and the last elements are lost.) There are two bounds:
+//! **A storm is a growing number of copies of one message that one node has sent and another has
+//! not yet read.** The detector counts copies instead of measuring time, so slow and fast nodes get
+//! the same result. Client requests reveal how far a node has read: messages delivered after a
+//! request that is still unanswered count as unread. This misses a node that replies immediately
+//! and forwards messages on a separate thread. There, new values queue behind the copies, and the
+//! last ones are reported as lost.
 //!
-//! - more copies than the limit end the run, before the machine is full of them;
-//! - a hundredth of it, and more than ever before, makes the nodes not recovered if none of
-//!   them answers its last client in time; if that is so when the run is over, it was a storm.
-//!   In virtual time a node that never comes to rest shows it at once.
+//! There are two thresholds:
 //!
-//! Heartbeats and gossip are read as they come, and what goes round without becoming more is
-//! bounded. What a fault holds back is not counted, and neither is what waits for a node that
-//! says nothing itself: it hangs, and others try again. Nodes whose own timers send more than they can
-//! read look the same from outside, and end the same way.
+//! - More copies than the limit end the run immediately, before they exhaust memory.
+//! - More than 1% of the limit, and more than ever before, means that the nodes have not recovered,
+//!   unless one of them answers its final read in time. If that still holds at the end, the run is
+//!   reported as a storm. In a simulation, a node that never becomes idle triggers this check
+//!   early.
 //!
-//! Which messages are copies is told without knowing the nodes' protocol: see [`fingerprint`].
-//! Storms of ever different messages cannot be told from busy nodes; those end at the queue
-//! limit, as an overload.
+//! Heartbeats and gossip do not qualify because they are read as they arrive, and neither does a
+//! message that circulates without multiplying. Messages held back by a fault are not counted.
+//! Neither are messages to a node that sends nothing: that node has hung, and its peers are merely
+//! retrying. Nodes whose timers send more than they can read are indistinguishable from a storm,
+//! and are reported as one.
+//!
+//! Copies are recognized without knowing the nodes' protocol; see [`fingerprint`]. A flood of
+//! distinct messages is indistinguishable from heavy load, and ends at the queue limit as an
+//! overload.
 
+mod detector;
 pub mod fingerprint;
 #[cfg(test)]
 mod tests;
-mod watch;
 
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Time};
 
-pub(crate) use watch::Watch;
+pub(crate) use detector::StormDetector;
 
-/// How many copies of one message may be on their way from one node to another, unless the
-/// user says otherwise.
-pub const LIMIT: u64 = 5_000;
+/// The default maximum number of copies of one message in flight from one node to another.
+pub const DEFAULT_LIMIT: u64 = 5_000;
 
-/// Copies of one message that were on their way from one node to another.
+/// The copies of one message that were in flight from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StormEvidence {
-    /// One of them.
+    /// The body of one copy.
     pub body: Body,
-    /// Who sent them.
+    /// The sender.
     pub src: Endpoint,
-    /// To whom.
+    /// The recipient.
     pub dest: Endpoint,
-    /// How many.
+    /// Number of copies.
     pub copies: u64,
-    /// Since when a client waited behind them; none if they were still in the network.
-    pub waits_since: Option<Time>,
-    /// When they were counted.
-    pub at: Time,
+    /// The time since which a client request had been waiting, or `None` if the copies were still
+    /// in the network.
+    pub waiting_since: Option<Time>,
+    /// The time at which the copies were counted.
+    pub time: Time,
 }

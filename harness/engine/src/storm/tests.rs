@@ -1,4 +1,4 @@
-//! What is a storm and what is only chatty.
+//! Tests that distinguish message storms from heavy but bounded traffic.
 
 use std::time::Duration;
 
@@ -6,127 +6,149 @@ use serde_json::json;
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Time};
 
-use super::{LIMIT, StormEvidence, Watch};
+use super::{DEFAULT_LIMIT, StormDetector, StormEvidence};
 
 const NODE: Endpoint = Endpoint(0);
 const OTHER: Endpoint = Endpoint(1);
 const CLIENT: Endpoint = Endpoint(9);
 
-/// What a node is handed and sends.
-struct Bench {
-    watch: Watch,
+/// A detector that observes a single node.
+struct Fixture {
+    detector: StormDetector,
     now: Time,
-    /// How long it takes to read a message.
-    pace: Duration,
+    /// The time that the node takes to read one message.
+    read_time: Duration,
 }
 
-impl Bench {
-    fn new(pace: Duration) -> Bench {
-        let watch = Watch::new(LIMIT, 2);
+impl Fixture {
+    fn new(read_time: Duration) -> Fixture {
+        let detector = StormDetector::new(DEFAULT_LIMIT, 2);
         let now = Time::ZERO;
-        Bench { watch, now, pace }
+        Fixture {
+            detector,
+            now,
+            read_time,
+        }
     }
 
-    /// A client asks the node, which reads so many copies and is handed as many others, sends
-    /// `answers` for each of them, and then answers.
-    fn ask(&mut self, copies: u64, answers: u64) -> Option<StormEvidence> {
+    /// Simulates one client request. Before replying, the node receives `copies` copies of a
+    /// message and sends `fanout` messages for each.
+    fn request(&mut self, copies: u64, fanout: u64) -> Option<StormEvidence> {
         let copy = |number| json!({"type": "tell", "message": 7, "msg_id": number});
-        self.ask_with(copies, answers, copy)
+        self.request_with(copies, fanout, copy)
     }
 
-    fn ask_with(
+    fn request_with(
         &mut self,
         copies: u64,
-        answers: u64,
+        fanout: u64,
         body: impl Fn(u64) -> serde_json::Value,
     ) -> Option<StormEvidence> {
-        self.watch.asked(self.now, NODE, CLIENT);
+        self.detector.on_client_request(self.now, NODE, CLIENT);
         for number in 0..copies {
-            self.now = self.now + self.pace;
-            (0..answers).for_each(|_| self.watch.said(NODE));
+            self.now = self.now + self.read_time;
+            (0..fanout).for_each(|_| self.detector.on_peer_send(NODE));
             let body = Body::encode(&body(number));
-            let sighting = self.watch.heard(self.now, (OTHER, NODE), &body);
-            if sighting.is_some() {
-                return sighting;
+            let evidence = self
+                .detector
+                .on_peer_receive(self.now, (OTHER, NODE), &body);
+            if evidence.is_some() {
+                return evidence;
             }
         }
-        self.watch.answered(NODE, CLIENT);
+        self.detector.on_client_reply(NODE, CLIENT);
         None
     }
 
-    fn rages(&self) -> bool {
-        self.watch.rages().is_some()
+    fn has_storm(&self) -> bool {
+        self.detector.ongoing_storm().is_some()
     }
 }
 
 #[test]
-fn copies_are_counted_and_never_time() {
-    for pace in [Duration::from_micros(5), Duration::from_millis(50)] {
-        let mut bench = Bench::new(pace);
+fn detection_is_independent_of_node_speed() {
+    for read_time in [Duration::from_micros(5), Duration::from_millis(50)] {
+        let mut fixture = Fixture::new(read_time);
         for copies in [0, 1, 20, 80, 300] {
-            assert_eq!(bench.ask(copies, 2), None);
-            assert_eq!(bench.rages(), copies > 60, "{copies}");
+            assert_eq!(fixture.request(copies, 2), None);
+            assert_eq!(fixture.has_storm(), copies > 60, "{copies}");
         }
-        let sighting = bench.ask(2 * LIMIT, 2).expect("a storm");
-        assert_eq!(sighting.copies, LIMIT + 1);
-        assert_eq!((sighting.src, sighting.dest), (OTHER, NODE));
+        let evidence = fixture
+            .request(2 * DEFAULT_LIMIT, 2)
+            .expect("the limit should be exceeded");
+        assert_eq!(evidence.copies, DEFAULT_LIMIT + 1);
+        assert_eq!((evidence.src, evidence.dest), (OTHER, NODE));
     }
 }
 
 #[test]
-fn a_storm_that_is_over_was_none() {
-    let mut bench = Bench::new(Duration::from_millis(1));
-    bench.ask(80, 2);
-    bench.ask(2000, 2);
-    assert!(bench.rages());
-    bench.ask(3, 2);
-    assert!(!bench.rages());
+fn subsided_burst_is_not_a_storm() {
+    let mut fixture = Fixture::new(Duration::from_millis(1));
+    fixture.request(80, 2);
+    fixture.request(2000, 2);
+    assert!(fixture.has_storm());
+    fixture.request(3, 2);
+    assert!(!fixture.has_storm());
 }
 
 #[test]
-fn what_goes_round_without_becoming_more_is_none() {
-    let mut bench = Bench::new(Duration::from_millis(1));
+fn steady_circulation_is_not_a_storm() {
+    let mut fixture = Fixture::new(Duration::from_millis(1));
     for copies in [600, 640, 610, 620, 640, 600] {
-        bench.ask(copies, 1);
+        fixture.request(copies, 1);
     }
-    assert!(!bench.rages());
+    assert!(!fixture.has_storm());
 }
 
 #[test]
-fn a_node_that_reads_and_answers_nothing_any_more_hangs_whatever_others_send_it() {
-    let mut bench = Bench::new(Duration::from_millis(50));
-    bench.ask(1, 1);
-    bench.watch.asked(bench.now, NODE, CLIENT);
-    for _ in 0..2 * LIMIT {
+fn retries_to_hung_node_are_ignored() {
+    let mut fixture = Fixture::new(Duration::from_millis(50));
+    fixture.request(1, 1);
+    fixture
+        .detector
+        .on_client_request(fixture.now, NODE, CLIENT);
+    for _ in 0..2 * DEFAULT_LIMIT {
         let body = Body::encode(&json!({"type": "tell", "message": 7}));
-        assert_eq!(bench.watch.heard(bench.now, (OTHER, NODE), &body), None);
+        assert_eq!(
+            fixture
+                .detector
+                .on_peer_receive(fixture.now, (OTHER, NODE), &body),
+            None
+        );
     }
-    assert!(!bench.rages());
+    assert!(!fixture.has_storm());
 }
 
 #[test]
-fn a_node_that_answers_nobody_while_its_timers_go_on_is_silent_and_no_storm() {
-    let mut bench = Bench::new(Duration::from_millis(50));
-    bench.ask(1, 1);
-    bench.watch.asked(bench.now, NODE, CLIENT);
-    for _ in 0..LIMIT {
+fn gossip_to_unresponsive_node_is_ignored() {
+    let mut fixture = Fixture::new(Duration::from_millis(50));
+    fixture.request(1, 1);
+    fixture
+        .detector
+        .on_client_request(fixture.now, NODE, CLIENT);
+    for _ in 0..DEFAULT_LIMIT {
         let body = Body::encode(&json!({"type": "gossip", "messages": [1, 2]}));
-        bench.watch.said(NODE);
-        assert_eq!(bench.watch.heard(bench.now, (OTHER, NODE), &body), None);
+        fixture.detector.on_peer_send(NODE);
+        assert_eq!(
+            fixture
+                .detector
+                .on_peer_receive(fixture.now, (OTHER, NODE), &body),
+            None
+        );
     }
-    assert!(!bench.rages());
+    assert!(!fixture.has_storm());
 }
 
 #[test]
-fn ever_different_messages_and_answers_are_none_however_many() {
-    let mut bench = Bench::new(Duration::from_micros(5));
-    for copies in [10, 100, 1000, 5 * LIMIT] {
-        let ever_new = |number| json!({"type": "tell", "message": number, "term": 4});
-        assert_eq!(bench.ask_with(copies, 2, ever_new), None);
-        let answer = |number| json!({"type": "tell_ok", "in_reply_to": number});
-        assert_eq!(bench.ask_with(copies, 2, answer), None);
+fn distinct_messages_and_replies_are_ignored() {
+    let mut fixture = Fixture::new(Duration::from_micros(5));
+    for copies in [10, 100, 1000, 5 * DEFAULT_LIMIT] {
+        let distinct = |number| json!({"type": "tell", "message": number, "term": 4});
+        assert_eq!(fixture.request_with(copies, 2, distinct), None);
+        let reply = |number| json!({"type": "tell_ok", "in_reply_to": number});
+        assert_eq!(fixture.request_with(copies, 2, reply), None);
         let error = |_| json!({"type": "error", "code": 11});
-        assert_eq!(bench.ask_with(copies, 2, error), None);
+        assert_eq!(fixture.request_with(copies, 2, error), None);
     }
-    assert!(!bench.rages());
+    assert!(!fixture.has_storm());
 }

@@ -1,129 +1,128 @@
-//! Numbers as people read them: as many digits as are known, scientific only where
-//! zeros would hide them.
+//! Formats numbers and estimates with only their significant digits.
 
 use std::fmt;
 
 use super::Estimate;
 
-/// From here on down numbers are scientific, and from [`LARGE`] on up.
+/// Magnitudes outside `SMALL..LARGE` use scientific notation.
 const SMALL: f64 = 1e-3;
 const LARGE: f64 = 1e9;
 
-/// `value` with `digits` significant digits: `12.3`, `0.0345`, `5.80e-4`.
+/// Formats `value` with `digits` significant digits. The integer part is never shortened.
 ///
 /// ```
-/// use swelkie_lab::estimate::number;
+/// use swelkie_lab::estimate::format_significant;
 ///
-/// assert_eq!(number(12.3456, 4), "12.35");
-/// assert_eq!(number(0.99966, 3), "1.000");
-/// assert_eq!(number(5.8e-4, 2), "5.8e-4");
-/// assert_eq!(number(1234.6, 2), "1235");
+/// assert_eq!(format_significant(12.3456, 4), "12.35");
+/// assert_eq!(format_significant(0.99966, 3), "1.000");
+/// assert_eq!(format_significant(5.8e-4, 2), "5.8e-4");
+/// assert_eq!(format_significant(1234.6, 2), "1235");
 /// ```
 #[must_use]
-pub fn number(value: f64, digits: u32) -> String {
+pub fn format_significant(value: f64, digits: u32) -> String {
     if value == 0.0 || !value.is_finite() {
         return value.to_string();
     }
     let places = places_for(value, digits);
-    at(value, places, Layout::of(value))
+    format_places(value, places, Notation::for_magnitude(value))
 }
 
-/// A margin, rounded up to two significant digits: never narrower than it is.
+/// Formats a margin of error with two significant digits, rounding up so it is never understated.
 #[must_use]
-pub fn outward(margin: f64) -> String {
+pub fn format_margin(margin: f64) -> String {
     if margin == 0.0 || !margin.is_finite() {
         return margin.to_string();
     }
     let places = places_for(margin, 2);
-    at(
+    format_places(
         rounded(margin, places, f64::ceil),
         places,
-        Layout::of(margin),
+        Notation::for_magnitude(margin),
     )
 }
 
-/// `0.0365 [0.0336, 0.0396]`: two digits of the interval's half-width, its ends rounded
-/// outward.
+/// Formats as `0.0365 [0.0336, 0.0396]`. The precision is two significant digits of the interval's
+/// half-width, and the bounds are rounded outward.
 impl fmt::Display for Estimate {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let half = self.interval.half_width();
+        let half_width = self.interval.half_width();
         if self.value.is_nan() {
             return f.write_str("no trials");
         }
-        if !half.is_finite() {
-            return write!(f, "{} [too few trials]", number(self.value, 3));
+        if !half_width.is_finite() {
+            return write!(f, "{} [too few trials]", format_significant(self.value, 3));
         }
-        if half == 0.0 {
-            return write!(f, "{} [all the same]", trimmed(self.value));
+        if half_width == 0.0 {
+            return write!(f, "{} [no variance]", format_trimmed(self.value));
         }
-        let layout = Layout::of(self.value.abs().max(self.interval.high.abs()));
-        let places = places_for(half, 2);
+        let notation = Notation::for_magnitude(self.value.abs().max(self.interval.high.abs()));
+        let places = places_for(half_width, 2);
         let low = rounded(self.interval.low, places, f64::floor);
         let high = rounded(self.interval.high, places, f64::ceil);
         write!(
             f,
             "{} [{}, {}]",
-            at(self.value, places, layout),
-            at(low, places, layout),
-            at(high, places, layout)
+            format_places(self.value, places, notation),
+            format_places(low, places, notation),
+            format_places(high, places, notation)
         )
     }
 }
 
 impl Estimate {
-    /// `18.04 ± 0.02`: for means, whose intervals are symmetric.
+    /// Formats as `18.04 ± 0.02`. Suitable for means, whose intervals are symmetric.
     #[must_use]
-    pub fn plus_minus(&self) -> String {
-        let half = self.interval.half_width();
-        if self.value.is_nan() || !half.is_finite() || half == 0.0 {
+    pub(crate) fn format_with_margin(&self) -> String {
+        let half_width = self.interval.half_width();
+        if self.value.is_nan() || !half_width.is_finite() || half_width == 0.0 {
             return self.to_string();
         }
-        let layout = Layout::of(self.value.abs().max(half));
-        let places = places_for(half, 2);
-        let margin = rounded(half, places, f64::ceil);
+        let notation = Notation::for_magnitude(self.value.abs().max(half_width));
+        let places = places_for(half_width, 2);
+        let margin = rounded(half_width, places, f64::ceil);
         format!(
             "{} ± {}",
-            at(self.value, places, layout),
-            at(margin, places, layout)
+            format_places(self.value, places, notation),
+            format_places(margin, places, notation)
         )
     }
 }
 
-/// Six significant digits at most, without zeros at the end of decimals: `3`, `0.25`.
-pub(super) fn trimmed(value: f64) -> String {
-    let text = number(value, 6);
+/// Formats with at most six significant digits and no trailing zeros, such as `3` or `0.25`.
+pub(super) fn format_trimmed(value: f64) -> String {
+    let text = format_significant(value, 6);
     if !text.contains('.') || text.contains('e') {
         return text;
     }
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// Plain, or scientific with the decimal exponent that all numbers of a group share.
+/// Plain notation, or scientific notation with an exponent shared by a group of numbers.
 #[derive(Clone, Copy)]
-enum Layout {
+enum Notation {
     Plain,
     Exponent(i32),
 }
 
-impl Layout {
-    /// For a group whose largest magnitude is `largest`.
-    fn of(largest: f64) -> Layout {
+impl Notation {
+    /// Chooses the notation for a group of numbers, given its largest magnitude.
+    fn for_magnitude(largest: f64) -> Notation {
         let largest = largest.abs();
         if largest == 0.0 || (SMALL..LARGE).contains(&largest) {
-            Layout::Plain
+            Notation::Plain
         } else {
-            Layout::Exponent(magnitude(largest))
+            Notation::Exponent(magnitude(largest))
         }
     }
 }
 
-/// The decimal exponent of the leading digit.
+/// Returns the decimal exponent of the leading digit.
 fn magnitude(value: f64) -> i32 {
     value.abs().log10().floor() as i32
 }
 
-/// Decimal places that show `digits` significant digits; negative left of the point. Zero has
-/// none.
+/// Returns the number of decimal places needed for `digits` significant digits. The result is
+/// negative if the last such digit is left of the decimal point, and 0 if `value` is zero.
 fn places_for(value: f64, digits: u32) -> i32 {
     if value == 0.0 {
         return 0;
@@ -131,8 +130,11 @@ fn places_for(value: f64, digits: u32) -> i32 {
     digits.cast_signed() - 1 - magnitude(value)
 }
 
-/// `value` rounded in one direction to decimal `places`, none of which may lie left of the
-/// point. What is within a billionth of a unit is on it: .3 has no last digit in binary.
+/// Rounds `value` with `direction` to `places` decimal places, or to an integer if that is
+/// negative.
+///
+/// Values within a relative 1e-9 of a step count as exact, because decimals such as 0.3 have no
+/// exact binary representation.
 fn rounded(value: f64, places: i32, direction: fn(f64) -> f64) -> f64 {
     let scale = 10_f64.powi(places.max(0));
     let scaled = value * scale;
@@ -142,12 +144,12 @@ fn rounded(value: f64, places: i32, direction: fn(f64) -> f64) -> f64 {
     direction(scaled) / scale
 }
 
-/// Written with decimal `places` counted from the point, whatever the layout.
-fn at(value: f64, places: i32, layout: Layout) -> String {
-    match layout {
+/// Formats `value` to the absolute precision of `places` decimal places, in either notation.
+fn format_places(value: f64, places: i32, notation: Notation) -> String {
+    match notation {
         _ if value == 0.0 => "0".to_owned(),
-        Layout::Plain => format!("{value:.*}", usize::try_from(places).unwrap_or(0)),
-        Layout::Exponent(exponent) => {
+        Notation::Plain => format!("{value:.*}", usize::try_from(places).unwrap_or(0)),
+        Notation::Exponent(exponent) => {
             let mantissa = value / 10_f64.powi(exponent);
             let places = usize::try_from(places + exponent).unwrap_or(0);
             format!("{mantissa:.places$}e{exponent}")

@@ -1,7 +1,7 @@
 //! The format of experiment files.
 //!
 //! Each condition is one value or a list of values. A `[[cells]]` or `[[threshold]]` block
-//! inherits the conditions of `[all]` and may override them.
+//! inherits the conditions of `[defaults]` and may override them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,23 +12,23 @@ use serde::de::{self, Deserializer, SeqAccess, Visitor};
 use swelkie_protocol::diagnostic::{Span, Spanned};
 use swelkie_protocol::units::{deserialize_quantity, parse_fraction};
 
-use crate::measure::Figure;
+use crate::measure::Metric;
 
 /// The top level of an experiment file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table")]
 pub(super) struct ExperimentFile {
     pub title: Option<String>,
-    pub about: String,
+    pub description: String,
     pub source: String,
     pub seed: u64,
     pub trials: Option<NonZeroU64>,
-    pub all: Option<Spanned<Block>>,
+    pub defaults: Option<Spanned<Block>>,
     pub cells: Vec<Spanned<Block>>,
     pub threshold: Vec<Spanned<SearchBlock>>,
 }
 
-/// A matrix of conditions: `[all]`, a `[[cells]]` block, or the `of` table of a threshold.
+/// A matrix of conditions: `[defaults]`, a `[[cells]]` block, or the `conditions` of a threshold.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 #[serde(expecting = "a table of conditions")]
@@ -39,7 +39,7 @@ pub struct Block {
     pub topology: Option<Values>,
     /// The message latency.
     pub latency: Option<Values>,
-    /// `in-step` if all nodes begin their rounds together, otherwise `apart`.
+    /// `synchronized` if all nodes start their rounds together, otherwise `unsynchronized`.
     pub clocks: Option<Values>,
     /// The probability that a message is lost.
     pub loss: Option<Values>,
@@ -61,7 +61,7 @@ pub struct Block {
     pub every: Option<Values>,
     /// The time of the first broadcast.
     pub start: Option<Values>,
-    /// `everybody` to end a trial once all nodes have all rumors, otherwise `quiet`.
+    /// `reached-all` to end a trial once all nodes have all rumors, otherwise `quiescent`.
     pub until: Option<Values>,
     /// The time without rumor traffic after which a trial ends.
     pub idle: Option<Values>,
@@ -73,9 +73,9 @@ pub struct Block {
     pub strategy: Option<Values>,
     /// The variables of the strategy.
     pub vary: BTreeMap<String, Values>,
-    /// The targets by metric: one value for all cells, or one per cell. `-` means no target.
-    pub expect: BTreeMap<Figure, Values>,
-    /// Whether the block runs only with `--full`.
+    /// The expected values by metric: one for all cells, or one per cell. `-` means none.
+    pub expect: BTreeMap<Metric, Values>,
+    /// `true` if the block runs only with `--full`.
     pub full: bool,
 }
 
@@ -109,8 +109,8 @@ impl Block {
     /// does not set come from `defaults`.
     pub(super) fn axes<'a>(&'a self, defaults: &'a Block) -> Vec<(&'a str, &'a Values)> {
         let conditions = self.conditions().into_iter().zip(defaults.conditions());
-        let conditions = conditions.filter_map(|((key, own), (_, default))| {
-            Some((key, own.as_ref().or(default.as_ref())?))
+        let conditions = conditions.filter_map(|((key, value), (_, default))| {
+            Some((key, value.as_ref().or(default.as_ref())?))
         });
         let variables: BTreeMap<&str, &Values> = (defaults.vary.iter().chain(&self.vary))
             .map(|(name, values)| (name.as_str(), values))
@@ -123,8 +123,8 @@ impl Block {
 ///
 /// ```toml
 /// [[threshold]]
-/// seek = "fanout"
-/// of = { strategy = "sample:fanout={fanout}", nodes = [5, 25] }
+/// parameter = "fanout"
+/// conditions = { strategy = "sample:fanout={fanout}", nodes = [5, 25] }
 /// target = [0.99, 0.999]
 /// trials = 100_000
 /// expect = ["4", "4", "7", "9"]
@@ -133,10 +133,10 @@ impl Block {
 #[serde(deny_unknown_fields, expecting = "a [[threshold]] table")]
 pub struct SearchBlock {
     /// The parameter to search, which appears as `{name}` in the strategy.
-    pub seek: String,
+    pub parameter: String,
     /// The conditions.
     #[serde(default)]
-    pub of: Block,
+    pub conditions: Block,
     /// The required probability of reaching every node.
     pub target: Values,
     /// The step between candidates, if the parameter is a fraction.
@@ -175,7 +175,7 @@ impl Values {
     }
 
     /// Creates a single value that does not come from a file.
-    pub fn one(text: impl Into<String>) -> Values {
+    pub fn single(text: impl Into<String>) -> Values {
         Values(vec![Spanned::new(0..0, text.into())])
     }
 

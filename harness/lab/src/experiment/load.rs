@@ -13,16 +13,16 @@ use super::matrix::{combinations, label};
 use super::values::CellParser;
 use crate::cell::{Cell, Expectation};
 use crate::estimate::ExpectedValue;
-use crate::threshold::{Ladder, LadderError, Search, least_trials, usual_trials};
+use crate::threshold::{Candidates, CandidatesError, Search, default_trials, min_trials};
 
 /// The context in which the blocks of one experiment are expanded.
 #[derive(Default)]
-pub struct Loader {
+pub(crate) struct Loader {
     /// The experiment file, or `None` if the experiment comes from the command line.
     source: Option<Source>,
     /// The directory that paths in the experiment are relative to.
     directory: PathBuf,
-    /// The `[all]` block.
+    /// The `[defaults]` block.
     defaults: Block,
     /// The files read so far. A file may be a pipe, so it is read only once.
     files: RefCell<BTreeMap<PathBuf, String>>,
@@ -30,7 +30,7 @@ pub struct Loader {
 
 impl Loader {
     /// Creates a loader for the experiment file at `path`.
-    pub fn new(path: &Path, source: Source, defaults: Block) -> Loader {
+    pub(super) fn new(path: &Path, source: Source, defaults: Block) -> Loader {
         Loader {
             source: Some(source),
             directory: path.parent().map(Path::to_owned).unwrap_or_default(),
@@ -39,13 +39,13 @@ impl Loader {
         }
     }
 
-    /// Expands `[[cells]]` blocks into labelled cells.
-    pub fn cells(&self, blocks: &[Spanned<Block>]) -> Result<Vec<Cell>, Diagnostic> {
+    /// Expands `[[cells]]` blocks into labeled cells.
+    pub(super) fn cells(&self, blocks: &[Spanned<Block>]) -> Result<Vec<Cell>, Diagnostic> {
         let mut cells = Vec::new();
         let mut seen = BTreeSet::new();
         for block in blocks {
             let (span, block) = (block.span(), block.get_ref());
-            let targets = match block.expect.is_empty() {
+            let expectations = match block.expect.is_empty() {
                 true => &self.defaults.expect,
                 false => &block.expect,
             };
@@ -55,9 +55,9 @@ impl Loader {
                 let parser = CellParser::new(self, span.clone(), &values);
                 let mut cell = parser.cell()?;
                 cell.full = block.full || self.defaults.full;
-                for (&figure, targets) in targets {
-                    if let Some(target) = self.expected(targets, index, count)? {
-                        cell.expect.push(Expectation { figure, target });
+                for (&metric, expected_values) in expectations {
+                    if let Some(expected) = self.expected(expected_values, index, count)? {
+                        cell.expect.push(Expectation { metric, expected });
                     }
                 }
                 parser.check(&cell)?;
@@ -71,20 +71,23 @@ impl Loader {
         Ok(cells.into_iter().map(|(cell, _)| cell).collect())
     }
 
-    /// Expands `[[threshold]]` blocks into labelled searches.
-    pub fn searches(&self, blocks: &[Spanned<SearchBlock>]) -> Result<Vec<Search>, Diagnostic> {
+    /// Expands `[[threshold]]` blocks into labeled searches.
+    pub(super) fn searches(
+        &self,
+        blocks: &[Spanned<SearchBlock>],
+    ) -> Result<Vec<Search>, Diagnostic> {
         let mut searches = Vec::new();
         for block in blocks {
             let (span, block) = (block.span(), block.get_ref());
             // The placeholder is substituted by itself, so that the search can fill it in later.
-            let placeholder = Values::one(format!("{{{}}}", block.seek));
-            let mut axes = block.of.axes(&self.defaults);
-            axes.extend([("target", &block.target), (&block.seek, &placeholder)]);
+            let placeholder = Values::single(format!("{{{}}}", block.parameter));
+            let mut axes = block.conditions.axes(&self.defaults);
+            axes.extend([("target", &block.target), (&block.parameter, &placeholder)]);
             let combinations = combinations(&axes);
             let count = combinations.len();
             for (index, values) in combinations.into_iter().enumerate() {
                 let mut search = search(block, &CellParser::new(self, span.clone(), &values))?;
-                search.cell.full = block.of.full || self.defaults.full;
+                search.cell.full = block.conditions.full || self.defaults.full;
                 if let Some(thresholds) = &block.expect {
                     search.expect = self.expected(thresholds, index, count)?;
                 }
@@ -105,9 +108,9 @@ impl Loader {
     ) -> Result<Option<ExpectedValue>, Diagnostic> {
         let value = match values.as_slice() {
             [value] => value,
-            all if all.len() == count => &all[index],
-            all => {
-                let message = format!("{} expected values for {count} combinations", all.len());
+            list if list.len() == count => &list[index],
+            list => {
+                let message = format!("{} expected values for {count} combinations", list.len());
                 let error = self.error(values.span(), message);
                 return Err(error.with_label("expected one value, or one per combination"));
             }
@@ -120,12 +123,12 @@ impl Loader {
     }
 
     /// Returns the path of a file that the experiment refers to.
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.directory.join(name)
     }
 
     /// Reads a file, unless it was read before.
-    pub fn read(&self, path: &Path) -> io::Result<String> {
+    pub(super) fn read(&self, path: &Path) -> io::Result<String> {
         let mut files = self.files.borrow_mut();
         if !files.contains_key(path) {
             files.insert(path.to_owned(), fs::read_to_string(path)?);
@@ -134,15 +137,15 @@ impl Loader {
     }
 
     /// Creates an error that points at `span` in the experiment file, if there is one.
-    pub fn error(&self, span: Span, message: impl Into<String>) -> Diagnostic {
+    pub(super) fn error(&self, span: Span, message: impl Into<String>) -> Diagnostic {
         match &self.source {
             Some(source) => source.error(span, message),
             None => Diagnostic::error(message),
         }
     }
 
-    /// Names the block at `block` if the value at `value` is one that it inherits from `[all]`.
-    pub fn inheritance_hint(&self, value: &Span, block: &Span) -> Option<String> {
+    /// Returns a hint that names the block at `block`, if it inherits `value` from `[defaults]`.
+    pub(crate) fn inheritance_hint(&self, value: &Span, block: &Span) -> Option<String> {
         let axes = self.defaults.axes(&self.defaults);
         let mut defaults = axes.iter().flat_map(|(_, values)| values.as_slice());
         let before = &self.source.as_ref()?.text()[..block.start];
@@ -155,10 +158,10 @@ impl Loader {
 
 /// Builds the search for one combination of a `[[threshold]]` block.
 fn search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diagnostic> {
-    let seek = &block.seek;
+    let parameter = &block.parameter;
     let cell = parser.cell()?;
-    if !cell.strategy.contains(&format!("{{{seek}}}")) {
-        let message = format!("the strategy has no `{{{seek}}}` placeholder");
+    if !cell.strategy.contains(&format!("{{{parameter}}}")) {
+        let message = format!("the strategy has no `{{{parameter}}}` placeholder");
         return Err(parser
             .error("strategy", message)
             .with_label("expected a strategy such as `sample:fanout={fanout}`"));
@@ -168,32 +171,36 @@ fn search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diagnostic
         .and_then(|text| parse_fraction(text, true).ok())
         .filter(|&target| target > 0.0 && target < 1.0)
         .ok_or_else(|| parser.invalid("target", "a probability between 0 and 1, such as 0.99"))?;
-    let trials = block.trials.unwrap_or(usual_trials(cell.nodes, target));
-    let minimum = least_trials(target);
+    let trials = block.trials.unwrap_or(default_trials(cell.nodes, target));
+    let minimum = min_trials(target);
     if trials < minimum {
         let message = format!("{trials} trials cannot establish a probability of {target}");
         return Err(parser
             .error("target", message)
             .with_help(format!("raise `trials` to at least {minimum}")));
     }
-    let ladder =
-        Ladder::new(&cell.strategy, seek, cell.nodes, block.resolution).map_err(|error| {
+    let candidates = Candidates::new(&cell.strategy, parameter, cell.nodes, block.resolution)
+        .map_err(|error| {
             let key = match error {
-                LadderError::TooFewNodes => "nodes",
-                LadderError::Strategy(_) | LadderError::UnknownParameter { .. } => "strategy",
-                LadderError::ResolutionForCount(_) | LadderError::Resolution(_) => "resolution",
+                CandidatesError::TooFewNodes => "nodes",
+                CandidatesError::Strategy(_) | CandidatesError::UnknownParameter { .. } => {
+                    "strategy"
+                }
+                CandidatesError::ResolutionForCount(_) | CandidatesError::Resolution(_) => {
+                    "resolution"
+                }
             };
             parser.error(key, error.to_string())
         })?;
     let search = Search {
         cell,
-        seek: seek.clone(),
-        ladder,
+        parameter: parameter.clone(),
+        candidates,
         target,
         trials,
         expect: None,
     };
-    parser.check(&search.at(0))?;
-    parser.check(&search.at(ladder.len() - 1))?;
+    parser.check(&search.candidate_cell(0))?;
+    parser.check(&search.candidate_cell(candidates.len() - 1))?;
     Ok(search)
 }

@@ -8,28 +8,28 @@ use super::file::{Block, Values};
 use crate::cell::Cell;
 
 /// One value for each condition and variable.
-pub type Combination = BTreeMap<String, Spanned<String>>;
+pub(crate) type Combination = BTreeMap<String, Spanned<String>>;
 
 /// Returns the Cartesian product of `axes`. The last axis changes fastest.
-pub fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
-    let mut all = vec![Combination::new()];
+pub(crate) fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
+    let mut product = vec![Combination::new()];
     for &(name, values) in axes {
-        all = all
+        product = product
             .iter()
-            .flat_map(|before| {
+            .flat_map(|prefix| {
                 values.as_slice().iter().map(move |value| {
-                    let mut combination = before.clone();
+                    let mut combination = prefix.clone();
                     combination.insert(name.to_owned(), value.clone());
                     combination
                 })
             })
             .collect();
     }
-    all
+    product
 }
 
 /// Labels each cell with the values that are not the same in all cells.
-pub fn label<'a>(cells: impl Iterator<Item = (&'a mut Cell, &'a Combination)>) {
+pub(super) fn label<'a>(cells: impl Iterator<Item = (&'a mut Cell, &'a Combination)>) {
     let cells: Vec<_> = cells.collect();
     let mut varying: Vec<&str> = Vec::new();
     for name in cells.iter().flat_map(|&(_, values)| values.keys()) {

@@ -1,17 +1,17 @@
-//! An experiment: which clusters to play, how often, and what is expected of them.
+//! Experiments: the cells to run, the number of trials, and the expected results.
 //!
-//! A file names a matrix of conditions; every combination of its values is a [`Cell`]. It
-//! may ask for thresholds, each a [`Search`]. Both come with what is expected of them, and
-//! agree with it, miss it, or leave it open.
+//! An experiment file defines a matrix of conditions. Each combination of its values is a [`Cell`].
+//! The file may also request thresholds, each of which is a [`Search`]. Both can have expected
+//! values, which the measurements are checked against.
 //!
 //! ```text
-//!   experiment.toml ─► file ─► load ─► cells ─► runner ─► results ─► store, table, page
+//!   experiment.toml ─► file ─► load ─► cells ─► runner ─► results ─► store, table, html
 //! ```
 
 mod file;
+pub mod html;
 mod load;
 mod matrix;
-pub mod page;
 pub mod shard;
 pub mod shipped;
 pub mod store;
@@ -35,24 +35,24 @@ use load::Loader;
 /// The default number of trials per cell.
 const DEFAULT_TRIALS: u64 = 10_000;
 
-/// An experiment. See the module.
+/// A parsed experiment file. See the [module documentation](self).
 #[derive(Clone, Debug)]
 pub struct Experiment {
-    /// What it is called: the file's name without its ending.
+    /// The file name without its extension.
     pub name: String,
-    /// A headline.
+    /// The title of the report.
     pub title: String,
-    /// What it is about, in paragraphs.
-    pub about: String,
-    /// Where the numbers to compare with come from.
+    /// An introduction, with paragraphs separated by blank lines.
+    pub description: String,
+    /// The source of the expected values.
     pub source: String,
-    /// How often each cell is played.
+    /// The number of trials per cell.
     pub trials: u64,
-    /// Where the cells' seeds come from.
+    /// The seed from which all trial seeds are derived.
     pub seed: Seed,
-    /// The combinations, in the order of the file.
+    /// The cells, in file order.
     pub cells: Vec<Cell>,
-    /// The thresholds it asks for.
+    /// The threshold searches, in file order.
     pub searches: Vec<Search>,
 }
 
@@ -67,19 +67,19 @@ impl Experiment {
         let path = path.as_ref();
         let source = Source::new(&path.to_string_lossy(), text);
         let mut file: ExperimentFile = source.parse_toml()?;
-        let mut all = file.all;
-        // Without other blocks, `[all]` is the experiment.
+        let mut default_block = file.defaults;
+        // Without other blocks, `[defaults]` is the only block of cells.
         if file.cells.is_empty() && file.threshold.is_empty() {
             let empty = Spanned::new(0..0, Block::default());
-            file.cells.push(all.take().unwrap_or(empty));
+            file.cells.push(default_block.take().unwrap_or(empty));
         }
-        let defaults = all.map(Spanned::into_inner).unwrap_or_default();
+        let defaults = default_block.map(Spanned::into_inner).unwrap_or_default();
         let loader = Loader::new(path, source, defaults);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         Ok(Experiment {
             title: file.title.unwrap_or_else(|| name.to_string()),
             name: name.into_owned(),
-            about: file.about,
+            description: file.description,
             source: file.source,
             trials: file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get),
             seed: Seed(file.seed),
@@ -102,7 +102,7 @@ impl Experiment {
         Ok(Experiment {
             name: name.to_owned(),
             title,
-            about: String::new(),
+            description: String::new(),
             source: String::new(),
             trials: 0,
             seed: Seed(0),
@@ -111,11 +111,11 @@ impl Experiment {
         })
     }
 
-    /// Makes it what was asked for: in full, ten times as many trials and what is only for those
-    /// with time, or without that.
+    /// Applies `--full`. If `full` is set, runs ten times as many trials. Otherwise removes the
+    /// cells and searches that are marked `full`.
     pub fn prepare(&mut self, full: bool) {
         if full {
-            self.trials *= TIMES;
+            self.trials *= FULL_TRIALS_FACTOR;
         } else {
             self.cells.retain(|cell| !cell.full);
             self.searches.retain(|search| !search.cell.full);
@@ -123,5 +123,5 @@ impl Experiment {
     }
 }
 
-/// So many times as many trials are played in full.
-const TIMES: u64 = 10;
+/// The factor by which `--full` multiplies the number of trials.
+const FULL_TRIALS_FACTOR: u64 = 10;

@@ -19,7 +19,7 @@ experiments! {
     "rounds",
     "demers",
     "sparse",
-    "neighbourhoods",
+    "neighborhoods",
     "coin",
     "hubs",
     "uplink",
@@ -28,7 +28,7 @@ experiments! {
 /// A name that no shipped experiment has.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{}; for a file write `swelkie lab FILE`",
+    "{}; to run a file, use `swelkie lab FILE`",
     unknown("experiment", .0, FILES.iter().map(|file| file.0).chain(["all"]))
 )]
 pub struct UnknownExperiment(String);
@@ -41,7 +41,7 @@ pub fn list() -> impl Iterator<Item = (&'static str, String)> {
 /// Returns the shipped experiment called `name`.
 ///
 /// # Errors
-/// Fails if there is no such experiment.
+/// Returns an error if there is no such experiment.
 pub fn find(name: &str) -> Result<Experiment, UnknownExperiment> {
     let file = FILES.iter().find(|file| file.0 == name);
     file.map(parse)
@@ -57,11 +57,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_experiment_is_one_and_says_what_it_is_about_and_where_its_numbers_come_from() {
+    fn shipped_experiments_parse_and_are_documented() {
         for (name, _) in FILES {
             let experiment = find(name).unwrap_or_else(|error| panic!("{error}"));
             assert!(
-                !experiment.title.is_empty() && !experiment.about.is_empty(),
+                !experiment.title.is_empty() && !experiment.description.is_empty(),
                 "{name}"
             );
             assert!(!experiment.source.is_empty(), "{name}");

@@ -1,9 +1,7 @@
-//! Where results are kept: a directory with one line per result in `cells.jsonl`, or in
-//! `thresholds.jsonl`.
+//! Persistent results: a directory with one line per result in `cells.jsonl` or `thresholds.jsonl`.
 //!
-//! A result is looked up by what determined it, so the same command goes on where an
-//! interrupted one stopped, and a file that was changed is played anew where it differs.
-//! A last line cut short by a kill is no line.
+//! Results are keyed by their inputs. Repeating an interrupted command therefore resumes it, and
+//! editing an experiment reruns only the cells that changed. A truncated last line is discarded.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -15,12 +13,12 @@ use crate::threshold::Threshold;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// What is kept.
+/// A result that can be stored in a [`ResultStore`].
 pub trait Record: Serialize + DeserializeOwned {
-    /// The file's name.
+    /// The name of the file that holds results of this type.
     const FILE: &'static str;
 
-    /// What determined it.
+    /// Returns a string that identifies the inputs of the result.
     fn key(&self) -> &str;
 }
 
@@ -40,112 +38,120 @@ impl Record for Threshold {
     }
 }
 
-/// What a line of every version has.
+/// The field that every version of the format has.
 #[derive(Deserialize)]
 struct Versioned {
     version: u32,
 }
 
-/// How a result begins.
-const HEAD: &[u8] = b"{\"version\":";
+/// The prefix of every serialized result.
+const RESULT_PREFIX: &[u8] = b"{\"version\":";
 
-/// Results on disk. See the module.
+/// An append-only file of results. See the [module documentation](self).
 #[derive(Debug)]
 pub struct ResultStore<R> {
     file: File,
-    found: BTreeMap<String, R>,
+    results: BTreeMap<String, R>,
 }
 
 impl<R: Record> ResultStore<R> {
-    /// Opens the results in a directory, which is made if it is not there.
+    /// Opens the results in `directory`, creating the directory and the file if necessary.
     ///
     /// # Errors
-    /// If they cannot be read or written, or are of a later version.
+    /// Returns an error if the file cannot be read or written, is malformed, or has a newer
+    /// version.
     pub fn open(directory: &Path) -> io::Result<ResultStore<R>> {
         let path = directory.join(R::FILE);
-        let unusable = |error: io::Error| {
-            let shown = path.display();
+        let with_context = |error: io::Error| {
+            let display = path.display();
             let text = format!(
-                "results cannot be kept in {shown}: {error}; choose another directory with --out"
+                "cannot store results in {display}: {error}; choose another directory with --out"
             );
             io::Error::new(error.kind(), text)
         };
-        std::fs::create_dir_all(directory).map_err(unusable)?;
+        std::fs::create_dir_all(directory).map_err(with_context)?;
         let mut options = OpenOptions::new();
         options.read(true).append(true).create(true);
-        let mut file = options.open(&path).map_err(unusable)?;
+        let mut file = options.open(&path).map_err(with_context)?;
         let mut text = Vec::new();
-        file.read_to_end(&mut text).map_err(unusable)?;
-        let (found, whole) = parse(&path, &text)?;
-        if whole < text.len() {
-            file.set_len(whole as u64)?;
+        file.read_to_end(&mut text).map_err(with_context)?;
+        let (results, complete_len) = parse(&path, &text)?;
+        if complete_len < text.len() {
+            file.set_len(complete_len as u64)?;
             file.seek(SeekFrom::End(0))?;
         }
-        Ok(ResultStore { file, found })
+        Ok(ResultStore { file, results })
     }
 
-    /// The results in a directory, by key, which somebody may be writing at the moment: nothing
-    /// is changed.
+    /// Reads the results in `directory` by key. Modifies nothing, so a writer may be active.
     ///
     /// # Errors
-    /// If they cannot be read, or are of a later version.
+    /// Returns an error if the file cannot be read, is malformed, or has a newer version.
     pub fn read(directory: &Path) -> io::Result<BTreeMap<String, R>> {
         let path: PathBuf = directory.join(R::FILE);
         let text = std::fs::read(&path).map_err(|error| {
             io::Error::new(error.kind(), format!("{}: {error}", path.display()))
         })?;
-        parse(&path, &text).map(|(found, _)| found)
+        parse(&path, &text).map(|(results, _)| results)
     }
 
-    /// What came of this key, if it was here when the results were opened.
+    /// Returns the result for `key`, if it existed when the store was opened.
     #[must_use]
-    pub fn find(&self, key: &str) -> Option<&R> {
-        self.found.get(key)
+    pub fn get(&self, key: &str) -> Option<&R> {
+        self.results.get(key)
     }
 
-    /// Writes a result down; it takes the place of an earlier one of its key.
+    /// Appends a result. When the file is next read, it supersedes any earlier one with its key.
     ///
     /// # Errors
-    /// If the disk does not take it.
-    pub fn write(&mut self, result: &R) -> io::Result<()> {
+    /// Returns an error if the write fails.
+    pub fn append(&mut self, result: &R) -> io::Result<()> {
         let mut line = serde_json::to_vec(result)?;
         line.push(b'\n');
         self.file.write_all(&line)
     }
 }
 
-/// The results in a file, of two of the same key the last, and how many bytes of it are whole
-/// lines. What stands after them must be the beginning of a result: else it is none of ours to
-/// cut. Results of earlier versions are passed over.
+/// Parses a result file. Returns the last result for each key, and the length in bytes of the
+/// complete lines. Results of older versions are skipped.
+///
+/// An incomplete last line must look like the start of a result. Otherwise the file may belong to
+/// another program and must not be truncated.
 fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<(BTreeMap<String, R>, usize)> {
-    let whole = text.iter().rposition(|&byte| byte == b'\n');
-    let whole = whole.map_or(0, |at| at + 1);
-    let torn = &text[whole..];
-    let begun = torn.starts_with(HEAD) || HEAD.starts_with(torn);
-    let lines = if begun { &text[..whole] } else { text };
-    let mut found = BTreeMap::new();
+    let complete_len = text.iter().rposition(|&byte| byte == b'\n');
+    let complete_len = complete_len.map_or(0, |index| index + 1);
+    let incomplete = &text[complete_len..];
+    let is_partial_result =
+        incomplete.starts_with(RESULT_PREFIX) || RESULT_PREFIX.starts_with(incomplete);
+    let lines = if is_partial_result {
+        &text[..complete_len]
+    } else {
+        text
+    };
+    let mut results = BTreeMap::new();
     for (number, line) in (1..).zip(lines.split(|&byte| byte == b'\n')) {
         if line.is_empty() {
             continue;
         }
-        let wrong = |what: String| {
-            let shown = path.display();
+        let line_error = |problem: String| {
+            let display = path.display();
             io::Error::other(format!(
-                "{shown}: line {number} {what}; move the file away or choose another directory with --out"
+                "{display}: line {number} {problem}; move the file or choose another \
+                 directory with --out"
             ))
         };
-        let other = |error| wrong(format!("is no result of the lab: {error}"));
-        // Another version may have other fields.
-        let Versioned { version } = serde_json::from_slice(line).map_err(other)?;
+        let malformed = |error| line_error(format!("is not a lab result: {error}"));
+        // Read the version first, because other versions may have different fields.
+        let Versioned { version } = serde_json::from_slice(line).map_err(malformed)?;
         if version > VERSION {
-            return Err(wrong(format!(
-                "is of version {version}, this program writes version {VERSION}"
+            return Err(line_error(format!(
+                "has version {version}, but this program writes version {VERSION}"
             )));
         }
         if version == VERSION {
-            let result: R = serde_json::from_slice(line).map_err(other)?;
-            found.insert(result.key().to_owned(), result);
+            let result: R = serde_json::from_slice(line).map_err(malformed)?;
+            results.insert(result.key().to_owned(), result);
         }
     }
-    Ok((found, whole))
+    Ok((results, complete_len))
 }

@@ -1,68 +1,75 @@
-//! Results as tables, for a terminal and for the page, and as CSV.
+//! Result tables for the terminal and the HTML report, and CSV export.
 
 use std::fmt;
 use std::io::{self, Write};
 
-use crate::estimate::{Agreement, Estimate, number};
+use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
-use crate::measure::Figure;
+use crate::measure::Metric;
 use crate::result::CellResult;
-use crate::threshold::{Ladder, Threshold};
+use crate::threshold::{Candidates, Threshold};
 
-/// The figures of a table, if nobody asks for others: the usual ones, as far as trials say anything
-/// about them. Where everybody is seldom reached, how far rumors come says more.
+/// Returns the metrics to show if the user selects none.
+///
+/// Metrics without data are omitted. If a cell reaches all nodes in fewer than half of its trials,
+/// partial-coverage metrics are added, because they are more informative.
 #[must_use]
-pub fn usual(results: &[CellResult]) -> Vec<Figure> {
-    let any = |figure: Figure, holds: fn(f64) -> bool| {
+pub fn default_metrics(results: &[CellResult]) -> Vec<Metric> {
+    let any = |metric: Metric, predicate: fn(f64) -> bool| {
         let estimates = results
             .iter()
-            .map(|cell| cell.estimate(figure, Confidence::P95));
-        estimates.flatten().any(|estimate| holds(estimate.value))
+            .map(|cell| cell.estimate(metric, Confidence::P95));
+        estimates
+            .flatten()
+            .any(|estimate| predicate(estimate.value))
     };
-    let seldom = any(Figure::Reached(3), |share| share < 0.5);
-    let figures = [
-        (Figure::Reached(3), true),
-        (Figure::Reached(0), seldom),
-        (Figure::Coverage, seldom),
-        (Figure::Rounds(3), any(Figure::Rounds(3), |_| true)),
-        (Figure::MessagesPerNode, true),
-        (Figure::BytesPerBroadcast, true),
-        (Figure::NotTaken, any(Figure::NotTaken, |share| share > 0.0)),
+    let often_partial = any(Metric::Reached(3), |fraction| fraction < 0.5);
+    let metrics = [
+        (Metric::Reached(3), true),
+        (Metric::Reached(0), often_partial),
+        (Metric::Coverage, often_partial),
+        (Metric::Rounds(3), any(Metric::Rounds(3), |_| true)),
+        (Metric::MessagesPerNode, true),
+        (Metric::BytesPerBroadcast, true),
+        (
+            Metric::Rejected,
+            any(Metric::Rejected, |fraction| fraction > 0.0),
+        ),
     ];
-    let shown = figures.into_iter().filter(|figure| figure.1);
-    shown.map(|figure| figure.0).collect()
+    let selected = metrics.into_iter().filter(|metric| metric.1);
+    selected.map(|metric| metric.0).collect()
 }
 
-/// What is shown of a figure that no trial said anything about.
-const NOTHING: &str = "–";
+/// The placeholder for a metric without data.
+const NO_DATA: &str = "–";
 
-/// Rows and columns of text.
+/// A table of text.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
-    /// The columns' heads.
-    pub heads: Vec<String>,
+    /// The column headers.
+    pub headers: Vec<String>,
     /// The rows.
     pub rows: Vec<Vec<String>>,
-    /// So many columns stand to the left; numbers follow, to the right.
-    pub texts: usize,
+    /// The number of leading, left-aligned text columns. The others are right-aligned numbers.
+    pub text_columns: usize,
 }
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let rows = [std::slice::from_ref(&self.heads), &self.rows].concat();
-        f.write_str(&swelkie_protocol::text::table::ruled(&rows, &|at| {
-            at < self.texts
+        let rows = [std::slice::from_ref(&self.headers), &self.rows].concat();
+        f.write_str(&swelkie_protocol::text::table::ruled(&rows, &|column| {
+            column < self.text_columns
         }))
     }
 }
 
-/// What a result was found under, or what tells it from others, by name.
+/// The `(name, value)` pairs of a result's labels or conditions.
 type Labels = Vec<(String, String)>;
 
-/// The names of all labels, in order of first appearance.
-fn names<'a>(all: impl Iterator<Item = &'a Labels>) -> Vec<String> {
+/// Returns the distinct label names in order of first appearance.
+fn label_names<'a>(label_sets: impl Iterator<Item = &'a Labels>) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
-    for (name, _) in all.flatten() {
+    for (name, _) in label_sets.flatten() {
         if !names.contains(name) {
             names.push(name.clone());
         }
@@ -70,8 +77,8 @@ fn names<'a>(all: impl Iterator<Item = &'a Labels>) -> Vec<String> {
     names
 }
 
-/// The values of these labels, empty where there is none.
-fn values(names: &[String], labels: &Labels) -> Vec<String> {
+/// Returns the value for each of `names`, or an empty string if `labels` lacks it.
+fn label_values(names: &[String], labels: &Labels) -> Vec<String> {
     let value = |name: &String| labels.iter().find(|label| label.0 == *name);
     let values = names.iter().map(|name| value(name).map(|label| &label.1));
     values
@@ -83,48 +90,50 @@ fn owned<const N: usize>(texts: [&str; N]) -> [String; N] {
     texts.map(str::to_owned)
 }
 
-/// These figures, a row for each cell.
+/// Builds a table of `metrics` with one row per cell.
 #[must_use]
-pub fn figures(results: &[CellResult], figures: &[Figure]) -> Table {
-    let names = names(results.iter().map(|result| &result.labels));
-    let mut heads = names.clone();
-    heads.extend(figures.iter().map(Figure::to_string));
-    heads.push("trials".to_owned());
+pub fn metrics(results: &[CellResult], metrics: &[Metric]) -> Table {
+    let names = label_names(results.iter().map(|result| &result.labels));
+    let mut headers = names.clone();
+    headers.extend(metrics.iter().map(Metric::to_string));
+    headers.push("trials".to_owned());
     let row = |result: &CellResult| {
-        let mut row = values(&names, &result.labels);
-        row.extend(figures.iter().map(|&figure| {
-            let estimate = result.estimate(figure, Confidence::P95);
-            estimate.map_or(NOTHING.to_owned(), |estimate| shown(figure, &estimate))
+        let mut row = label_values(&names, &result.labels);
+        row.extend(metrics.iter().map(|&metric| {
+            let estimate = result.estimate(metric, Confidence::P95);
+            estimate.map_or(NO_DATA.to_owned(), |estimate| {
+                format_estimate(metric, &estimate)
+            })
         }));
         row.push(result.trials().to_string());
         row
     };
     Table {
         rows: results.iter().map(row).collect(),
-        heads,
-        texts: names.len(),
+        headers,
+        text_columns: names.len(),
     }
 }
 
-/// A figure as tables write it.
+/// Formats an estimate: fractions with their interval, and other metrics as `mean ± margin`.
 #[must_use]
-pub fn shown(figure: Figure, estimate: &Estimate) -> String {
-    match figure {
-        Figure::Reached(_) | Figure::NotTaken | Figure::Coverage | Figure::Residue => {
+pub(crate) fn format_estimate(metric: Metric, estimate: &Estimate) -> String {
+    match metric {
+        Metric::Reached(_) | Metric::Rejected | Metric::Coverage | Metric::Residue => {
             estimate.to_string()
         }
-        _ => estimate.plus_minus(),
+        _ => estimate.format_with_margin(),
     }
 }
 
-/// What was expected and what was found, a row for each expectation.
+/// Builds a table of expected and measured values with one row per expectation.
 #[must_use]
-pub fn targets(results: &[CellResult]) -> Table {
-    let names = names(results.iter().map(|result| &result.labels));
-    let mut heads = names.clone();
-    heads.extend(owned([
-        "figure",
-        "target",
+pub fn comparisons(results: &[CellResult]) -> Table {
+    let names = label_names(results.iter().map(|result| &result.labels));
+    let mut headers = names.clone();
+    headers.extend(owned([
+        "metric",
+        "expected",
         "measured (99.9%)",
         "trials",
         "",
@@ -133,11 +142,11 @@ pub fn targets(results: &[CellResult]) -> Table {
     for result in results {
         for comparison in result.comparisons() {
             let estimate = comparison.estimate.as_ref();
-            let mut row = values(&names, &result.labels);
+            let mut row = label_values(&names, &result.labels);
             row.extend([
-                comparison.figure.to_string(),
-                comparison.target.clone(),
-                estimate.map_or(NOTHING.to_owned(), ToString::to_string),
+                comparison.metric.to_string(),
+                comparison.expected.clone(),
+                estimate.map_or(NO_DATA.to_owned(), ToString::to_string),
                 result.trials().to_string(),
                 verdict(&comparison.agreement),
             ]);
@@ -146,105 +155,111 @@ pub fn targets(results: &[CellResult]) -> Table {
     }
     Table {
         rows,
-        heads,
-        texts: names.len() + 1,
+        headers,
+        text_columns: names.len() + 1,
     }
 }
 
-/// How a measurement stands to a target, in words.
+/// Formats the result of a comparison.
 fn verdict(agreement: &Agreement) -> String {
     match agreement {
-        Agreement::Agrees(shown) => format!("agrees {shown}"),
-        Agreement::Misses(why) => format!("MISSES: {why}"),
-        Agreement::Undecided(why) => format!("undecided: {why}"),
+        Agreement::Agrees(precision) => format!("agrees {precision}"),
+        Agreement::Disagrees(reason) => format!("DISAGREES: {reason}"),
+        Agreement::Inconclusive(reason) => format!("inconclusive: {reason}"),
     }
 }
 
-/// Thresholds, a row for each; with what was expected if anything was.
+/// Builds a table with one row per threshold, including any expected values.
 #[must_use]
 pub fn thresholds(thresholds: &[Threshold]) -> Table {
-    let names = names(thresholds.iter().map(|threshold| &threshold.labels));
-    let judged = thresholds
+    let names = label_names(thresholds.iter().map(|threshold| &threshold.labels));
+    let has_expectations = thresholds
         .iter()
         .any(|threshold| threshold.expect.is_some());
-    let mut seeks: Vec<&str> = thresholds
+    let mut parameters: Vec<&str> = thresholds
         .iter()
-        .map(|threshold| threshold.seek.as_str())
+        .map(|threshold| threshold.parameter.as_str())
         .collect();
-    seeks.dedup();
-    let mut heads = names.clone();
-    heads.extend(owned(["nodes", "target"]));
-    heads.push(seeks.join(" or "));
-    heads.extend(owned(["of the others", "P(everybody) there", "theory"]));
-    heads.push("trials".to_owned());
-    if judged {
-        heads.extend(owned(["expected", ""]));
+    parameters.dedup();
+    let mut headers = names.clone();
+    headers.extend(owned(["nodes", "target"]));
+    headers.push(parameters.join(" or "));
+    headers.extend(owned(["% of peers", "P(reached-all)", "theory"]));
+    headers.push("trials".to_owned());
+    if has_expectations {
+        headers.extend(owned(["expected", ""]));
     }
     let row = |threshold: &Threshold| {
-        let mut row = values(&names, &threshold.labels);
-        let value = |value: f64| match threshold.ladder {
-            Ladder::Counts(_) => value.to_string(),
-            Ladder::Shares(_) => number(value, 4),
+        let mut row = label_values(&names, &threshold.labels);
+        let value = |value: f64| match threshold.candidates {
+            Candidates::Counts(_) => value.to_string(),
+            Candidates::Fractions(_) => format_significant(value, 4),
         };
-        let percent = |value: f64| number(threshold.share(value) * 100.0, 3) + "%";
-        let there = threshold.there();
+        let percent =
+            |value: f64| format_significant(threshold.fraction_of_peers(value) * 100.0, 3) + "%";
+        let estimate = threshold.upper_bound_estimate();
         row.extend([
             threshold.nodes.to_string(),
             threshold.target.to_string(),
             threshold.to_string(),
-            threshold.values()[1].map_or(NOTHING.to_owned(), percent),
-            there.map_or(NOTHING.to_owned(), |estimate| estimate.to_string()),
-            threshold.theory.map_or(NOTHING.to_owned(), value),
+            threshold.values()[1].map_or(NO_DATA.to_owned(), percent),
+            estimate.map_or(NO_DATA.to_owned(), |estimate| estimate.to_string()),
+            threshold.theory.map_or(NO_DATA.to_owned(), value),
             threshold.trials.to_string(),
         ]);
-        if judged {
+        if has_expectations {
             row.push(threshold.expect.clone().unwrap_or_default());
-            row.push(threshold.judge().as_ref().map_or(String::new(), verdict));
+            row.push(threshold.check().as_ref().map_or(String::new(), verdict));
         }
         row
     };
     Table {
         rows: thresholds.iter().map(row).collect(),
-        heads,
-        texts: names.len(),
+        headers,
+        text_columns: names.len(),
     }
 }
 
-/// Writes all figures of all cells as CSV: a line for each cell and figure, with every condition
-/// in a column of its own.
+/// Writes all metrics as CSV, with one row per cell and metric, and one column per condition.
 ///
 /// # Errors
-/// If `out` does not take it.
-pub fn figures_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
-    let names = names(results.iter().map(|result| &result.conditions));
+/// Returns an error if writing to `out` fails.
+pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
+    let names = label_names(results.iter().map(|result| &result.conditions));
     let mut csv = csv::Writer::from_writer(out);
-    let heads = owned(["figure", "value", "low", "high", "trials"]);
-    csv.write_record(names.iter().chain(&heads))?;
+    let headers = owned(["metric", "value", "low", "high", "trials"]);
+    csv.write_record(names.iter().chain(&headers))?;
     for result in results {
-        for figure in Figure::all() {
-            let Some(estimate) = result.estimate(figure, Confidence::P95) else {
+        for metric in Metric::all() {
+            let Some(estimate) = result.estimate(metric, Confidence::P95) else {
                 continue;
             };
-            let end = |end: f64| Some(end).filter(|end| end.is_finite());
+            let finite = |bound: f64| Some(bound).filter(|bound| bound.is_finite());
             let interval = estimate.interval;
-            let mut row = values(&names, &result.conditions);
-            row.push(figure.to_string());
-            row.extend([estimate.value.to_string(), text(end(interval.low))]);
-            row.extend([text(end(interval.high)), estimate.trials.to_string()]);
+            let mut row = label_values(&names, &result.conditions);
+            row.push(metric.to_string());
+            row.extend([
+                estimate.value.to_string(),
+                format_optional(finite(interval.low)),
+            ]);
+            row.extend([
+                format_optional(finite(interval.high)),
+                estimate.trials.to_string(),
+            ]);
             csv.write_record(row)?;
         }
     }
     csv.flush()
 }
 
-fn text(value: Option<f64>) -> String {
+fn format_optional(value: Option<f64>) -> String {
     value.map_or(String::new(), |value| value.to_string())
 }
 
-/// Writes all thresholds as CSV, a line each.
+/// Writes the thresholds as CSV, with one row each.
 ///
 /// # Errors
-/// If `out` does not take it.
+/// Returns an error if writing to `out` fails.
 pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<()> {
     let mut csv = csv::Writer::from_writer(out);
     csv.write_record([
@@ -254,7 +269,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         "target",
         "low",
         "high",
-        "everybody",
+        "reached-all",
         "theory",
         "trials",
     ])?;
@@ -262,13 +277,17 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         let [low, high] = threshold.values();
         csv.write_record([
             threshold.strategy.clone(),
-            threshold.seek.clone(),
+            threshold.parameter.clone(),
             threshold.nodes.to_string(),
             threshold.target.to_string(),
-            text(low),
-            text(high),
-            text(threshold.there().map(|there| there.value)),
-            text(threshold.theory),
+            format_optional(low),
+            format_optional(high),
+            format_optional(
+                threshold
+                    .upper_bound_estimate()
+                    .map(|estimate| estimate.value),
+            ),
+            format_optional(threshold.theory),
             threshold.trials.to_string(),
         ])?;
     }

@@ -13,8 +13,8 @@ use swelkie_workloads::topology::{self, Shape, Topology};
 
 use super::load::Loader;
 use super::matrix::Combination;
-use crate::cell::{Cell, CellError, CellTopology, names};
-use crate::{Neighbourhoods, Origin};
+use crate::cell::{Cell, CellError, CellTopology, node_ids};
+use crate::{Adjacency, Origin};
 
 /// The maximum number of nodes, and of broadcasts, in a trial.
 const MAX_COUNT: u32 = 10_000_000;
@@ -22,7 +22,7 @@ const MAX_COUNT: u32 = 10_000_000;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// A parser for one combination of a block. Its errors point at the offending value.
-pub struct CellParser<'a> {
+pub(crate) struct CellParser<'a> {
     loader: &'a Loader,
     /// The location of the block, for errors that concern no single value.
     block: Span,
@@ -30,7 +30,7 @@ pub struct CellParser<'a> {
 }
 
 impl<'a> CellParser<'a> {
-    pub fn new(loader: &'a Loader, block: Span, values: &'a Combination) -> CellParser<'a> {
+    pub(super) fn new(loader: &'a Loader, block: Span, values: &'a Combination) -> CellParser<'a> {
         CellParser {
             loader,
             block,
@@ -38,8 +38,8 @@ impl<'a> CellParser<'a> {
         }
     }
 
-    /// Parses the values into a cell without labels or targets.
-    pub fn cell(&self) -> Result<Cell, Diagnostic> {
+    /// Parses the values into a cell without labels or expected values.
+    pub(super) fn cell(&self) -> Result<Cell, Diagnostic> {
         let nodes = self.count("nodes")?.unwrap_or(25);
         let latency = self.quantity("latency", |text| Latency::parse(text, Some(Unit::Millis)))?;
         let latency = latency.unwrap_or(Latency::constant(MILLISECOND));
@@ -53,7 +53,8 @@ impl<'a> CellParser<'a> {
             nodes,
             topology: self.topology(nodes)?,
             latency,
-            in_step: self.choice("clocks", ["apart", "in-step"])? == "in-step",
+            synchronized: self.choice("clocks", ["unsynchronized", "synchronized"])?
+                == "synchronized",
             loss: self.fraction("loss")?,
             immune: self.fraction("immune")?,
             immune_hubs: self.fraction("immune-hubs")?,
@@ -65,7 +66,7 @@ impl<'a> CellParser<'a> {
             broadcasts: self.count("broadcasts")?.unwrap_or(1),
             every: self.duration("every")?.unwrap_or(10 * MILLISECOND),
             start: self.duration("start")?.unwrap_or_default(),
-            until_everybody: self.choice("until", ["quiet", "everybody"])? == "everybody",
+            until_reached_all: self.choice("until", ["quiescent", "reached-all"])? == "reached-all",
             idle: self.duration("idle")?,
             horizon: (self.duration("horizon")?).unwrap_or(Duration::from_secs(600)),
             round: self.duration("round")?.unwrap_or(hop),
@@ -76,12 +77,12 @@ impl<'a> CellParser<'a> {
     }
 
     /// Checks that `cell` can run, and attributes an error to the value that causes it.
-    pub fn check(&self, cell: &Cell) -> Result<(), Diagnostic> {
+    pub(super) fn check(&self, cell: &Cell) -> Result<(), Diagnostic> {
         cell.check().map_err(|error| {
             let key = match error {
                 // The diagnostic already points into the fault schedule.
                 CellError::Faults(diagnostic) => return diagnostic,
-                CellError::Strategy(_) | CellError::Storm { .. } => "strategy",
+                CellError::Strategy(_) | CellError::MessageStorm { .. } => "strategy",
                 CellError::Topology(_) => "topology",
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) => "horizon",
@@ -91,12 +92,12 @@ impl<'a> CellParser<'a> {
     }
 
     /// Returns the value of `key`, if it is set.
-    pub fn get(&self, key: &str) -> Option<&'a str> {
+    pub(super) fn get(&self, key: &str) -> Option<&'a str> {
         self.values.get(key).map(|value| value.get_ref().as_str())
     }
 
     /// Creates an error at the value of `key`, or at the block if `key` is not set.
-    pub fn error(&self, key: &str, message: impl Into<String>) -> Diagnostic {
+    pub(super) fn error(&self, key: &str, message: impl Into<String>) -> Diagnostic {
         let Some(value) = self.values.get(key) else {
             return self.loader.error(self.block.clone(), message);
         };
@@ -105,7 +106,7 @@ impl<'a> CellParser<'a> {
     }
 
     /// Creates an error that says what was expected instead of the value of `key`.
-    pub fn invalid(&self, key: &str, expected: &str) -> Diagnostic {
+    pub(super) fn invalid(&self, key: &str, expected: &str) -> Diagnostic {
         let value = self.get(key).unwrap_or_default();
         self.error(key, format!("invalid value `{value}` for `{key}`"))
             .with_label(format!("expected {expected}"))
@@ -196,18 +197,18 @@ impl<'a> CellParser<'a> {
             return shape.map_err(|error| self.error("topology", error.to_string()));
         }
         let text = self.read("topology", name)?;
-        let graph = Topology::from_lists(&text, &names(nodes)).map_err(|error| {
+        let graph = Topology::from_json(&text, &node_ids(nodes)).map_err(|error| {
             let message = format!("the topology {name} does not fit {nodes} nodes: {error}");
             self.error("topology", message)
         })?;
         Ok(CellTopology::File {
             name: name.to_owned(),
             digest: Seed(0).child(&text).0,
-            neighbours: Arc::new(Neighbourhoods::from(&graph)),
+            neighbors: Arc::new(Adjacency::from(&graph)),
         })
     }
 
-    fn faults(&self) -> Result<Option<(String, Arc<faults::File>)>, Diagnostic> {
+    fn faults(&self) -> Result<Option<(String, Arc<faults::ScheduleSpec>)>, Diagnostic> {
         let Some(name) = self.get("faults").filter(|&name| name != "none") else {
             return Ok(None);
         };

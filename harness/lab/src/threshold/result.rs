@@ -1,4 +1,4 @@
-//! What came of a search, as it is kept on disk: one line of JSON in `thresholds.jsonl`.
+//! The stored result of a search: one line of JSON in `thresholds.jsonl`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,139 +6,152 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
-use super::{Ladder, Search};
+use super::{Candidates, Search};
 use crate::estimate::{Agreement, Estimate, ExpectedValue};
 use crate::interval::{Confidence, Proportion};
 use crate::result::VERSION;
 
-/// A printed count is confirmed by a range of so many steps at most…
-const STEPS: usize = 2;
+/// The widest range of counts that can confirm an expected count, in steps.
+const MAX_COUNT_STEPS: usize = 2;
 
-/// … and a printed share by one this close to it on either side, relative to it.
-const CLOSE: f64 = 0.1;
+/// The largest half-width of a range that can confirm an expected fraction, relative to it.
+const MAX_RELATIVE_MARGIN: f64 = 0.1;
 
-/// A threshold, as far as trials tell.
+/// The result of a threshold search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Threshold {
     /// The version of the format.
     pub version: u32,
-    /// What determined it.
+    /// The inputs of the search. See [`Search::key`].
     pub key: String,
-    /// What tells it from other searches, nodes and target apart.
+    /// The labels that distinguish this search from others, except for `nodes` and `target`.
     pub labels: Vec<(String, String)>,
-    /// The strategy, with a hole for the parameter.
+    /// The strategy, with a placeholder for the parameter.
     pub strategy: String,
-    /// The parameter.
-    pub seek: String,
-    /// Its candidates.
-    pub ladder: Ladder,
-    /// How many nodes.
+    /// The name of the parameter.
+    pub parameter: String,
+    /// The candidate values of the parameter.
+    pub candidates: Candidates,
+    /// The number of nodes.
     pub nodes: u32,
-    /// The P(everybody) to reach.
+    /// The required probability of reaching all nodes.
     pub target: f64,
-    /// What it is compared with, as printed.
+    /// The expected threshold, as written in the experiment.
     pub expect: Option<String>,
-    /// What theory says.
+    /// The theoretical threshold, if there is one.
     pub theory: Option<f64>,
-    /// The smallest threshold that the trials do not rule out, and the largest, as positions on
-    /// the ladder. Its length stands for "no candidate reaches the target".
+    /// The indices of the smallest and largest candidates that could be the threshold. An index
+    /// equal to the number of candidates means that no candidate reaches the target.
     pub range: [usize; 2],
-    /// The trials of the largest: a parameter one can rely on.
-    pub there: Option<Proportion>,
-    /// All trials.
+    /// The trials at the upper end of `range`, which is known to reach the target.
+    pub upper_bound_trials: Option<Proportion>,
+    /// The total number of trials over all candidates.
     pub trials: u64,
 }
 
-/// `7`, `16…17`, `23 or none`, `none`.
+/// Formats as `7`, `16…17`, `23 or more, or none`, or `none`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let ([low, high], all) = (self.range, self.ladder.len());
-        match (low < all, high < all) {
+        let ([low, high], count) = (self.range, self.candidates.len());
+        match (low < count, high < count) {
             (false, _) => f.write_str("none"),
-            (true, false) => write!(f, "{} or more, or none", self.ladder.text(low)),
-            _ if low == high => f.write_str(&self.ladder.text(low)),
-            _ => write!(f, "{}…{}", self.ladder.text(low), self.ladder.text(high)),
+            (true, false) => write!(f, "{} or more, or none", self.candidates.format(low)),
+            _ if low == high => f.write_str(&self.candidates.format(low)),
+            _ => write!(
+                f,
+                "{}…{}",
+                self.candidates.format(low),
+                self.candidates.format(high)
+            ),
         }
     }
 }
 
 impl Threshold {
-    /// Puts together what came of a search.
+    /// Creates the result of `search`. `results` holds the trials of each candidate, by index.
     #[must_use]
     pub fn new(
         search: &Search,
         seed: Seed,
         range: [usize; 2],
-        tried: &BTreeMap<usize, Proportion>,
+        results: &BTreeMap<usize, Proportion>,
     ) -> Threshold {
-        let own = |label: &&(String, String)| label.0 != "nodes" && label.0 != "target";
+        let is_extra_label = |label: &&(String, String)| label.0 != "nodes" && label.0 != "target";
         Threshold {
             version: VERSION,
             key: search.key(seed),
-            labels: search.cell.labels.iter().filter(own).cloned().collect(),
+            labels: search
+                .cell
+                .labels
+                .iter()
+                .filter(is_extra_label)
+                .cloned()
+                .collect(),
             strategy: search.cell.strategy.clone(),
-            seek: search.seek.clone(),
-            ladder: search.ladder,
+            parameter: search.parameter.clone(),
+            candidates: search.candidates,
             nodes: search.cell.nodes,
             target: search.target,
             expect: search.expect.as_ref().map(ExpectedValue::to_string),
             theory: search.theory(),
             range,
-            there: tried.get(&range[1]).copied(),
-            trials: tried.values().map(|seen| seen.trials).sum(),
+            upper_bound_trials: results.get(&range[1]).copied(),
+            trials: results.values().map(|observed| observed.trials).sum(),
         }
     }
 
-    /// The smallest parameter that is not ruled out, and the largest; none where perhaps no
-    /// candidate reaches the target.
+    /// Returns the lower and upper bounds of the threshold. A bound is `None` if it is beyond the
+    /// last candidate.
     #[must_use]
     pub fn values(&self) -> [Option<f64>; 2] {
-        let ladder = &self.ladder;
+        let candidates = &self.candidates;
         self.range
-            .map(|at| (at < ladder.len()).then(|| ladder.value(at)))
+            .map(|index| (index < candidates.len()).then(|| candidates.value(index)))
     }
 
-    /// P(everybody) at the largest parameter that is not ruled out.
+    /// Estimates the probability of reaching all nodes at the upper bound of the threshold.
     #[must_use]
-    pub fn there(&self) -> Option<Estimate> {
-        let seen = self.there?;
-        Some(Estimate::share(seen, Confidence::P999))
+    pub(crate) fn upper_bound_estimate(&self) -> Option<Estimate> {
+        let observed = self.upper_bound_trials?;
+        Some(Estimate::proportion(observed, Confidence::P999))
     }
 
-    /// A parameter's value as a share of the n − 1 others.
+    /// Converts a parameter value to a fraction of the n − 1 peers.
     #[must_use]
-    pub fn share(&self, value: f64) -> f64 {
-        match self.ladder {
-            Ladder::Counts(_) => value / f64::from(self.nodes - 1),
-            Ladder::Shares(_) => value,
+    pub(crate) fn fraction_of_peers(&self, value: f64) -> f64 {
+        match self.candidates {
+            Candidates::Counts(_) => value / f64::from(self.nodes - 1),
+            Candidates::Fractions(_) => value,
         }
     }
 
-    /// Whether the range contains what was printed, if anything was: a count exactly, a
-    /// share to half a unit of its last digit. A wide range contains it without saying much.
+    /// Compares the range with the expected threshold. Returns `None` if there is none.
+    ///
+    /// A count must be in the range exactly, and a fraction to within half a unit of its last
+    /// digit. A wide range is inconclusive.
     #[must_use]
-    pub fn judge(&self) -> Option<Agreement> {
-        let printed = self.expect.as_ref()?;
-        let target: ExpectedValue = printed.parse().ok()?;
+    pub fn check(&self) -> Option<Agreement> {
+        let expected_text = self.expect.as_ref()?;
+        let expected: ExpectedValue = expected_text.parse().ok()?;
         let [low, high] = self.values().map(|value| value.unwrap_or(f64::INFINITY));
-        let (within, narrow) = match self.ladder {
-            Ladder::Counts(_) => (
-                (low..=high).contains(&target.value()),
-                self.range[1] - self.range[0] <= STEPS,
+        let (within, narrow) = match self.candidates {
+            Candidates::Counts(_) => (
+                (low..=high).contains(&expected.value()),
+                self.range[1] - self.range[0] <= MAX_COUNT_STEPS,
             ),
-            // The smallest candidate that suffices lies up to a step above the threshold.
-            Ladder::Shares(step) => {
-                let slack = target.unit() / 2.0 * (1.0 + 1e-9);
+            // The smallest sufficient candidate is up to one step above the true threshold.
+            Candidates::Fractions(step) => {
+                let slack = expected.unit() / 2.0 * (1.0 + 1e-9);
                 (
-                    (low - step - slack..=high + slack).contains(&target.value()),
-                    high - low <= 2.0 * CLOSE * target.value(),
+                    (low - step - slack..=high + slack).contains(&expected.value()),
+                    high - low <= 2.0 * MAX_RELATIVE_MARGIN * expected.value(),
                 )
             }
         };
         Some(match (within, narrow) {
-            (false, _) => Agreement::Misses(format!("{printed} is ruled out: {self}")),
+            (false, _) => Agreement::Disagrees(format!("{expected_text} is ruled out: {self}")),
             (true, false) => {
-                Agreement::Undecided(format!("{self} is too wide to tell: more trials would"))
+                Agreement::Inconclusive(format!("the range {self} is too wide; run more trials"))
             }
             (true, true) if low == high => Agreement::Agrees("exactly".to_owned()),
             (true, true) => Agreement::Agrees(format!("within {self}")),

@@ -1,6 +1,6 @@
 //! Message transport between the nodes of a cluster.
 //!
-//! [`NetworkTransport`] wraps the virtual network of `swelkie test` and supports all conditions.
+//! [`NetworkTransport`] wraps the simulated network of `swelkie test` and supports all conditions.
 //! [`Rounds`] is a fast path for a constant latency, which most experiments use. Both keep their
 //! events in a [`Queue`](swelkie_network::Queue).
 //!
@@ -21,68 +21,67 @@ use swelkie_protocol::{Peer, Seed, Time};
 use super::conditions::Conditions;
 use super::members::{MemberTimer, Members};
 
-pub use network::NetworkTransport;
-pub use rounds::Rounds;
+pub(crate) use network::NetworkTransport;
+pub(crate) use rounds::Rounds;
 
 /// The permanent fault that implements [`Conditions::loss`].
 const LOSS: FaultId = FaultId(u32::MAX);
 
-/// Carries messages between nodes. See the module's contract.
-pub trait Transport {
-    /// A new trial begins.
+/// A message transport. See the [module documentation](self) for the contract.
+pub(crate) trait Transport {
+    /// Prepares for a new trial.
     fn reset(&mut self, seed: Seed);
 
-    /// When the next message is due, [`Time::MAX`] if none is on its way.
+    /// Returns the due time of the next message, or [`Time::MAX`] if none is in flight.
     fn next_due(&self) -> Time;
 
-    /// Takes what `from` wants to be sent, and the timers it sets.
+    /// Applies the pending effects of `from`: sends its messages and sets its timers.
     fn send(&mut self, members: &mut Members, from: Peer);
 
-    /// Delivers what is due now: one message at least, perhaps several that were sent
-    /// together, and carries out what comes of it.
+    /// Delivers one or more messages that are due now, and applies the resulting effects.
     fn deliver(&mut self, members: &mut Members);
 
-    /// When a fault begins or ends next.
-    fn next_change(&self) -> Time {
+    /// Returns the next time at which a fault starts or ends.
+    fn next_fault_time(&self) -> Time {
         Time::MAX
     }
 
-    /// Begins or ends the faults that are due now.
-    fn change(&mut self, members: &mut Members) {
+    /// Starts and ends the faults that are due now.
+    fn apply_faults(&mut self, members: &mut Members) {
         let _ = members;
     }
 
-    /// Whether a client can give a node a rumor now.
-    fn accept(&mut self, node: Peer, rumor: Rumor) -> ClientAccess {
+    /// Offers a client's broadcast to `node`.
+    fn offer_broadcast(&mut self, node: Peer, rumor: Rumor) -> Admission {
         let _ = (node, rumor);
-        ClientAccess::Open
+        Admission::Accepted
     }
 
-    /// Whether a timer may fire now; if not, it is kept for later or for never.
-    fn lets_fire(&mut self, timer: MemberTimer) -> bool {
+    /// Returns `true` if `timer` may fire now. Otherwise the timer is deferred or discarded.
+    fn admit_timer(&mut self, timer: MemberTimer) -> bool {
         let _ = timer;
         true
     }
 }
 
-/// Whether a client can give a node a rumor.
+/// The result of offering a broadcast to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClientAccess {
-    /// Yes.
-    Open,
-    /// It is handed over later.
-    Waits,
+pub(crate) enum Admission {
+    /// The node can handle the broadcast now.
+    Accepted,
+    /// The node is paused, and receives the broadcast when it resumes.
+    Deferred,
     /// The node is down.
-    Refused,
+    Rejected,
 }
 
-/// What a node sends leaves one message after the other, each taking its size over this rate.
+/// The outgoing bandwidth limit of each node. A node transmits one message at a time.
 #[derive(Clone, Debug)]
 struct Uplink {
-    /// 0 if messages leave at once.
+    /// The transmission time per byte, or 0 if bandwidth is unlimited.
     nanos_per_byte: f64,
-    /// Until when each node's uplink is busy.
-    busy: Vec<Time>,
+    /// For each node, the time at which it finishes its queued transmissions.
+    busy_until: Vec<Time>,
 }
 
 impl Uplink {
@@ -90,21 +89,21 @@ impl Uplink {
         let nodes = conditions.uplink.map_or(0, |_| conditions.nodes);
         Uplink {
             nanos_per_byte: conditions.uplink.map_or(0.0, |rate| 1e9 / rate),
-            busy: vec![Time::ZERO; nodes as usize],
+            busy_until: vec![Time::ZERO; nodes as usize],
         }
     }
 
     fn reset(&mut self) {
-        self.busy.fill(Time::ZERO);
+        self.busy_until.fill(Time::ZERO);
     }
 
-    /// When a message of this size has left.
-    fn leaves(&mut self, now: Time, from: Peer, bytes: u32) -> Time {
-        let Some(busy) = self.busy.get_mut(from.index()) else {
+    /// Queues a message and returns the time at which its transmission ends.
+    fn transmit(&mut self, now: Time, from: Peer, bytes: u32) -> Time {
+        let Some(busy_until) = self.busy_until.get_mut(from.index()) else {
             return now;
         };
-        let takes = (f64::from(bytes) * self.nanos_per_byte).round() as u64;
-        *busy = Time(now.max(*busy).0.saturating_add(takes));
-        *busy
+        let transmission_time = (f64::from(bytes) * self.nanos_per_byte).round() as u64;
+        *busy_until = Time(now.max(*busy_until).0.saturating_add(transmission_time));
+        *busy_until
     }
 }

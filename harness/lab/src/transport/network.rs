@@ -1,81 +1,83 @@
-//! The network of `swelkie test`, with all faults of a schedule.
+//! The general transport: the network of `swelkie test`, with support for fault schedules.
 //!
-//! Faults begin and end at their times, before anything else that is due then, ends
-//! first. A kill takes what the node remembers, its timers and what waits for it; what
-//! it knows is kept only by a strategy that stores it. A paused node's messages, timers
-//! and clients wait; when it resumes its overdue timers fire first.
+//! Faults start and end before any other event at the same time, and ends come before starts. A
+//! kill discards a node's state, timers and pending inputs. Its rumors survive only if the strategy
+//! is durable. A pause defers a node's messages, timers and broadcasts. When the node resumes, its
+//! overdue timers fire first.
 
 use std::collections::VecDeque;
 
 use swelkie_network::faults::{Action, FaultEdge, Plan, ProcessFault};
 use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
-    NetworkSettings, Packet, Sent,
+    NetworkSettings, Packet, SendOutcome,
 };
 use swelkie_nodes::strategy::{Rumor, Tag};
 use swelkie_protocol::{Peer, Seed, Time};
 
-use super::{ClientAccess, LOSS, Transport, Uplink};
+use super::{Admission, LOSS, Transport, Uplink};
 use crate::conditions::Conditions;
 use crate::members::{MemberTimer, Members};
 
-/// A transport over the virtual network, with uplink limits and process faults.
+/// A transport over the simulated network, with uplink limits and process faults.
 #[derive(Debug)]
-pub struct NetworkTransport {
-    /// What is queued there leaves even if the node is killed, as from a real one.
+pub(crate) struct NetworkTransport {
+    /// Messages queued on an uplink are sent even if the node is killed, as with a real socket.
     uplink: Uplink,
     plan: Plan,
-    /// Begins and ends of faults, and how many of them happened.
+    /// The starts and ends of all faults, in order.
     steps: Vec<(u64, FaultEdge, usize)>,
     next_step: usize,
-    /// By fault: whether it stops nodes for good.
-    for_good: Vec<bool>,
-    /// What travels is a message's number.
+    /// For each fault, `true` if it stops nodes permanently.
+    permanent: Vec<bool>,
+    /// The network. Its payloads are message handles.
     network: Network<u32>,
     states: Vec<NodeState>,
-    /// Packets sent, for their numbers.
+    /// The number of packets sent, which is also the id of the next one.
     packets: u64,
 }
 
-/// Who is up, down or paused, and what waits for whom.
+/// The fault state of a node, and its deferred inputs.
 #[derive(Clone, Debug, Default)]
-pub struct NodeState {
-    /// How many kills keep it down.
+pub(super) struct NodeState {
+    /// The number of active faults that keep the node down.
     pub kills: u32,
-    /// How many pauses stop it.
+    /// The number of active pauses.
     pub pauses: u32,
-    /// Down for good.
+    /// `true` if the node never restarts.
     pub forever: bool,
-    /// Counts up with every kill.
+    /// The number of times the node has been killed.
     pub incarnation: u32,
-    /// Timers that fell due during a pause, in order.
+    /// The timers that became due during a pause, in order.
     pub overdue: Vec<Tag>,
-    /// What came during a pause, in order.
-    pub waiting: VecDeque<Waiting>,
-    /// Records it stored, as JSON, oldest first.
+    /// The inputs that arrived during a pause, in order.
+    pub deferred: VecDeque<DeferredInput>,
+    /// The records that the node stored, as JSON, oldest first.
     pub store: Vec<String>,
 }
 
-/// What waits for a paused node.
+/// An input for a paused node.
 #[derive(Clone, Copy, Debug)]
-pub enum Waiting {
-    /// A message.
+pub(crate) enum DeferredInput {
+    /// A message, by handle.
     Message(u32),
     /// A rumor from a client.
     Broadcast(Rumor),
 }
 
 impl NodeState {
-    /// Whether it is there at all.
-    pub fn is_up(&self) -> bool {
+    /// Returns `true` if the node is running or paused.
+    pub(super) fn is_up(&self) -> bool {
         self.kills == 0 && !self.forever
     }
 }
 
 impl NetworkTransport {
+    /// Creates a transport for `conditions`.
+    ///
     /// # Panics
-    /// If the loss is not a probability.
-    pub fn new(conditions: &Conditions) -> Self {
+    /// Panics if the loss is not a probability.
+    pub(crate) fn new(conditions: &Conditions) -> Self {
         let plan = conditions.faults.as_deref().cloned().unwrap_or_default();
         let layout = Layout {
             nodes: conditions.nodes,
@@ -90,22 +92,22 @@ impl NetworkTransport {
         if conditions.loss > 0.0 {
             let (from, to) = (EndpointSet::nodes(layout), EndpointSet::nodes(layout));
             let loss = LinkFault::Loss(conditions.loss);
-            network.begin(Time::ZERO, LOSS, Links::Between { from, to }, loss);
+            network.start_fault(Time::ZERO, LOSS, Links::Between { from, to }, loss);
         }
         let first = plan.schedule.faults.len();
-        for (index, standing) in plan.network.standing.iter().enumerate() {
+        for (index, permanent_fault) in plan.network.permanent.iter().enumerate() {
             let id = FaultId((first + index) as u32);
-            let (links, fault) = (standing.links.clone(), standing.fault.clone());
-            network.begin(Time::ZERO, id, links, fault);
+            let (links, fault) = (permanent_fault.links.clone(), permanent_fault.fault.clone());
+            network.start_fault(Time::ZERO, id, links, fault);
         }
         let faults = plan.schedule.faults.iter();
-        let for_good = faults.map(|fault| conditions.stops_for_good(fault));
+        let permanent = faults.map(|fault| conditions.stops_permanently(fault));
         NetworkTransport {
             network,
             uplink: Uplink::new(conditions),
             steps: plan.schedule.steps(),
             next_step: 0,
-            for_good: for_good.collect(),
+            permanent: permanent.collect(),
             plan,
             states: vec![NodeState::default(); conditions.nodes as usize],
             packets: 0,
@@ -117,17 +119,17 @@ impl NetworkTransport {
     }
 }
 
-/// A copy of a message comes to nothing.
+/// Records that one copy of a message was dropped.
 fn drop_copy(members: &mut Members, message: u32) {
     members.counters.trial.traffic.dropped += 1;
-    members.nodes.copies(message, -1);
+    members.nodes.adjust_copies(message, -1);
 }
 
 impl Transport for NetworkTransport {
     fn reset(&mut self, seed: Seed) {
         // The previous trial may have ended during a scheduled fault. Permanent faults stay.
         for index in 0..self.plan.schedule.faults.len() {
-            self.network.end(Time::ZERO, FaultId(index as u32));
+            self.network.end_fault(Time::ZERO, FaultId(index as u32));
         }
         self.network.reset(seed);
         self.uplink.reset();
@@ -153,7 +155,7 @@ impl Transport for NetworkTransport {
         let incarnation = state.incarnation;
         let mut dests = shared.effects.dests.iter();
         for multicast in &shared.messages {
-            counters.sent(now, multicast);
+            counters.record_sent(now, multicast);
             for dest in dests.by_ref().take(multicast.count as usize) {
                 let packet = Packet {
                     id: self.packets,
@@ -163,27 +165,27 @@ impl Transport for NetworkTransport {
                     payload: multicast.message,
                 };
                 self.packets += 1;
-                let left = self.uplink.leaves(now, from, multicast.bytes);
-                match self.network.send(left, packet) {
-                    Sent::Queued => {}
-                    Sent::Duplicated(_) => nodes.copies(multicast.message, 1),
-                    Sent::Lost(_) => {
+                let departure = self.uplink.transmit(now, from, multicast.bytes);
+                match self.network.send(departure, packet) {
+                    SendOutcome::Queued => {}
+                    SendOutcome::Duplicated(_) => nodes.adjust_copies(multicast.message, 1),
+                    SendOutcome::Lost(_) => {
                         counters.trial.traffic.dropped += 1;
-                        nodes.copies(multicast.message, -1);
+                        nodes.adjust_copies(multicast.message, -1);
                     }
                 }
             }
         }
-        members.finish(from, incarnation);
+        members.finish_effects(from, incarnation);
     }
 
     fn deliver(&mut self, members: &mut Members) {
         match self.network.poll(members.shared.now) {
             None => {}
-            Some(Arrival::Cut { packet, .. }) => drop_copy(members, packet.payload),
+            Some(Arrival::Dropped { packet, .. }) => drop_copy(members, packet.payload),
             // Before the first fault every node is up. Not reading its state avoids a cache miss.
             Some(Arrival::Delivered { packet, .. }) if self.next_step == 0 => {
-                self.hand_over(members, Peer(packet.dest.0), packet.payload);
+                self.deliver_to(members, Peer(packet.dest.0), packet.payload);
             }
             Some(Arrival::Delivered { packet, .. }) => {
                 let (node, message) = (Peer(packet.dest.0), packet.payload);
@@ -191,45 +193,45 @@ impl Transport for NetworkTransport {
                 if !state.is_up() {
                     drop_copy(members, message);
                 } else if state.pauses > 0 {
-                    state.waiting.push_back(Waiting::Message(message));
+                    state.deferred.push_back(DeferredInput::Message(message));
                 } else {
-                    self.hand_over(members, node, message);
+                    self.deliver_to(members, node, message);
                 }
             }
         }
     }
 
-    fn next_change(&self) -> Time {
+    fn next_fault_time(&self) -> Time {
         self.steps
             .get(self.next_step)
             .map_or(Time::MAX, |step| Time(step.0))
     }
 
-    fn change(&mut self, members: &mut Members) {
-        while let Some(&(at, edge, index)) = self.steps.get(self.next_step)
-            && at <= members.shared.now.0
+    fn apply_faults(&mut self, members: &mut Members) {
+        while let Some(&(time, edge, index)) = self.steps.get(self.next_step)
+            && time <= members.shared.now.0
         {
             self.next_step += 1;
             match edge {
-                FaultEdge::Begin => self.begin(members, index),
-                FaultEdge::End => self.end(members, index),
+                FaultEdge::Start => self.start_fault(members, index),
+                FaultEdge::End => self.end_fault(members, index),
             }
         }
     }
 
-    fn accept(&mut self, node: Peer, rumor: Rumor) -> ClientAccess {
+    fn offer_broadcast(&mut self, node: Peer, rumor: Rumor) -> Admission {
         let state = self.state(node);
         if !state.is_up() {
-            ClientAccess::Refused
+            Admission::Rejected
         } else if state.pauses > 0 {
-            state.waiting.push_back(Waiting::Broadcast(rumor));
-            ClientAccess::Waits
+            state.deferred.push_back(DeferredInput::Broadcast(rumor));
+            Admission::Deferred
         } else {
-            ClientAccess::Open
+            Admission::Accepted
         }
     }
 
-    fn lets_fire(&mut self, timer: MemberTimer) -> bool {
+    fn admit_timer(&mut self, timer: MemberTimer) -> bool {
         let state = self.state(timer.node);
         if state.incarnation != timer.incarnation || !state.is_up() {
             return false;
@@ -242,37 +244,37 @@ impl Transport for NetworkTransport {
     }
 }
 
-/// What faults do to nodes.
 impl NetworkTransport {
-    fn hand_over(&mut self, members: &mut Members, node: Peer, message: u32) {
-        let (acts, _) = members.receive(&[node], message);
-        if acts.is_some() {
+    fn deliver_to(&mut self, members: &mut Members, node: Peer, message: u32) {
+        let (active_node, _) = members.receive(&[node], message);
+        if active_node.is_some() {
             self.send(members, node);
         }
     }
 
-    fn begin(&mut self, members: &mut Members, index: usize) {
+    fn start_fault(&mut self, members: &mut Members, index: usize) {
         let now = members.shared.now;
         match self.plan.schedule.faults[index].action.clone() {
             Action::Link { links, fault } => {
-                self.network.begin(now, FaultId(index as u32), links, fault);
+                self.network
+                    .start_fault(now, FaultId(index as u32), links, fault);
             }
             Action::Process {
                 nodes,
                 fault,
                 forever,
             } => {
-                self.leave(members, index, &nodes);
+                self.update_audience(members, index, &nodes);
                 for node in peers(nodes) {
                     match fault {
                         _ if fault.takes_down() => self.kill(members, node, forever),
                         ProcessFault::Pause => self.state(node).pauses += 1,
-                        // What is down already stays down.
+                        // A restart does not affect a node that is already down.
                         ProcessFault::Restart if self.state(node).is_up() => {
                             self.kill(members, node, false);
-                            self.revive(members, node);
+                            self.end_kill(members, node);
                         }
-                        // What else there is, no strategy notices.
+                        // Other faults have no effect in the lab.
                         _ => {}
                     }
                 }
@@ -280,29 +282,29 @@ impl NetworkTransport {
         }
     }
 
-    /// Whom a fault stops for good is not among everybody any more.
-    fn leave(&self, members: &mut Members, index: usize, nodes: &[usize]) {
-        if self.for_good[index] {
+    /// Removes `nodes` from the audience if the fault at `index` stops them permanently.
+    fn update_audience(&self, members: &mut Members, index: usize, nodes: &[usize]) {
+        if self.permanent[index] {
             let Members {
                 shared, counters, ..
             } = members;
             for node in peers(nodes.to_vec()) {
-                counters.leave(node, shared.known.of(node));
+                counters.remove_from_audience(node, shared.known.rumors(node));
             }
         }
     }
 
-    fn end(&mut self, members: &mut Members, index: usize) {
+    fn end_fault(&mut self, members: &mut Members, index: usize) {
         match self.plan.schedule.faults[index].action.clone() {
             Action::Link { .. } => {
                 let now = members.shared.now;
-                self.network.end(now, FaultId(index as u32));
+                self.network.end_fault(now, FaultId(index as u32));
             }
             Action::Process { forever: true, .. } => {}
             Action::Process { nodes, fault, .. } => {
                 for node in peers(nodes) {
                     match fault {
-                        _ if fault.takes_down() => self.revive(members, node),
+                        _ if fault.takes_down() => self.end_kill(members, node),
                         ProcessFault::Pause => {
                             let state = self.state(node);
                             state.pauses -= 1;
@@ -310,7 +312,7 @@ impl NetworkTransport {
                                 self.resume(members, node);
                             }
                         }
-                        // What else there is, no strategy notices.
+                        // Other faults have no effect in the lab.
                         _ => {}
                     }
                 }
@@ -318,7 +320,7 @@ impl NetworkTransport {
         }
     }
 
-    /// A node is gone, with all it remembers and all that waits for it.
+    /// Kills a node, discarding its volatile state and deferred inputs.
     fn kill(&mut self, members: &mut Members, node: Peer, forever: bool) {
         let state = self.state(node);
         let was_up = state.is_up();
@@ -327,25 +329,25 @@ impl NetworkTransport {
         if was_up {
             state.incarnation += 1;
             state.overdue.clear();
-            for waiting in std::mem::take(&mut state.waiting) {
-                match waiting {
-                    Waiting::Message(message) => drop_copy(members, message),
-                    Waiting::Broadcast(_) => members.counters.refuse(),
+            for deferred in std::mem::take(&mut state.deferred) {
+                match deferred {
+                    DeferredInput::Message(message) => drop_copy(members, message),
+                    DeferredInput::Broadcast(_) => members.counters.record_rejected(),
                 }
             }
         }
-        if forever || !members.nodes.stores() {
+        if forever || !members.nodes.is_durable() {
             let Members {
                 shared, counters, ..
             } = members;
-            let known = shared.known.of(node);
-            known.for_each(|rumor| counters.forgot(node, rumor));
-            shared.known.forget(node);
+            let known = shared.known.rumors(node);
+            known.for_each(|rumor| counters.record_forgotten(node, rumor));
+            shared.known.clear_node(node);
         }
     }
 
-    /// One kill less keeps a node down; it starts again if that was the last.
-    fn revive(&mut self, members: &mut Members, node: Peer) {
+    /// Ends one of the faults that keep a node down, and restarts the node if it was the last.
+    fn end_kill(&mut self, members: &mut Members, node: Peer) {
         let state = self.state(node);
         state.kills -= 1;
         if state.is_up() {
@@ -354,12 +356,12 @@ impl NetworkTransport {
         }
     }
 
-    /// A node acts again: first what it wanted to do, then what others wanted of it.
+    /// Resumes a paused node: fires its overdue timers, then handles its deferred inputs.
     fn resume(&mut self, members: &mut Members, node: Peer) {
         let state = self.state(node);
         let incarnation = state.incarnation;
         let overdue = std::mem::take(&mut state.overdue);
-        let waiting = std::mem::take(&mut state.waiting);
+        let deferred = std::mem::take(&mut state.deferred);
         for tag in overdue {
             members.fire(MemberTimer {
                 node,
@@ -368,10 +370,10 @@ impl NetworkTransport {
             });
             self.send(members, node);
         }
-        for waiting in waiting {
-            match waiting {
-                Waiting::Message(message) => self.hand_over(members, node, message),
-                Waiting::Broadcast(rumor) => {
+        for deferred in deferred {
+            match deferred {
+                DeferredInput::Message(message) => self.deliver_to(members, node, message),
+                DeferredInput::Broadcast(rumor) => {
                     members.broadcast(node, rumor);
                     self.send(members, node);
                 }

@@ -21,7 +21,7 @@ use crate::members::Members;
 
 /// A transport that delivers each multicast as one event.
 #[derive(Debug)]
-pub struct Rounds {
+pub(crate) struct Rounds {
     latency: Duration,
     /// The probability of losing a message, or `None` if it is zero.
     loss: Option<Bernoulli>,
@@ -45,7 +45,7 @@ impl Rounds {
     ///
     /// # Panics
     /// Panics if the loss is not a probability.
-    pub fn new(conditions: &Conditions) -> Self {
+    pub(crate) fn new(conditions: &Conditions) -> Self {
         let loss = Bernoulli::new(conditions.loss).expect("the loss is a probability");
         Rounds {
             latency: conditions.latency.mean,
@@ -75,14 +75,16 @@ impl Transport for Rounds {
         let due = members.shared.now + self.latency;
         let mut dests = members.shared.effects.dests.as_slice();
         for multicast in &members.shared.messages {
-            members.counters.sent(members.shared.now, multicast);
-            let (own, rest) = dests.split_at(multicast.count as usize);
+            members.counters.record_sent(members.shared.now, multicast);
+            let (recipients, rest) = dests.split_at(multicast.count as usize);
             dests = rest;
             let before = self.dests.len();
             match self.loss {
-                None => self.dests.extend(own),
+                None => self.dests.extend(recipients),
                 Some(loss) => {
-                    let kept = own.iter().filter(|_| !loss.sample(&mut self.loss_rng));
+                    let kept = recipients
+                        .iter()
+                        .filter(|_| !loss.sample(&mut self.loss_rng));
                     self.dests.extend(kept);
                 }
             }
@@ -90,25 +92,25 @@ impl Transport for Rounds {
             let lost = multicast.count - count;
             if lost > 0 {
                 members.counters.trial.traffic.dropped += u64::from(lost);
-                members.nodes.copies(message, -lost.cast_signed());
+                members.nodes.adjust_copies(message, -lost.cast_signed());
             }
             if count > 0 {
                 self.queue.push(due, Batch { message, count });
             }
         }
-        members.finish(from, 0);
+        members.finish_effects(from, 0);
     }
 
     fn deliver(&mut self, members: &mut Members) {
         // Handlers send while the batch is delivered, so its destinations move out of `self`.
         let mut arriving = std::mem::take(&mut self.arriving);
-        while !members.counters.over
+        while !members.counters.finished
             && let Some((_, batch)) = self.queue.pop(members.shared.now)
         {
             arriving.clear();
             arriving.extend(self.dests.drain(..batch.count as usize));
             let mut remaining = arriving.as_slice();
-            while !remaining.is_empty() && !members.counters.over {
+            while !remaining.is_empty() && !members.counters.finished {
                 let sender;
                 (sender, remaining) = members.receive(remaining, batch.message);
                 if let Some(node) = sender {

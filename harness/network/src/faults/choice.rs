@@ -1,50 +1,50 @@
-//! The field's words for random targets: `one`, `minority`, `majority`, …
+//! Random target selection for Jepsen's keywords.
 //!
-//! | word | nodes of n |
+//! | keyword | nodes chosen out of n |
 //! |---|---|
 //! | `one` | 1 |
-//! | `minority-third` | ⌊(n−1)/3⌋: fewer than a third; none below 4 |
-//! | `minority` | ⌊(n−1)/2⌋: what a majority leaves; none below 3 |
+//! | `minority-third` | ⌊(n−1)/3⌋: fewer than a third; none if n < 4 |
+//! | `minority` | ⌊(n−1)/2⌋: the complement of a majority; none if n < 3 |
 //! | `majority` | ⌊n/2⌋+1 |
 //! | `all` | n |
-//! | `random` | a random size of at least 1, then that many |
+//! | `random` | a uniformly random number from 1 to n |
 //!
-//! A cut needs someone on either side: there `majority` is a random bisection,
-//! `random` leaves out at least one node, and `majorities-ring` lets every node hear
-//! a majority, no two the same one.
+//! A partition needs nodes on both sides. For partitions, `majority` is a random bisection and
+//! `random` excludes at least one node. With `majorities-ring`, every node receives from a
+//! different majority.
 
 use rand::RngExt as _;
 use rand::seq::SliceRandom;
 use swelkie_protocol::Rng;
 
-use super::file::Word;
+use super::file::Keyword;
 
-/// Draws the nodes of `0..n` that a word means, ascending. The ring means them all.
-pub(super) fn choose(word: Word, n: usize, rng: &mut Rng) -> Vec<usize> {
-    let size = match word {
-        Word::One => 1,
-        Word::Minority => n.saturating_sub(1) / 2,
-        Word::MinorityThird => n.saturating_sub(1) / 3,
-        Word::Majority => n / 2 + 1,
-        Word::MajoritiesRing | Word::All => n,
-        Word::Random if n == 0 => 0,
-        Word::Random => rng.random_range(1..=n),
+/// Chooses nodes from `0..n` for `keyword`, in ascending order. The ring selects all nodes.
+pub(super) fn choose(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
+    let size = match keyword {
+        Keyword::One => 1,
+        Keyword::Minority => n.saturating_sub(1) / 2,
+        Keyword::MinorityThird => n.saturating_sub(1) / 3,
+        Keyword::Majority => n / 2 + 1,
+        Keyword::MajoritiesRing | Keyword::All => n,
+        Keyword::Random if n == 0 => 0,
+        Keyword::Random => rng.random_range(1..=n),
     };
-    take(size.min(n), n, rng)
+    sample(size.min(n), n, rng)
 }
 
-/// Draws one side of a cut, ascending; the others are the other side.
-pub(super) fn choose_side(word: Word, n: usize, rng: &mut Rng) -> Vec<usize> {
-    match word {
-        Word::Majority => take(n / 2, n, rng),
-        Word::Random if n < 2 => Vec::new(),
-        Word::Random => take(rng.random_range(1..n), n, rng),
-        Word::One if n < 2 => Vec::new(),
-        word => choose(word, n, rng),
+/// Chooses one side of a partition, in ascending order. The other nodes form the other side.
+pub(super) fn choose_side(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
+    match keyword {
+        Keyword::Majority => sample(n / 2, n, rng),
+        Keyword::Random if n < 2 => Vec::new(),
+        Keyword::Random => sample(rng.random_range(1..n), n, rng),
+        Keyword::One if n < 2 => Vec::new(),
+        keyword => choose(keyword, n, rng),
     }
 }
 
-fn take(size: usize, n: usize, rng: &mut Rng) -> Vec<usize> {
+fn sample(size: usize, n: usize, rng: &mut Rng) -> Vec<usize> {
     let mut nodes = shuffled(n, rng);
     nodes.truncate(size);
     nodes.sort_unstable();
@@ -57,20 +57,20 @@ fn shuffled(n: usize, rng: &mut Rng) -> Vec<usize> {
     nodes
 }
 
-/// Draws a ring in which every node hears the ⌊n/2⌋+1 nodes around it, itself
-/// included. For each node: whom it does not hear.
+/// Chooses a random ring in which each node receives only from the ⌊n/2⌋+1 nodes around it,
+/// including itself. Returns, for each node, the senders that are blocked.
 pub(super) fn majorities_ring(n: usize, rng: &mut Rng) -> Vec<Vec<usize>> {
     let ring = shuffled(n, rng);
     let majority = n / 2 + 1;
-    let mut deaf = vec![Vec::new(); n];
+    let mut grudge = vec![Vec::new(); n];
     for start in 0..n {
-        // The window's middle is the node that hears it.
+        // The node in the middle of the window receives from the whole window.
         let middle = ring[(start + majority / 2) % n];
-        let mut unheard: Vec<usize> = (majority..n).map(|step| ring[(start + step) % n]).collect();
-        unheard.sort_unstable();
-        deaf[middle] = unheard;
+        let mut blocked: Vec<usize> = (majority..n).map(|step| ring[(start + step) % n]).collect();
+        blocked.sort_unstable();
+        grudge[middle] = blocked;
     }
-    deaf
+    grudge
 }
 
 #[cfg(test)]
@@ -78,14 +78,14 @@ mod tests {
     use super::*;
     use swelkie_protocol::Seed;
 
-    /// The sizes over many seeds, ascending, each once.
+    /// Returns the distinct sizes of the selections over many seeds, in ascending order.
     fn sizes(n: usize, draw: impl Fn(&mut Rng) -> Vec<usize>) -> Vec<usize> {
         let mut sizes: Vec<usize> = (0..200)
             .map(|seed| {
                 let nodes = draw(&mut Seed(seed).rng());
                 assert!(
                     nodes.is_sorted_by(|a, b| a < b),
-                    "ascending, each once: {nodes:?}"
+                    "not strictly ascending: {nodes:?}"
                 );
                 assert!(nodes.iter().all(|&node| node < n));
                 nodes.len()
@@ -97,13 +97,13 @@ mod tests {
     }
 
     #[test]
-    fn each_word_means_its_number_of_nodes_on_one_to_nine() {
-        let words = [
-            Word::One,
-            Word::MinorityThird,
-            Word::Minority,
-            Word::Majority,
-            Word::All,
+    fn keywords_select_expected_sizes() {
+        let keywords = [
+            Keyword::One,
+            Keyword::MinorityThird,
+            Keyword::Minority,
+            Keyword::Majority,
+            Keyword::All,
         ];
         let expected = [
             [1, 0, 0, 1, 1],
@@ -117,43 +117,43 @@ mod tests {
             [1, 2, 4, 5, 9],
         ];
         for (n, row) in (1..=9).zip(expected) {
-            for (word, size) in words.into_iter().zip(row) {
+            for (keyword, size) in keywords.into_iter().zip(row) {
                 assert_eq!(
-                    sizes(n, |rng| choose(word, n, rng)),
+                    sizes(n, |rng| choose(keyword, n, rng)),
                     [size],
                     "{} of {n}",
-                    word.name()
+                    keyword.name()
                 );
             }
-            let every: Vec<usize> = (1..=n).collect();
-            assert_eq!(sizes(n, |rng| choose(Word::Random, n, rng)), every);
+            let all_sizes: Vec<usize> = (1..=n).collect();
+            assert_eq!(sizes(n, |rng| choose(Keyword::Random, n, rng)), all_sizes);
         }
     }
 
     #[test]
-    fn a_side_of_a_cut_always_leaves_someone_on_the_other() {
+    fn partition_side_never_contains_all_nodes() {
         for n in 1..=9 {
             assert_eq!(
-                sizes(n, |rng| choose_side(Word::Majority, n, rng)),
+                sizes(n, |rng| choose_side(Keyword::Majority, n, rng)),
                 [n / 2],
                 "bisection of {n}"
             );
             assert_eq!(
-                sizes(n, |rng| choose_side(Word::One, n, rng)),
+                sizes(n, |rng| choose_side(Keyword::One, n, rng)),
                 [usize::from(n > 1)]
             );
             let proper: Vec<usize> = if n == 1 { vec![0] } else { (1..n).collect() };
-            assert_eq!(sizes(n, |rng| choose_side(Word::Random, n, rng)), proper);
+            assert_eq!(sizes(n, |rng| choose_side(Keyword::Random, n, rng)), proper);
         }
     }
 
     #[test]
-    fn every_node_is_drawn_about_equally_often() {
+    fn nodes_are_chosen_uniformly() {
         let mut drawn = [0u32; 5];
         for seed in 0..5000 {
-            drawn[choose(Word::One, 5, &mut Seed(seed).rng())[0]] += 1;
+            drawn[choose(Keyword::One, 5, &mut Seed(seed).rng())[0]] += 1;
         }
-        // 1000 expected, standard deviation 28: five of them on either side.
+        // The expected count is 1000 with a standard deviation of 28. Allow 5 sigma.
         assert!(
             drawn.iter().all(|count| (860..1140).contains(count)),
             "{drawn:?}"
@@ -161,21 +161,25 @@ mod tests {
     }
 
     #[test]
-    fn in_a_majorities_ring_every_node_hears_a_majority_and_no_two_the_same() {
+    fn ring_gives_each_node_distinct_majority() {
         for n in 1..=9 {
             for seed in 0..50 {
-                let deaf = majorities_ring(n, &mut Seed(seed).rng());
-                let mut heard: Vec<Vec<usize>> = (0..n)
-                    .map(|node| (0..n).filter(|other| !deaf[node].contains(other)).collect())
+                let grudge = majorities_ring(n, &mut Seed(seed).rng());
+                let mut reachable: Vec<Vec<usize>> = (0..n)
+                    .map(|node| {
+                        (0..n)
+                            .filter(|other| !grudge[node].contains(other))
+                            .collect()
+                    })
                     .collect();
-                for (node, heard) in heard.iter().enumerate() {
-                    assert_eq!(heard.len(), n / 2 + 1, "{n} nodes, seed {seed}");
-                    assert!(heard.contains(&node), "a node hears itself");
+                for (node, reachable) in reachable.iter().enumerate() {
+                    assert_eq!(reachable.len(), n / 2 + 1, "{n} nodes, seed {seed}");
+                    assert!(reachable.contains(&node), "a node must receive from itself");
                 }
-                heard.sort();
-                heard.dedup();
+                reachable.sort();
+                reachable.dedup();
                 assert_eq!(
-                    heard.len(),
+                    reachable.len(),
                     if n < 3 { 1 } else { n },
                     "{n} nodes, seed {seed}"
                 );

@@ -1,57 +1,60 @@
-//! Faults in few words, for progress and evidence: `cut n0 | n1 n2`, `kill n3`,
-//! `loss 25% between nodes`.
+//! Short descriptions of faults for progress output and reports, such as `partition n0 | n1 n2`,
+//! `kill n3` or `loss 25% between nodes`.
 
 use super::kinds::FaultEffect;
 use super::{Action, Participants};
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
-/// More names than this are counted, not listed.
-const LISTED: usize = 8;
+/// Longer lists of names are abbreviated.
+const MAX_LISTED_NAMES: usize = 8;
 
-/// What an action does and where.
+/// Describes the effect and the targets of an action.
 pub(super) fn action(action: &Action, cluster: &Participants) -> String {
     match action {
         Action::Link { links, fault } => link_fault(fault, links, cluster),
         Action::Process { nodes, forever, .. } => {
             let forever = if *forever { " forever" } else { "" };
-            let what = action.effect().words();
-            format!("{what} {}{forever}", list(nodes, cluster))
+            let effect = action.effect().describe();
+            format!("{effect} {}{forever}", node_list(nodes, cluster))
         }
     }
 }
 
-/// What is done to which links.
+/// Describes a link fault and the links that it covers.
 pub(super) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Participants) -> String {
-    let what = FaultEffect::Link(fault.clone()).words();
+    let effect = FaultEffect::Link(fault.clone()).describe();
     match fault {
-        LinkFault::Cut | LinkFault::Hold => format!("{what} {}", separated(links, cluster)),
-        _ => format!("{what} {}", place(links, cluster)),
+        LinkFault::Partition | LinkFault::Hold => {
+            format!("{effect} {}", blocked_links(links, cluster))
+        }
+        _ => format!("{effect} {}", affected_links(links, cluster)),
     }
 }
 
-/// Who no longer hears whom.
-fn separated(links: &Links, cluster: &Participants) -> String {
+/// Describes the links of a partition or a hold.
+fn blocked_links(links: &Links, cluster: &Participants) -> String {
     match links {
         Links::Between { from, to } => format!("{} → {}", set(from, cluster), set(to, cluster)),
         Links::Both(a, b)
-        | Links::Touching {
-            these: a,
-            others: b,
+        | Links::Incident {
+            targets: a,
+            peers: b,
         } => {
             format!("{} | {}", set(a, cluster), set(b, cluster))
         }
-        Links::Sides(sides) => split(sides, cluster).join(" | "),
-        Links::Deaf(deaf) => hearing(deaf, cluster),
+        Links::Sides(sides) => side_names(sides, cluster).join(" | "),
+        Links::Grudge(grudge) => grudge_links(grudge, cluster),
     }
 }
 
-/// Where something acts that does not separate.
-fn place(links: &Links, cluster: &Participants) -> String {
+/// Describes the links of any other link fault.
+fn affected_links(links: &Links, cluster: &Participants) -> String {
     let layout = cluster.layout();
     let nodes = EndpointSet::nodes(layout);
-    // Clients all stand above the services: one end more stands for them.
+    // The range includes the first endpoint after the services, which represents all clients.
     let only_nodes = |set: &EndpointSet| {
-        (layout.nodes..=layout.nodes + layout.services).all(|end| !set.contains(Endpoint(end)))
+        (layout.nodes..=layout.nodes + layout.services)
+            .all(|endpoint| !set.contains(Endpoint(endpoint)))
     };
     match links {
         Links::Between { from, to } if *from == nodes && *to == nodes => "between nodes".to_owned(),
@@ -60,65 +63,73 @@ fn place(links: &Links, cluster: &Participants) -> String {
             format!("around {}", set(a, cluster))
         }
         Links::Both(a, b)
-        | Links::Touching {
-            these: a,
-            others: b,
+        | Links::Incident {
+            targets: a,
+            peers: b,
         } => {
             format!("between {} and {}", set(a, cluster), set(b, cluster))
         }
-        Links::Sides(_) | Links::Deaf(_) => format!("over {}", separated(links, cluster)),
+        Links::Sides(_) | Links::Grudge(_) => format!("over {}", blocked_links(links, cluster)),
     }
 }
 
-fn split(sides: &[u16], cluster: &Participants) -> Vec<String> {
-    super::sides_of(sides)
+fn side_names(sides: &[u16], cluster: &Participants) -> Vec<String> {
+    super::group_by_side(sides)
         .iter()
         .map(|side| {
-            let names: Vec<&str> = side.iter().map(|&end| cluster.name(end)).collect();
-            shorten(&names)
+            let names: Vec<&str> = side
+                .iter()
+                .map(|&endpoint| cluster.name(endpoint))
+                .collect();
+            abbreviate(&names)
         })
         .collect()
 }
 
-/// `n0 deaf to n2 n3, n1 deaf to n3 n4, …`
-fn hearing(deaf: &[EndpointSet], cluster: &Participants) -> String {
-    let told: Vec<String> = deaf
+/// Describes a grudge by the blocked senders of each recipient: `n2 n3 → n0, n3 n4 → n1, …`.
+fn grudge_links(grudge: &[EndpointSet], cluster: &Participants) -> String {
+    let entries: Vec<String> = grudge
         .iter()
         .enumerate()
         .filter(|(_, senders)| !members(senders, cluster).is_empty())
-        .map(|(end, senders)| format!("{} deaf to {}", cluster.name(end), set(senders, cluster)))
+        .map(|(endpoint, senders)| {
+            format!("{} → {}", set(senders, cluster), cluster.name(endpoint))
+        })
         .collect();
-    match told.len() {
-        0 => "nobody".to_owned(),
-        1..=5 => told.join(", "),
-        many => format!("{}, … ({many} in all)", told[..3].join(", ")),
+    match entries.len() {
+        0 => "(none)".to_owned(),
+        1..=5 => entries.join(", "),
+        count => format!("{}, … ({count} total)", entries[..3].join(", ")),
     }
 }
 
-fn list(nodes: &[usize], cluster: &Participants) -> String {
+fn node_list(nodes: &[usize], cluster: &Participants) -> String {
     let names: Vec<&str> = nodes.iter().map(|&node| cluster.name(node)).collect();
-    shorten(&names)
+    abbreviate(&names)
 }
 
 fn set(set: &EndpointSet, cluster: &Participants) -> String {
     if *set == EndpointSet::nodes(cluster.layout()) && cluster.nodes.len() > 1 {
         return "all nodes".to_owned();
     }
-    shorten(&members(set, cluster))
+    abbreviate(&members(set, cluster))
 }
 
-/// The names in a set: nodes, services, `clients`.
+/// Returns the names of the nodes and services in `set`, followed by `clients` if included.
 pub(super) fn members<'a>(set: &EndpointSet, cluster: &'a Participants) -> Vec<&'a str> {
-    let ends = cluster.nodes.len() + cluster.services.len();
-    let named = (0..ends).filter(|&end| set.contains(Endpoint(end as u32)));
+    let endpoint_count = cluster.nodes.len() + cluster.services.len();
+    let named = (0..endpoint_count).filter(|&endpoint| set.contains(Endpoint(endpoint as u32)));
     let clients = set.contains(Endpoint(u32::MAX)).then_some("clients");
-    named.map(|end| cluster.name(end)).chain(clients).collect()
+    named
+        .map(|endpoint| cluster.name(endpoint))
+        .chain(clients)
+        .collect()
 }
 
-fn shorten(names: &[&str]) -> String {
+fn abbreviate(names: &[&str]) -> String {
     match names.len() {
-        0 => "nobody".to_owned(),
-        1..=LISTED => names.join(" "),
-        many => format!("{} … ({many} in all)", names[..3].join(" ")),
+        0 => "(none)".to_owned(),
+        1..=MAX_LISTED_NAMES => names.join(" "),
+        count => format!("{} … ({count} total)", names[..3].join(" ")),
     }
 }

@@ -1,20 +1,20 @@
-//! A schedule file as it was read: keys, units and kinds are right, names and
-//! words for random choices are not looked up yet.
+//! A parsed schedule file. Its keys, units and kinds are valid, but its names and keywords are not
+//! yet resolved.
 
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::diagnostic::{Source, did_you_mean};
-use swelkie_protocol::text::either;
+use swelkie_protocol::text::alternatives;
 
 use super::format::{NameList, SendersByReceiver, Sides, Spanned};
 use super::kinds::{FaultEffect, FaultKind};
 use crate::{Latency, LinkFault};
 
-/// What is to go wrong: a schedule file, the command line's sugar, or both.
+/// The faults requested by a schedule file, by `--nemesis`, or by both.
 #[derive(Clone, Debug, Default)]
-pub struct File {
+pub struct ScheduleSpec {
     pub(super) source: Source,
     pub(super) network: NetworkSection,
     pub(super) groups: Vec<Group>,
@@ -23,21 +23,27 @@ pub struct File {
     pub(super) operation_gap: Duration,
 }
 
-impl File {
-    /// No file: nothing goes wrong.
+impl ScheduleSpec {
+    /// Creates a specification without faults.
     #[must_use]
-    pub fn empty() -> File {
-        File::default()
+    pub fn empty() -> ScheduleSpec {
+        ScheduleSpec::default()
     }
 
-    /// Returns whether the file specifies neither a fault nor any latency.
+    /// Returns the text of the schedule file, which is empty if there is no file.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        self.source.text()
+    }
+
+    /// Returns `true` if the file specifies neither a fault nor any latency.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         let network = &self.network;
         let mut latencies = network.latency.iter().chain(&network.client_latency);
         self.faults.is_empty()
             && self.random.iter().all(|section| section.kinds.is_empty())
-            && network.everywhere.is_empty()
+            && network.all_links.is_empty()
             && network.links.is_empty()
             && latencies.all(|latency| latency.mean.is_zero())
     }
@@ -47,16 +53,18 @@ impl File {
         self.operation_gap = gap;
     }
 
-    /// Whether anything is left to chance, so that another seed may mean another plan.
+    /// Returns `true` if there are random choices, so that the plan may depend on the seed.
     #[must_use]
     pub fn is_random(&self) -> bool {
-        let faults = self.faults.iter().map(|entry| &entry.place);
-        let links = self.network.links.iter().map(|link| &link.place);
-        !self.random.is_empty() || faults.chain(links).any(Place::is_random)
+        let faults = self.faults.iter().map(|entry| &entry.selection);
+        let links = self.network.links.iter().map(|link| &link.selection);
+        !self.random.is_empty() || faults.chain(links).any(Selection::is_random)
     }
 
-    /// Adds what `--nemesis partition,kill --nemesis-interval 10s` means: a
-    /// `[random]` section with these kinds and this mean interval.
+    /// Adds the random faults for `--nemesis` and `--nemesis-interval`.
+    ///
+    /// `kinds` is a comma-separated list such as `partition,kill`. This is equivalent to a
+    /// `[random]` table with those kinds and the given mean interval.
     ///
     /// # Errors
     /// Returns an error if a kind is unknown or repeated, or if the interval is zero.
@@ -87,7 +95,7 @@ impl File {
     }
 }
 
-/// An error from [`File::add_nemesis`].
+/// An error from [`ScheduleSpec::add_nemesis`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NemesisError {
     /// The name is not that of a [`FaultKind`].
@@ -103,72 +111,74 @@ pub enum NemesisError {
 
 fn suggest_kind(name: &str) -> String {
     let kinds = FaultKind::ALL.map(FaultKind::name);
-    did_you_mean(name, kinds).unwrap_or_else(|| format!("expected {}", either(kinds, "`")))
+    did_you_mean(name, kinds).unwrap_or_else(|| format!("expected {}", alternatives(kinds, "`")))
 }
 
-/// `[network]`
+/// The `[network]` table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NetworkSection {
     pub(super) latency: Option<Latency>,
     pub(super) client_latency: Option<Latency>,
-    /// What all links between nodes are like, in the order it is written back.
-    pub(super) everywhere: Vec<LinkFault>,
+    /// The conditions of all links between nodes, in the order in which they are serialized.
+    pub(super) all_links: Vec<LinkFault>,
     pub(super) links: Vec<LinkSection>,
 }
 
-/// `[[network.link]]`
+/// A `[[network.link]]` table.
 #[derive(Clone, Debug)]
 pub(super) struct LinkSection {
-    pub(super) place: Place,
+    pub(super) selection: Selection,
     pub(super) faults: Vec<LinkFault>,
     pub(super) span: std::ops::Range<usize>,
 }
 
-/// A line of `[groups]`.
+/// An entry of the `[groups]` table.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) name: Spanned<String>,
     pub(super) members: Vec<Spanned<String>>,
 }
 
-/// `[[fault]]`
+/// A `[[fault]]` table.
 #[derive(Clone, Debug)]
 pub(super) struct FaultEntry {
     pub(super) kind: Spanned<FaultKind>,
     pub(super) name: Option<Spanned<String>>,
     pub(super) at: Spanned<Duration>,
-    pub(super) lasts: Option<Duration>,
+    pub(super) duration: Option<Duration>,
     pub(super) every: Option<Spanned<Duration>>,
-    pub(super) place: Place,
+    pub(super) selection: Selection,
     pub(super) effect: FaultEffect,
     pub(super) forever: bool,
 }
 
-/// Where a fault acts.
+/// The unresolved targets of a fault.
 #[derive(Clone, Debug)]
-pub(super) enum Place {
-    /// Not said: every link between nodes.
-    Anywhere,
+pub(super) enum Selection {
+    /// No selector was given. Selects all links between nodes.
+    AllLinks,
     Targets(Spanned<NameList>),
     Between(Spanned<NameList>, Spanned<NameList>),
     FromTo(Option<Spanned<NameList>>, Option<Spanned<NameList>>),
     Sides(Spanned<Sides>),
-    Deaf(SendersByReceiver),
+    Grudge(SendersByReceiver),
 }
 
-impl Place {
-    /// Whether a word says where.
+impl Selection {
+    /// Returns `true` if the selection contains a keyword for a random choice.
     fn is_random(&self) -> bool {
-        let drawn = |names: &Spanned<NameList>| match names.get_ref() {
-            NameList::One(text) => Word::parse(text).is_some_and(|word| word != Word::All),
+        let is_keyword = |names: &Spanned<NameList>| match names.get_ref() {
+            NameList::One(text) => {
+                Keyword::parse(text).is_some_and(|keyword| keyword != Keyword::All)
+            }
             NameList::List(_) => false,
         };
         match self {
-            Place::Anywhere | Place::Sides(_) => false,
-            Place::Targets(names) => drawn(names),
-            Place::Between(these, those) => drawn(these) || drawn(those),
-            Place::FromTo(from, to) => from.iter().chain(to).any(drawn),
-            Place::Deaf(deaf) => deaf.values().any(drawn),
+            Selection::AllLinks | Selection::Sides(_) => false,
+            Selection::Targets(names) => is_keyword(names),
+            Selection::Between(a, b) => is_keyword(a) || is_keyword(b),
+            Selection::FromTo(from, to) => from.iter().chain(to).any(is_keyword),
+            Selection::Grudge(grudge) => grudge.values().any(is_keyword),
         }
     }
 }
@@ -178,7 +188,7 @@ impl Place {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Word {
+pub(super) enum Keyword {
     One,
     Minority,
     MinorityThird,
@@ -188,63 +198,65 @@ pub(super) enum Word {
     Random,
 }
 
-impl Word {
-    pub(super) const ALL: [Word; 7] = [
-        Word::One,
-        Word::Minority,
-        Word::MinorityThird,
-        Word::Majority,
-        Word::MajoritiesRing,
-        Word::All,
-        Word::Random,
+impl Keyword {
+    pub(super) const ALL: [Keyword; 7] = [
+        Keyword::One,
+        Keyword::Minority,
+        Keyword::MinorityThird,
+        Keyword::Majority,
+        Keyword::MajoritiesRing,
+        Keyword::All,
+        Keyword::Random,
     ];
 
     pub(super) fn name(self) -> &'static str {
         match self {
-            Word::One => "one",
-            Word::Minority => "minority",
-            Word::MinorityThird => "minority-third",
-            Word::Majority => "majority",
-            Word::MajoritiesRing => "majorities-ring",
-            Word::All => "all",
-            Word::Random => "random",
+            Keyword::One => "one",
+            Keyword::Minority => "minority",
+            Keyword::MinorityThird => "minority-third",
+            Keyword::Majority => "majority",
+            Keyword::MajoritiesRing => "majorities-ring",
+            Keyword::All => "all",
+            Keyword::Random => "random",
         }
     }
 
-    pub(super) fn parse(name: &str) -> Option<Word> {
-        Word::ALL.into_iter().find(|word| word.name() == name)
+    pub(super) fn parse(name: &str) -> Option<Keyword> {
+        Keyword::ALL
+            .into_iter()
+            .find(|keyword| keyword.name() == name)
     }
 
-    /// Whether it can be said of this kind: a cut needs someone on the other side,
-    /// and only what separates can go around in a ring.
-    pub(super) fn suits(self, kind: FaultKind) -> bool {
+    /// Returns `true` if the keyword is valid for `kind`. A partition needs nodes on both sides,
+    /// and only partitions and holds can form a ring.
+    pub(super) fn is_valid_for(self, kind: FaultKind) -> bool {
         match self {
-            Word::MajoritiesRing => matches!(kind, FaultKind::Partition | FaultKind::Hold),
-            Word::All => !kind.separates(),
+            Keyword::MajoritiesRing => matches!(kind, FaultKind::Partition | FaultKind::Hold),
+            Keyword::All => !kind.is_partitioning(),
             _ => true,
         }
     }
 }
 
-/// `[random]`, or `--nemesis`: each kind begins and ends, over and over, at
-/// intervals uniform on 0…2·`interval`.
+/// A `[random]` table or `--nemesis`. Each kind of fault starts and ends repeatedly, at intervals
+/// that are uniform on `[0, 2 · interval]`.
 #[derive(Clone, Debug)]
 pub(super) struct RandomFaults {
-    /// The faults are named `random-kill-1` or `nemesis-kill-1`.
+    /// The prefix of generated names: `random` as in `random-kill-1`, or `nemesis`.
     pub(super) prefix: &'static str,
     pub(super) kinds: Vec<FaultKind>,
-    /// Where the kinds are said, if in a file.
+    /// The location of `kinds` in the file. `None` for `--nemesis`.
     pub(super) span: Option<std::ops::Range<usize>>,
     pub(super) interval: Duration,
     pub(super) at: Duration,
     pub(super) until: Option<Duration>,
-    /// None: what suits the kind.
-    pub(super) targets: Option<Vec<Word>>,
-    /// What those do that the file says how much of; the others do the usual.
+    /// The keywords to draw targets from. `None` selects the defaults of each kind.
+    pub(super) targets: Option<Vec<Keyword>>,
+    /// The effects whose parameters the file sets. Other kinds use their default effect.
     pub(super) effects: Vec<FaultEffect>,
 }
 
-/// Mean time between the begin of a random fault and its end, and until the next begins.
+/// The default mean duration of a random fault, and of the gap until the next one.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(10);
 
 impl RandomFaults {
@@ -261,9 +273,9 @@ impl RandomFaults {
         }
     }
 
-    /// What a fault of this kind does.
+    /// Returns the effect of generated faults of this kind.
     pub(super) fn effect(&self, kind: FaultKind) -> FaultEffect {
-        let said = self.effects.iter().find(|effect| effect.kind() == kind);
-        said.cloned().unwrap_or_else(|| kind.usual())
+        let configured = self.effects.iter().find(|effect| effect.kind() == kind);
+        configured.cloned().unwrap_or_else(|| kind.default_effect())
     }
 }

@@ -3,7 +3,7 @@
 //! These types are the only list of keys. They are deserialized by [`parse`](super::parse),
 //! serialized by [`to_toml`](super::to_toml), and their doc comments are the descriptions in the
 //! [JSON Schema](super::schema). To add a key, add a field. If the key is valid only for some kinds
-//! of fault, also list it in their rows in `kinds.rs`.
+//! of fault, also list it in their specs in `kinds.rs`.
 //!
 //! Some tables repeat the same fields because `#[serde(flatten)]` discards source locations and
 //! does not support `deny_unknown_fields`.
@@ -17,14 +17,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
-use super::file::Word;
+use super::file::Keyword;
 use super::kinds::{FaultKind, ProcessFault};
 use super::schema::{add_rules_per_kind, require_unique_items, suggest_keywords};
 use crate::{Latency, LinkFault};
 
 pub(super) use values::{OneOrMany, Spanned};
 
-/// A fault schedule: which faults are injected, where and when.
+/// A fault schedule: the faults to inject, with their targets and times.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Swelkie fault schedule")]
@@ -91,8 +91,8 @@ pub(super) struct LinkTable {
     /// Selects the links between different sides.
     #[schemars(length(min = 2))]
     pub sides: Option<Spanned<Sides>>,
-    /// Selects, for each receiver, the links from the listed senders.
-    pub deaf: Option<Spanned<SendersByReceiver>>,
+    /// Selects, for each recipient, the links from the listed senders (a grudge, as in Jepsen).
+    pub grudge: Option<Spanned<SendersByReceiver>>,
 }
 
 /// A `[[fault]]` table.
@@ -105,7 +105,7 @@ pub(super) struct FaultTable {
     pub name: Option<Spanned<String>>,
     /// The kind of fault.
     pub kind: Spanned<FaultKind>,
-    /// The start time. Time zero is when operations begin.
+    /// The start time. Time zero is when operations start.
     pub at: Spanned<HumanDuration>,
     /// The duration. By default, the fault lasts until the final heal.
     #[serde(rename = "for")]
@@ -137,11 +137,11 @@ pub(super) struct FaultTable {
     /// Selects the links between different sides.
     #[schemars(length(min = 2))]
     pub sides: Option<Spanned<Sides>>,
-    /// Selects, for each receiver, the links from the listed senders.
-    pub deaf: Option<Spanned<SendersByReceiver>>,
-    /// Whether the nodes stay down after the final heal. Such nodes are not checked.
+    /// Selects, for each recipient, the links from the listed senders (a grudge, as in Jepsen).
+    pub grudge: Option<Spanned<SendersByReceiver>>,
+    /// If true, the nodes stay down after the final heal. Such nodes are not checked.
     pub forever: Option<bool>,
-    /// Whether the kill is a power failure. Equivalent to `kind = "power"`.
+    /// If true, the kill is a power failure. Equivalent to `kind = "power"`.
     pub power: Option<bool>,
 }
 
@@ -159,7 +159,7 @@ pub(super) struct RandomTable {
     /// The time at which random faults stop. The time limit by default.
     pub until: Option<Spanned<HumanDuration>>,
     /// The keywords from which each fault draws its targets.
-    pub targets: Option<Spanned<OneOrMany<Word>>>,
+    pub targets: Option<Spanned<OneOrMany<Keyword>>>,
     /// The `probability` of `loss` faults.
     pub loss: Option<Spanned<Percentage>>,
     /// The `probability` of `duplicate` faults.
@@ -223,7 +223,7 @@ pub(super) type NameList = OneOrMany<String>;
 /// The names on each side of a partition.
 pub(super) type Sides = Vec<Vec<Spanned<String>>>;
 
-/// The value of `deaf`.
+/// The value of `grudge`.
 pub(super) type SendersByReceiver = BTreeMap<Spanned<String>, Spanned<NameList>>;
 
 /// The keys that select nodes or links, which `[[fault]]` and `[[network.link]]` share.
@@ -234,12 +234,12 @@ pub(super) struct Selector {
     pub from: Option<Spanned<NameList>>,
     pub to: Option<Spanned<NameList>>,
     pub sides: Option<Spanned<Sides>>,
-    pub deaf: Option<Spanned<SendersByReceiver>>,
+    pub grudge: Option<Spanned<SendersByReceiver>>,
 }
 
 impl FaultTable {
     /// Creates a table with only the required keys and those of `selector`.
-    pub fn new(kind: FaultKind, at: Duration, selector: Selector) -> FaultTable {
+    pub(super) fn new(kind: FaultKind, at: Duration, selector: Selector) -> FaultTable {
         FaultTable {
             name: None,
             kind: kind.into(),
@@ -257,48 +257,48 @@ impl FaultTable {
             from: selector.from,
             to: selector.to,
             sides: selector.sides,
-            deaf: selector.deaf,
+            grudge: selector.grudge,
             forever: None,
             power: None,
         }
     }
 
     /// Moves the selector keys out of the table.
-    pub fn take_selector(&mut self) -> Selector {
+    pub(crate) fn take_selector(&mut self) -> Selector {
         Selector {
             targets: self.targets.take(),
             between: self.between.take(),
             from: self.from.take(),
             to: self.to.take(),
             sides: self.sides.take(),
-            deaf: self.deaf.take(),
+            grudge: self.grudge.take(),
         }
     }
 }
 
 impl LinkTable {
     /// Creates a table with only the keys of `selector`.
-    pub fn new(selector: Selector) -> LinkTable {
+    pub(super) fn new(selector: Selector) -> LinkTable {
         LinkTable {
             targets: selector.targets,
             between: selector.between,
             from: selector.from,
             to: selector.to,
             sides: selector.sides,
-            deaf: selector.deaf,
+            grudge: selector.grudge,
             ..LinkTable::default()
         }
     }
 
     /// Returns the selector keys of the table.
-    pub fn into_selector(self) -> Selector {
+    pub(crate) fn into_selector(self) -> Selector {
         Selector {
             targets: self.targets,
             between: self.between,
             from: self.from,
             to: self.to,
             sides: self.sides,
-            deaf: self.deaf,
+            grudge: self.grudge,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The kinds of fault, with their keys and defaults.
 //!
-//! A new kind needs a variant and a row in this module, and the compiler points out the matches to
-//! extend. Its behaviour belongs in the network or, for processes, in the engine and the drivers.
+//! A new kind needs a variant and a spec in this module, and the compiler points out the matches to
+//! extend. Its behavior belongs in the network or, for processes, in the engine and the drivers.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,80 +10,80 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
 
-use super::file::Word;
+use super::file::Keyword;
 use crate::{Latency, LinkFault};
 
-/// A kind of fault, as the file names it.
+/// The `kind` of a fault in a schedule file.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
-    /// A two-way cut.
+    /// Drops messages between the sides, in both directions.
     Partition,
-    /// A cut in one direction.
+    /// Drops messages in one direction.
     OneWay,
-    /// A cut that queues instead of dropping.
+    /// Buffers messages and delivers them when the fault ends.
     Hold,
-    /// Lost messages.
+    /// Drops messages at random.
     Loss,
-    /// Messages delivered twice.
+    /// Delivers messages twice at random.
     Duplicate,
-    /// Some messages delayed, so that later ones overtake them.
+    /// Delays some messages, so that later ones overtake them.
     Reorder,
-    /// Another latency.
+    /// Replaces the latency of links.
     Latency,
-    /// Latency added.
+    /// Adds latency to links.
     Slow,
-    /// Bytes per second.
+    /// Limits the bandwidth of links.
     Bandwidth,
-    /// SIGKILL.
+    /// Kills nodes with SIGKILL.
     Kill,
-    /// SIGTERM.
+    /// Stops nodes with SIGTERM.
     Stop,
-    /// SIGSTOP.
+    /// Pauses nodes with SIGSTOP.
     Pause,
-    /// SIGKILL and a start at once.
+    /// Kills nodes with SIGKILL and restarts them immediately.
     Restart,
-    /// SIGKILL, and what was not synced is lost.
+    /// Kills nodes with SIGKILL and discards their unsynced writes.
     Power,
-    /// Clocks that show something else.
+    /// Skews the clocks of nodes.
     Clock,
 }
 
-/// What a fault does, without where.
+/// The effect of a fault, without its targets.
 #[derive(Clone, Debug, PartialEq)]
-pub enum FaultEffect {
-    /// To links.
+pub(crate) enum FaultEffect {
+    /// An effect on links.
     Link(LinkFault),
-    /// To processes.
+    /// An effect on node processes.
     Process(ProcessFault),
 }
 
-/// What a fault does to the processes it acts on.
+/// The effect of a fault on the nodes that it targets.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum ProcessFault {
-    /// SIGKILL; started again when the last fault that keeps the node down ends.
+    /// Sends SIGKILL. The node restarts when the last fault that keeps it down ends.
     Kill,
-    /// SIGTERM, otherwise as `Kill`.
+    /// Like `Kill`, but sends SIGTERM.
     Stop,
-    /// SIGSTOP, and SIGCONT when the last pause of the node ends.
+    /// Sends SIGSTOP, and SIGCONT when the node's last pause ends.
     Pause,
-    /// SIGKILL and start again at once.
+    /// Sends SIGKILL and restarts the node immediately.
     Restart,
-    /// As `Kill`, and what was not synced is lost.
+    /// Like `Kill`, but also discards unsynced writes.
     Power,
-    /// The time of day is ahead by so much, and clocks gain such a share of the time.
+    /// Skews the node's clocks.
     Clock {
-        /// By how much the time of day is ahead.
+        /// The offset that is added to the time of day.
         ahead: Duration,
-        /// How much faster all clocks are.
+        /// The rate at which all clocks gain time, as a fraction: 0.01 is 1% fast.
         drift: f64,
     },
 }
 
 impl ProcessFault {
-    /// Whether its nodes are down until it ends, which may be never.
+    /// Returns `true` if the targeted nodes stay down until the fault ends.
     #[must_use]
     pub fn takes_down(self) -> bool {
         matches!(
@@ -93,29 +93,29 @@ impl ProcessFault {
     }
 }
 
-/// A line of the table.
+/// The static properties of a [`FaultKind`].
 struct KindSpec {
     name: &'static str,
     doc: &'static str,
-    /// The keys that can select its nodes or links.
+    /// The keys that can select nodes or links.
     selectors: &'static [&'static str],
-    /// Its required parameters.
+    /// The required parameters.
     required: &'static [&'static str],
-    /// Its optional parameters.
+    /// The optional parameters.
     optional: &'static [&'static str],
-    /// A random one, unless the file says how much.
-    usual: FaultEffect,
-    /// Whom a random one hits, unless the file says so.
-    words: &'static [Word],
+    /// The effect of a random fault whose parameters `[random]` does not set.
+    default_effect: FaultEffect,
+    /// The keywords from which a random fault draws its targets by default.
+    default_targets: &'static [Keyword],
 }
 
-const SEPARATED: &[&str] = &["targets", "between", "sides", "deaf"];
-const DIRECTED: &[&str] = &["from", "to"];
-const LINKS: &[&str] = &["targets", "between", "from", "to", "sides", "deaf"];
-const NODES: &[&str] = &["targets"];
+const PARTITION_SELECTORS: &[&str] = &["targets", "between", "sides", "grudge"];
+const ONE_WAY_SELECTORS: &[&str] = &["from", "to"];
+const LINK_SELECTORS: &[&str] = &["targets", "between", "from", "to", "sides", "grudge"];
+const NODE_SELECTORS: &[&str] = &["targets"];
 
 impl FaultKind {
-    /// Every kind.
+    /// All kinds, in documentation order.
     pub const ALL: [FaultKind; 15] = [
         FaultKind::Partition,
         FaultKind::OneWay,
@@ -134,72 +134,72 @@ impl FaultKind {
         FaultKind::Clock,
     ];
 
-    fn row(self) -> KindSpec {
-        use Word::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
+    fn spec(self) -> KindSpec {
+        use Keyword::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
         let ms = |count| Latency::constant(Duration::from_millis(count));
         let link = |name, doc, required, fault| KindSpec {
             name,
             doc,
-            selectors: LINKS,
+            selectors: LINK_SELECTORS,
             required,
             optional: &[],
-            usual: FaultEffect::Link(fault),
-            words: &[All],
+            default_effect: FaultEffect::Link(fault),
+            default_targets: &[All],
         };
         let process = |name, doc, fault| KindSpec {
             name,
             doc,
-            selectors: NODES,
+            selectors: NODE_SELECTORS,
             required: &[],
             optional: &[],
-            usual: FaultEffect::Process(fault),
-            words: &[Random, One, MinorityThird, Minority, Majority, All],
+            default_effect: FaultEffect::Process(fault),
+            default_targets: &[Random, One, MinorityThird, Minority, Majority, All],
         };
         match self {
             FaultKind::Partition => KindSpec {
-                selectors: SEPARATED,
-                words: &[One, MinorityThird, Majority, MajoritiesRing],
+                selectors: PARTITION_SELECTORS,
+                default_targets: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
                     "partition",
-                    "Messages between the sides are dropped, both ways.",
+                    "Drop messages between the sides, in both directions.",
                     &[],
-                    LinkFault::Cut,
+                    LinkFault::Partition,
                 )
             },
             FaultKind::OneWay => KindSpec {
-                selectors: DIRECTED,
-                words: &[One, MinorityThird, Minority, Majority],
+                selectors: ONE_WAY_SELECTORS,
+                default_targets: &[One, MinorityThird, Minority, Majority],
                 ..link(
                     "one-way",
-                    "Messages in one direction are dropped.",
+                    "Drop messages in one direction.",
                     &[],
-                    LinkFault::Cut,
+                    LinkFault::Partition,
                 )
             },
             FaultKind::Hold => KindSpec {
-                words: &[One, MinorityThird, Majority, MajoritiesRing],
+                default_targets: &[One, MinorityThird, Majority, MajoritiesRing],
                 ..link(
                     "hold",
-                    "Messages wait; the end of the fault delivers them in order.",
+                    "Buffer messages, and deliver them in order when the fault ends.",
                     &[],
                     LinkFault::Hold,
                 )
             },
             FaultKind::Loss => link(
                 "loss",
-                "Each message is lost with a probability.",
+                "Drop each message with a given probability.",
                 &["probability"],
                 LinkFault::Loss(0.2),
             ),
             FaultKind::Duplicate => link(
                 "duplicate",
-                "Each message is delivered twice with a probability.",
+                "Deliver each message twice with a given probability.",
                 &["probability"],
                 LinkFault::Duplicate(0.2),
             ),
             FaultKind::Reorder => link(
                 "reorder",
-                "Each message is delayed with a probability, so that later ones overtake it.",
+                "Delay each message with a given probability, so that later ones overtake it.",
                 &["probability", "delay"],
                 LinkFault::Reorder {
                     probability: 0.2,
@@ -208,22 +208,22 @@ impl FaultKind {
             ),
             FaultKind::Latency => link(
                 "latency",
-                "The links' latency is replaced.",
+                "Replace the latency of the links.",
                 &["latency"],
                 LinkFault::Latency(Latency::exponential(Duration::from_millis(500))),
             ),
             FaultKind::Slow => KindSpec {
-                words: &[One, MinorityThird, Minority, Random],
+                default_targets: &[One, MinorityThird, Minority, Random],
                 ..link(
                     "slow",
-                    "Latency is added, both ways.",
+                    "Add latency in both directions.",
                     &["delay"],
                     LinkFault::Delay(ms(250)),
                 )
             },
             FaultKind::Bandwidth => link(
                 "bandwidth",
-                "The links carry so many bytes per second; messages queue.",
+                "Limit the bytes per second on each link, queueing messages.",
                 &["bandwidth"],
                 LinkFault::Bandwidth(125_000.0),
             ),
@@ -231,28 +231,28 @@ impl FaultKind {
                 optional: &["power"],
                 ..process(
                     "kill",
-                    "SIGKILL; the end of the fault starts the node again.",
+                    "Send SIGKILL, and restart the node when the fault ends.",
                     ProcessFault::Kill,
                 )
             },
             FaultKind::Stop => process(
                 "stop",
-                "SIGTERM; the end of the fault starts the node again.",
+                "Send SIGTERM, and restart the node when the fault ends.",
                 ProcessFault::Stop,
             ),
             FaultKind::Pause => process(
                 "pause",
-                "SIGSTOP; the end of the fault resumes the node.",
+                "Send SIGSTOP, and resume the node when the fault ends.",
                 ProcessFault::Pause,
             ),
             FaultKind::Restart => process(
                 "restart",
-                "SIGKILL and a start at once.",
+                "Send SIGKILL, and restart the node immediately.",
                 ProcessFault::Restart,
             ),
             FaultKind::Power => process(
                 "power",
-                "As kill, and files are as they were synced; programs in virtual time only.",
+                "Kill the node and discard unsynced writes (simulated programs only).",
                 ProcessFault::Power,
             ),
             FaultKind::Clock => KindSpec {
@@ -260,7 +260,7 @@ impl FaultKind {
                 optional: &["drift"],
                 ..process(
                     "clock",
-                    "The nodes' clocks are wrong until the end; programs in virtual time only.",
+                    "Skew the node's clocks until the fault ends (simulated programs only).",
                     ProcessFault::Clock {
                         ahead: Duration::from_secs(5),
                         drift: 0.0,
@@ -270,93 +270,93 @@ impl FaultKind {
         }
     }
 
-    /// The kind's word: `partition`, `one-way`, `kill`.
+    /// Returns the name used in schedule files, such as `partition` or `one-way`.
     #[must_use]
     pub fn name(self) -> &'static str {
-        self.row().name
+        self.spec().name
     }
 
-    /// The kind of that name.
+    /// Returns the kind with the given name, if any.
     #[must_use]
     pub fn parse(name: &str) -> Option<FaultKind> {
         FaultKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// What it does, in a sentence.
+    /// Returns a one-sentence description for help output.
     #[must_use]
     pub fn doc(self) -> &'static str {
-        self.row().doc
+        self.spec().doc
     }
 
     /// Returns the keys that can select the nodes or links of such a fault.
     pub(super) fn selector_keys(self) -> &'static [&'static str] {
-        self.row().selectors
+        self.spec().selectors
     }
 
-    /// Returns whether a selector is required. Other kinds default to all links between nodes.
+    /// Returns `true` if a selector is required. Other kinds default to all links between nodes.
     pub(super) fn requires_selector(self) -> bool {
-        self.on_processes() || matches!(self, FaultKind::Partition | FaultKind::OneWay)
+        self.targets_processes() || matches!(self, FaultKind::Partition | FaultKind::OneWay)
     }
 
     /// Returns the parameters that such a fault must have.
     pub(super) fn required_keys(self) -> &'static [&'static str] {
-        self.row().required
+        self.spec().required
     }
 
-    /// Returns whether a `[[fault]]` key is valid for this kind.
+    /// Returns `true` if a `[[fault]]` key is valid for this kind.
     ///
-    /// A key that is in the row of some kind is valid only for the kinds that list it.
+    /// A key that is in the [`KindSpec`] of some kind is valid only for the kinds that list it.
     pub(super) fn accepts_key(self, key: &str) -> bool {
         let lists_key = |kind: FaultKind| {
-            let row = kind.row();
-            let lists = [row.selectors, row.required, row.optional];
+            let spec = kind.spec();
+            let lists = [spec.selectors, spec.required, spec.optional];
             lists.iter().any(|keys| keys.contains(&key))
         };
         match key {
-            "for" => !self.is_over_at_once(),
+            "for" => !self.is_instantaneous(),
             "forever" => self.takes_down(),
             _ => lists_key(self) || !FaultKind::ALL.into_iter().any(lists_key),
         }
     }
 
-    /// What a random one does, unless the file says how much.
-    pub(super) fn usual(self) -> FaultEffect {
-        self.row().usual
+    /// Returns the effect of a random fault whose parameters `[random]` does not set.
+    pub(super) fn default_effect(self) -> FaultEffect {
+        self.spec().default_effect
     }
 
-    /// The words a random one draws its targets from, unless the file names some.
-    pub(super) fn words(self) -> &'static [Word] {
-        self.row().words
+    /// Returns the keywords from which a random fault draws its targets by default.
+    pub(super) fn default_targets(self) -> &'static [Keyword] {
+        self.spec().default_targets
     }
 
-    /// Whether it acts on processes rather than on links.
+    /// Returns `true` if this kind targets node processes rather than links.
     #[must_use]
-    pub fn on_processes(self) -> bool {
-        matches!(self.usual(), FaultEffect::Process(_))
+    pub fn targets_processes(self) -> bool {
+        matches!(self.default_effect(), FaultEffect::Process(_))
     }
 
-    /// Whether it separates sides, so that `targets` stand against the rest.
-    pub(super) fn separates(self) -> bool {
+    /// Returns `true` if this kind blocks messages, so that `targets` are isolated from the rest.
+    pub(super) fn is_partitioning(self) -> bool {
         matches!(
-            self.usual(),
-            FaultEffect::Link(LinkFault::Cut | LinkFault::Hold)
+            self.default_effect(),
+            FaultEffect::Link(LinkFault::Partition | LinkFault::Hold)
         )
     }
 
-    /// Whether it is over as it begins.
-    pub(super) fn is_over_at_once(self) -> bool {
+    /// Returns `true` if this kind has no duration.
+    pub(super) fn is_instantaneous(self) -> bool {
         self == FaultKind::Restart
     }
 
-    /// Whether only programs in virtual time can have it.
+    /// Returns `true` if this kind works only on programs that run in simulation.
     #[must_use]
-    pub fn is_virtual(self) -> bool {
+    pub fn requires_simulation(self) -> bool {
         matches!(self, FaultKind::Power | FaultKind::Clock)
     }
 
-    /// Whether its nodes are down until it ends, which may be never.
+    /// Returns `true` if the targeted nodes stay down until the fault ends.
     pub(super) fn takes_down(self) -> bool {
-        matches!(self.usual(), FaultEffect::Process(fault) if fault.takes_down())
+        matches!(self.default_effect(), FaultEffect::Process(fault) if fault.takes_down())
     }
 }
 
@@ -367,10 +367,10 @@ impl fmt::Display for FaultKind {
 }
 
 impl FaultEffect {
-    /// Returns the kind. A cut is reported as a partition, because its direction depends on its links.
+    /// Returns the kind. A one-way partition yields `Partition`: direction is part of the links.
     pub(super) fn kind(&self) -> FaultKind {
         match self {
-            FaultEffect::Link(LinkFault::Cut) => FaultKind::Partition,
+            FaultEffect::Link(LinkFault::Partition) => FaultKind::Partition,
             FaultEffect::Link(LinkFault::Hold) => FaultKind::Hold,
             FaultEffect::Link(LinkFault::Loss(_)) => FaultKind::Loss,
             FaultEffect::Link(LinkFault::Duplicate(_)) => FaultKind::Duplicate,
@@ -387,11 +387,11 @@ impl FaultEffect {
         }
     }
 
-    /// `cut`, `loss 25%`, `reorder 25% by 100ms`, `clock ahead by 5s, drift 0%`, `kill`
-    pub(super) fn words(&self) -> String {
+    /// Describes the effect, such as `loss 25%`, `reorder 25% by 100ms` or `kill`.
+    pub(super) fn describe(&self) -> String {
         use FaultEffect::{Link, Process};
 
-        let name = self.word();
+        let name = self.kind().name();
         match *self {
             Link(LinkFault::Loss(probability) | LinkFault::Duplicate(probability)) => {
                 format!("{name} {}", exact_fraction(probability))
@@ -406,15 +406,7 @@ impl FaultEffect {
                 let (ahead, drift) = (exact_duration(ahead), exact_fraction(drift));
                 format!("{name} ahead by {ahead}, drift {drift}")
             }
-            Link(LinkFault::Cut | LinkFault::Hold) | Process(_) => name.to_owned(),
-        }
-    }
-
-    /// The kind's name; `cut` for those that cut.
-    pub(super) fn word(&self) -> &'static str {
-        match self {
-            FaultEffect::Link(LinkFault::Cut) => "cut",
-            _ => self.kind().name(),
+            Link(LinkFault::Partition | LinkFault::Hold) | Process(_) => name.to_owned(),
         }
     }
 }

@@ -1,34 +1,33 @@
-//! Fault schedules: what goes wrong, where, from when to when.
+//! Fault schedules: parsing, random generation, resolution and serialization.
 //!
-//! Faults that are random are *generated into a schedule first*; the engine
-//! executes only a [`Schedule`]. Every run can therefore print the schedule that
-//! happened, and that file runs it again.
+//! Random faults are expanded into a concrete [`Schedule`] before the run starts, and the engine
+//! executes only that schedule. Every run can therefore save the schedule it executed, and the
+//! saved file reproduces the faults.
 //!
 //! ```text
 //!   faults.toml ─► parse ───────┐
-//!   --nemesis … ─► add_nemesis ─┴► File ── resolve (nodes, seed) ─► Plan ─► engine
-//!                                                                    └─ to_toml ─► faults.toml
+//!   --nemesis … ─► add_nemesis ─┴► ScheduleSpec ─ resolve (nodes, seed) ─► Plan ─► engine
+//!                                                                           └─► to_toml
 //! ```
 //!
-//! A [`File`] says *who* by name, by a word for a random choice, or by group, and
-//! *when* as a pattern; a [`Plan`] says which nodes and which nanosecond. Each fault
-//! draws from a stream of its own, named after it: to add one changes no other.
-//! What [`to_toml`] writes is a file like any other, without anything left to chance:
-//! resolving it gives the same plan for every seed.
+//! A [`ScheduleSpec`] selects targets by name, by group or with a keyword for a random choice, and
+//! its faults may repeat. A [`Plan`] has concrete nodes and times. Each fault draws from a random
+//! stream derived from its name, so adding a fault does not change the others. [`to_toml`] writes
+//! an ordinary schedule file without random choices, which resolves to the same plan for any seed.
 //!
-//! Time zero is when operations begin. Faults compose: each end undoes only itself.
+//! Time zero is when operations start. Faults compose: ending one leaves the others active.
 
-mod carry;
 mod choice;
 mod describe;
 mod file;
 mod format;
 mod kinds;
+mod links;
 mod names;
-mod places;
 mod random;
 mod read;
 mod resolve;
+mod restrict;
 mod schema;
 mod scope;
 #[cfg(test)]
@@ -43,7 +42,7 @@ use swelkie_protocol::diagnostic::Diagnostic;
 use crate::{Latency, Layout, LinkFault, Links};
 use kinds::FaultEffect;
 
-pub use file::{DEFAULT_INTERVAL, File, NemesisError};
+pub use file::{DEFAULT_INTERVAL, NemesisError, ScheduleSpec};
 pub use kinds::{FaultKind, ProcessFault};
 pub use random::random_kind;
 pub use read::parse;
@@ -52,19 +51,19 @@ pub use schema::schema;
 pub use scope::Scope;
 pub use write::to_toml;
 
-/// Who takes part in a run, and for how long: what a file's names and words mean.
+/// The cluster that a schedule is resolved against, and the length of the run.
 #[derive(Clone, Debug)]
 pub struct Participants {
-    /// The nodes' names, in the order of their endpoints.
+    /// The node names, in endpoint order.
     pub nodes: Vec<NodeId>,
-    /// The services' names, in the order of their endpoints.
+    /// The service names, in endpoint order.
     pub services: Vec<NodeId>,
-    /// When operations, and with them faults, end.
+    /// The time at which operations and faults end.
     pub time_limit: Duration,
 }
 
 impl Participants {
-    /// How many endpoints there are of each kind.
+    /// Returns the number of nodes and services.
     #[must_use]
     pub fn layout(&self) -> Layout {
         Layout {
@@ -73,91 +72,93 @@ impl Participants {
         }
     }
 
-    /// The name of a node or a service, by endpoint number.
-    fn name(&self, end: usize) -> &str {
+    /// Returns the name of the node or service with the given endpoint index.
+    fn name(&self, endpoint: usize) -> &str {
         let mut names = self.nodes.iter().chain(&self.services);
-        names.nth(end).map_or("?", NodeId::as_str)
+        names.nth(endpoint).map_or("?", NodeId::as_str)
     }
 
-    /// The endpoint number of a node or a service.
-    fn find(&self, name: &str) -> Option<usize> {
+    /// Returns the endpoint index of the node or service with the given name.
+    fn index_of(&self, name: &str) -> Option<usize> {
         let mut names = self.nodes.iter().chain(&self.services);
-        names.position(|known| known.as_str() == name)
+        names.position(|id| id.as_str() == name)
     }
 }
 
-/// All that a file asks for, with nothing left to chance.
+/// A resolved schedule file, in which all random choices have been made.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
-    /// What goes wrong, and when.
+    /// The timed faults.
     pub schedule: Schedule,
-    /// What the network is like all the time.
+    /// The network conditions for the whole run.
     pub network: NetworkPlan,
     /// Warnings about the schedule, in source order.
     pub warnings: Vec<Diagnostic>,
 }
 
-/// What the network is like all the time, as far as the file says so.
+/// The network conditions that a schedule file sets for the whole run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NetworkPlan {
-    /// Latency of links without a client; none: as the command line says.
+    /// The latency of links without a client. `None` defers to the command line.
     pub latency: Option<Latency>,
-    /// Latency of links with a client; none: as the command line says.
+    /// The latency of links with a client. `None` defers to the command line.
     pub client_latency: Option<Latency>,
-    /// What holds from before time zero until the end of the run, the final heal
-    /// notwithstanding, to be applied in this order.
-    pub standing: Vec<PermanentFault>,
+    /// Link conditions that apply from before time zero to the end of the run, even after the final
+    /// heal. They must be applied in this order.
+    pub permanent: Vec<PermanentFault>,
 }
 
-/// A property of some links that never ends: any [`LinkFault`] but a cut or a hold.
+/// A link condition that lasts for the whole run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PermanentFault {
-    /// Which links.
+    /// The affected links.
     pub links: Links,
-    /// What they are like.
+    /// The effect. Never a partition or a hold.
     pub fault: LinkFault,
-    /// In a few words.
+    /// A short description, such as `loss 1% between nodes`.
     pub summary: String,
 }
 
-/// The endpoints of each side of [`Links::Sides`], sides and endpoints ascending.
-fn sides_of(sides: &[u16]) -> Vec<Vec<usize>> {
-    let mut found: std::collections::BTreeMap<u16, Vec<usize>> = Default::default();
-    for (end, &side) in sides.iter().enumerate() {
+/// Groups the endpoints of [`Links::Sides`] by side. Both levels are in ascending order.
+fn group_by_side(sides: &[u16]) -> Vec<Vec<usize>> {
+    let mut members: std::collections::BTreeMap<u16, Vec<usize>> = Default::default();
+    for (endpoint, &side) in sides.iter().enumerate() {
         if side != Links::NO_SIDE {
-            found.entry(side).or_default().push(end);
+            members.entry(side).or_default().push(endpoint);
         }
     }
-    found.into_values().collect()
+    members.into_values().collect()
 }
 
-/// A schedule: faults with resolved targets and planned times, in the order of `at`.
+/// Faults with resolved targets, ordered by start time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Schedule {
-    /// The faults; [`FaultId`](crate::FaultId) is the index here.
+    /// The faults. A [`FaultId`](crate::FaultId) is an index into this vector.
     pub faults: Vec<Fault>,
 }
 
-/// What happens to a fault. Of what is due at the same moment ends come first.
+/// The start or end of a fault. Ends sort before starts, so they run first at equal times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultEdge {
-    /// It ends.
+    /// The fault ends.
     End,
-    /// It begins.
-    Begin,
+    /// The fault starts.
+    Start,
 }
 
 impl Schedule {
-    /// When each fault begins, and ends if it does before the final heal: nanoseconds since
-    /// time zero, ascending, and the index of the fault.
+    /// Returns the starts and ends of all faults as sorted `(time, edge, fault index)` tuples.
+    ///
+    /// Times are in nanoseconds since time zero. A fault that lasts until the final heal has no
+    /// end step.
     #[must_use]
     pub fn steps(&self) -> Vec<(u64, FaultEdge, usize)> {
-        let nanos = |span: Duration| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
+        let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         let mut steps = Vec::new();
         for (index, fault) in self.faults.iter().enumerate() {
-            steps.push((nanos(fault.at), FaultEdge::Begin, index));
-            if let Some(lasts) = fault.lasts {
-                steps.push((nanos(fault.at + lasts), FaultEdge::End, index));
+            steps.push((nanos(fault.at), FaultEdge::Start, index));
+            if let Some(duration) = fault.duration {
+                steps.push((nanos(fault.at + duration), FaultEdge::End, index));
             }
         }
         steps.sort_by(Ord::cmp);
@@ -165,54 +166,54 @@ impl Schedule {
     }
 }
 
-/// One fault with resolved targets and planned times.
+/// A fault with resolved targets and times.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fault {
-    /// For people and for `faults.toml`: `partition-1`, or the name the file gives it.
+    /// The name in reports and in `faults.toml`: user-defined, or generated like `partition-1`.
     pub name: String,
-    /// When it begins, since time zero.
+    /// The start time, relative to time zero.
     pub at: Duration,
-    /// How long it lasts; none means until the final heal. Ignored by `restart`.
-    pub lasts: Option<Duration>,
-    /// What it does.
+    /// The duration. `None` means until the final heal. Ignored for `restart`.
+    pub duration: Option<Duration>,
+    /// The effect and its targets.
     pub action: Action,
-    /// What and where in a few words: `cut n0 | n1 n2 n3 n4`, `kill n2`, `loss 25% between nodes`.
+    /// A short description, such as `partition n0 | n1 n2`, `kill n2` or `loss 25% between nodes`.
     pub summary: String,
-    /// The same for programs.
+    /// A machine-readable form of `summary`.
     pub scope: Scope,
 }
 
-/// What a fault does, and to whom.
+/// The effect of a fault together with its targets.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Something about links, for as long as it lasts.
+    /// A fault on links.
     Link {
-        /// Which links.
+        /// The affected links.
         links: Links,
-        /// What.
+        /// The effect.
         fault: LinkFault,
     },
-    /// Something about processes.
+    /// A fault on node processes.
     Process {
-        /// Node indices, ascending.
+        /// The indices of the affected nodes, in ascending order.
         nodes: Vec<usize>,
-        /// What.
+        /// The effect.
         fault: ProcessFault,
-        /// Not even the final heal starts them again; they are then not judged.
+        /// `true` if the nodes stay down after the final heal. Such nodes are not checked.
         forever: bool,
     },
 }
 
 impl Action {
-    /// Whether only programs in virtual time can have it.
+    /// Returns `true` if the action works only on programs that run in simulation.
     #[must_use]
-    pub fn is_virtual(&self) -> bool {
-        self.effect().kind().is_virtual()
+    pub fn requires_simulation(&self) -> bool {
+        self.effect().kind().requires_simulation()
     }
 
-    /// Whether it takes what was not synced.
+    /// Returns `true` if the action is a power failure, which discards unsynced writes.
     #[must_use]
-    pub fn cuts_power(&self) -> bool {
+    pub fn is_power_failure(&self) -> bool {
         let power = ProcessFault::Power;
         matches!(self, Action::Process { fault, .. } if *fault == power)
     }

@@ -1,22 +1,22 @@
-//! Who is meant: from names, groups and words to sets of endpoints.
+//! Resolves names, groups and keywords to sets of endpoints.
 //!
-//! A string that stands alone may be a word for a random choice; in a list a name
-//! is a name. Nodes and services go before groups, groups before `nodes`, `services`
-//! and `clients`.
+//! A string on its own may be a keyword for a random choice, but a string in a list is always a
+//! name. Nodes and services take precedence over groups, and groups over `nodes`, `services` and
+//! `clients`.
 
 use swelkie_protocol::Rng;
 use swelkie_protocol::diagnostic::{Diagnostic, did_you_mean};
-use swelkie_protocol::text::either;
+use swelkie_protocol::text::alternatives;
 
 use super::choice::{choose, choose_side};
-use super::file::Word;
+use super::file::Keyword;
 use super::format::{NameList, Spanned};
 use super::kinds::FaultKind;
 use super::resolve::Resolver;
 use crate::{Endpoint, EndpointSet};
 
 /// Keywords for fixed sets of endpoints, which are valid wherever a name is.
-pub(super) const SETS: [&str; 3] = ["nodes", "services", "clients"];
+pub(super) const SET_KEYWORDS: [&str; 3] = ["nodes", "services", "clients"];
 
 impl Resolver<'_> {
     /// Returns the keyword for a random choice that `names` consists of, if any.
@@ -26,67 +26,76 @@ impl Resolver<'_> {
     pub(super) fn keyword(
         &self,
         names: &Spanned<NameList>,
-        is_valid: impl Fn(Word) -> bool,
-    ) -> Result<Option<Word>, Diagnostic> {
+        is_valid: impl Fn(Keyword) -> bool,
+    ) -> Result<Option<Keyword>, Diagnostic> {
         let NameList::One(text) = names.get_ref() else {
             return Ok(None);
         };
-        let Some(word) = Word::parse(text) else {
+        let Some(keyword) = Keyword::parse(text) else {
             return Ok(None);
         };
-        if self.cluster.find(text).is_some() {
+        if self.cluster.index_of(text).is_some() {
             let message = format!("`{text}` is both a keyword and the name of a node");
             let help = format!("write [\"{text}\"] to select the node");
             return Err(self.source.error(names.span(), message).with_help(help));
         }
-        if !is_valid(word) {
-            let message = match word {
-                Word::All => "`all` leaves no node on the other side".to_owned(),
+        if !is_valid(keyword) {
+            let message = match keyword {
+                Keyword::All => "`all` leaves no node on the other side".to_owned(),
                 _ => format!("`{text}` is not valid here"),
             };
-            let valid = Word::ALL.into_iter().filter(|word| is_valid(*word));
-            let label = format!("expected names, {}", either(valid.map(Word::name), "`"));
+            let valid = Keyword::ALL
+                .into_iter()
+                .filter(|keyword| is_valid(*keyword));
+            let label = format!(
+                "expected names, {}",
+                alternatives(valid.map(Keyword::name), "`")
+            );
             return Err(self.source.error(names.span(), message).with_label(label));
         }
-        Ok(Some(word))
+        Ok(Some(keyword))
     }
 
     /// Resolves names, or a keyword for a random choice, to a set of endpoints.
-    pub(super) fn set(
+    pub(super) fn resolve_set(
         &mut self,
         kind: Option<FaultKind>,
         names: &Spanned<NameList>,
         rng: &mut Rng,
     ) -> Result<EndpointSet, Diagnostic> {
         // A ring is a set of links, not of endpoints.
-        let is_valid =
-            |word: Word| word != Word::MajoritiesRing && kind.is_none_or(|kind| word.suits(kind));
-        let Some(word) = self.keyword(names, is_valid)? else {
-            return self.list(&names.to_list());
+        let is_valid = |keyword: Keyword| {
+            keyword != Keyword::MajoritiesRing && kind.is_none_or(|kind| keyword.is_valid_for(kind))
+        };
+        let Some(keyword) = self.keyword(names, is_valid)? else {
+            return self.resolve_list(&names.to_list());
         };
         let n = self.cluster.nodes.len();
-        let separates = kind.is_some_and(FaultKind::separates);
-        let nodes = if separates {
-            choose_side(word, n, rng)
+        let is_partitioning = kind.is_some_and(FaultKind::is_partitioning);
+        let nodes = if is_partitioning {
+            choose_side(keyword, n, rng)
         } else {
-            choose(word, n, rng)
+            choose(keyword, n, rng)
         };
         Ok(self.node_set(&nodes))
     }
 
     /// Resolves a list of names to a set of endpoints.
-    pub(super) fn list(&mut self, names: &[Spanned<String>]) -> Result<EndpointSet, Diagnostic> {
-        let mut set = self.empty();
+    pub(super) fn resolve_list(
+        &mut self,
+        names: &[Spanned<String>],
+    ) -> Result<EndpointSet, Diagnostic> {
+        let mut set = self.empty_set();
         for name in names {
             let text = name.get_ref().as_str();
             let layout = self.cluster.layout();
-            if let Some(end) = self.cluster.find(text) {
-                let end = Endpoint(end as u32);
-                if set.contains(end) {
+            if let Some(endpoint) = self.cluster.index_of(text) {
+                let endpoint = Endpoint(endpoint as u32);
+                if set.contains(endpoint) {
                     let message = format!("duplicate name `{text}`");
                     self.warn(self.source.warning(name.span(), message));
                 }
-                set.insert(end);
+                set.insert(endpoint);
             } else if let Some(group) = self.groups.get(text) {
                 union(&mut set, group, layout.nodes + layout.services);
             } else {
@@ -104,17 +113,17 @@ impl Resolver<'_> {
 
     pub(super) fn unknown_name(&self, name: &Spanned<String>) -> Diagnostic {
         let text = name.get_ref().as_str();
-        if Word::parse(text).is_some() {
+        if Keyword::parse(text).is_some() {
             return self
                 .source
                 .error(name.span(), format!("`{text}` is a keyword, not a name"))
                 .with_help(format!("write \"{text}\" on its own, outside of a list"));
         }
-        let ends = self.cluster.nodes.iter().chain(&self.cluster.services);
-        let mut candidates: Vec<&str> = ends.map(|end| end.as_str()).collect();
+        let endpoints = self.cluster.nodes.iter().chain(&self.cluster.services);
+        let mut candidates: Vec<&str> = endpoints.map(|endpoint| endpoint.as_str()).collect();
         candidates.extend(self.groups.keys().map(String::as_str));
-        candidates.extend(SETS);
-        candidates.extend(Word::ALL.map(Word::name));
+        candidates.extend(SET_KEYWORDS);
+        candidates.extend(Keyword::ALL.map(Keyword::name));
         let groups = match self.groups.len() {
             0 => String::new(),
             _ => format!(
@@ -142,10 +151,12 @@ impl Resolver<'_> {
     }
 }
 
-fn union(set: &mut EndpointSet, more: &EndpointSet, bound: u32) {
-    let ends = (0..bound).map(Endpoint).filter(|&end| more.contains(end));
-    ends.for_each(|end| set.insert(end));
-    if more.contains(Endpoint(u32::MAX)) {
+fn union(set: &mut EndpointSet, other: &EndpointSet, bound: u32) {
+    let endpoints = (0..bound)
+        .map(Endpoint)
+        .filter(|&endpoint| other.contains(endpoint));
+    endpoints.for_each(|endpoint| set.insert(endpoint));
+    if other.contains(Endpoint(u32::MAX)) {
         set.insert_clients();
     }
 }

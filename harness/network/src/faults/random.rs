@@ -1,12 +1,12 @@
-//! `[random]` and `--nemesis`: each kind of fault begins and ends, over and over.
+//! Generates the faults for `[random]` and `--nemesis`. Each kind starts and ends repeatedly.
 //!
 //! ```text
-//!   at ──┬── gap ──┬── gap ──┬── gap ──┬─ …   gaps uniform on 0…2·interval
-//!        │         begin     end       begin
+//!   at ──┬── gap ──┬── gap ──┬── gap ──┬─ …   gaps are uniform on [0, 2 · interval]
+//!        │         start     end       start
 //! ```
 //!
-//! The kinds run side by side and know nothing of each other. Times and targets come
-//! from streams of their own, so that a kind more or less changes no other.
+//! Kinds are independent and may overlap. Each has its own random streams for times and targets, so
+//! adding or removing a kind does not change the others.
 //!
 //! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
 //! placed in the middle of the run: see [`ensure_full_cycle`].
@@ -20,14 +20,14 @@ use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
-use super::file::{RandomFaults, Word};
+use super::file::{Keyword, RandomFaults};
 use super::kinds::{FaultEffect, FaultKind};
-use super::places::between_nodes;
-use super::resolve::{MOST_FAULTS, Resolver, fresh};
+use super::links::between_nodes;
+use super::resolve::{MAX_FAULTS, Resolver, unique_name};
 use super::{Action, Fault, Scope, describe};
 use crate::{EndpointSet, LinkFault, Links};
 
-/// Adds the faults of a section up to its end or the time limit.
+/// Appends the faults of `section` to `faults`, up to its `until` or the time limit.
 pub(super) fn expand(
     section: &RandomFaults,
     operation_gap: Duration,
@@ -46,50 +46,50 @@ pub(super) fn expand(
     };
     for &kind in &section.kinds {
         let seed = seed.child(section.prefix).child(kind.name());
-        let words = suiting(section, kind, resolver.cluster.nodes.len());
-        if words.is_empty() {
+        let keywords = usable_keywords(section, kind, resolver.cluster.nodes.len());
+        if keywords.is_empty() {
             let n = resolver.cluster.nodes.len();
-            let title = format!(
-                "there is no random {kind} of {n} node{}",
+            let message = format!(
+                "cannot generate a random {kind} with {n} node{}",
                 if n == 1 { "" } else { "s" }
             );
-            resolver.warn(warning(title).with_label("it is left out"));
+            resolver.warn(warning(message).with_label("this kind is skipped"));
             continue;
         }
         let timing = Timing {
             window: section.at..until,
             interval: section.interval,
-            instant: kind.is_over_at_once(),
+            instant: kind.is_instantaneous(),
         };
-        let mut clock = seed.fork("times");
-        let mut spans = draw_spans(&timing, &mut clock);
-        ensure_full_cycle(&mut spans, &timing, operation_gap, &mut clock);
+        let mut time_rng = seed.fork("times");
+        let mut spans = draw_spans(&timing, &mut time_rng);
+        ensure_full_cycle(&mut spans, &timing, operation_gap, &mut time_rng);
         let mut number = 0;
         for (count, span) in (1u64..).zip(&spans) {
-            if faults.len() > MOST_FAULTS {
+            if faults.len() > MAX_FAULTS {
                 return;
             }
             let at = span.start;
             // A fault that is active at the time limit stays until the final heal.
-            let lasts = (!timing.instant && span.end < limit).then(|| span.end - at);
+            let duration = (!timing.instant && span.end < limit).then(|| span.end - at);
             let mut rng = seed.fork(&count.to_string());
-            let action = draw(section, kind, &words, resolver, &mut rng);
+            let action = draw_action(section, kind, &keywords, resolver, &mut rng);
             faults.push(Fault {
-                name: fresh(&format!("{}-{kind}-", section.prefix), &mut number, names),
+                name: unique_name(&format!("{}-{kind}-", section.prefix), &mut number, names),
                 at,
-                lasts,
+                duration,
                 summary: describe::action(&action, resolver.cluster),
-                scope: Scope::of(&action, resolver.cluster),
+                scope: Scope::new(&action, resolver.cluster),
                 action,
             });
         }
         if spans.is_empty() {
-            let title = format!("no random {kind} came about in this run");
+            let message = format!("no random {kind} was generated for this run");
             let mean = exact_duration(section.interval);
             let end = exact_duration(until);
-            let label = format!("{mean} is the mean interval, {end} the end");
+            let label = format!("the mean interval is {mean} and faults end at {end}");
             let help = "there is no time for a fault to start and heal; raise --time-limit";
-            resolver.warn(warning(title).with_label(label).with_help(help));
+            resolver.warn(warning(message).with_label(label).with_help(help));
         }
     }
 }
@@ -99,7 +99,7 @@ struct Timing {
     /// The part of the run in which faults may be active.
     window: Range<Duration>,
     interval: Duration,
-    /// Whether faults end as soon as they start, like a restart.
+    /// `true` if faults end as soon as they start, like a restart.
     instant: bool,
 }
 
@@ -108,13 +108,13 @@ fn draw_spans(timing: &Timing, rng: &mut Rng) -> Vec<Range<Duration>> {
     let mut spans = Vec::new();
     let mut now = timing.window.start;
     loop {
-        now += gap(timing.interval, rng);
-        if now >= timing.window.end || spans.len() > MOST_FAULTS {
+        now += draw_gap(timing.interval, rng);
+        if now >= timing.window.end || spans.len() > MAX_FAULTS {
             return spans;
         }
         let start = now;
         if !timing.instant {
-            now += gap(timing.interval, rng);
+            now += draw_gap(timing.interval, rng);
         }
         spans.push(start..now.min(timing.window.end));
     }
@@ -144,15 +144,15 @@ fn ensure_full_cycle(
                 .is_none_or(|next| span.end + room <= next.start)
     };
     let third = (latest.saturating_sub(earliest).as_millis() / 3) as u64;
-    if third == 0 || spans.len() > MOST_FAULTS || spans.iter().enumerate().any(is_full_cycle) {
+    if third == 0 || spans.len() > MAX_FAULTS || spans.iter().enumerate().any(is_full_cycle) {
         return;
     }
     // Whole milliseconds keep the schedule readable.
     let start = Duration::from_millis(earliest.as_millis() as u64 + rng.random_range(1..=third));
-    let lasts = Duration::from_millis(rng.random_range(third..=2 * third));
+    let duration = Duration::from_millis(rng.random_range(third..=2 * third));
     let end = match timing.instant {
         true => start,
-        false => start + lasts.min(timing.interval.saturating_mul(2)),
+        false => start + duration.min(timing.interval.saturating_mul(2)),
     };
     spans.retain(|other| other.end + room < start || end + room < other.start);
     let index = spans.partition_point(|other| other.start < start);
@@ -168,87 +168,89 @@ pub fn random_kind(name: &str) -> Option<FaultKind> {
     FaultKind::parse(name.rsplit_once('-')?.0)
 }
 
-/// A time uniform on 0…2·mean, in milliseconds where that is fine enough: people
-/// read it. Never zero, so that time goes on.
-fn gap(mean: Duration, rng: &mut Rng) -> Duration {
+/// Draws a duration uniformly from `[0, 2 · mean]`.
+///
+/// If the mean is at least 100 ms, the result is rounded to milliseconds for readability. It is
+/// never zero, so that time always advances.
+fn draw_gap(mean: Duration, rng: &mut Rng) -> Duration {
     let nanos = rng.random_range(0..=mean.as_nanos().min(u128::from(u64::MAX / 2)) as u64 * 2);
-    let grain = if mean >= Duration::from_millis(100) {
+    let granularity = if mean >= Duration::from_millis(100) {
         1_000_000
     } else {
         1
     };
-    Duration::from_nanos((nanos / grain * grain).max(grain))
+    Duration::from_nanos((nanos / granularity * granularity).max(granularity))
 }
 
-/// The words that mean anybody among so many nodes.
-fn suiting(section: &RandomFaults, kind: FaultKind, n: usize) -> Vec<Word> {
-    use Word::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
-    let least = |word: &Word| match word {
+/// Returns the target keywords that select something in a cluster of `n` nodes.
+fn usable_keywords(section: &RandomFaults, kind: FaultKind, n: usize) -> Vec<Keyword> {
+    use Keyword::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
+    let min_nodes = |keyword: &Keyword| match keyword {
         MinorityThird => 4,
         Minority | MajoritiesRing => 3,
-        One | Majority | Random if kind.separates() => 2,
-        All if !kind.on_processes() => 2,
+        One | Majority | Random if kind.is_partitioning() => 2,
+        All if !kind.targets_processes() => 2,
         _ => 1,
     };
-    let words = section.targets.as_deref().unwrap_or(kind.words());
-    let words = words
+    let keywords = section.targets.as_deref().unwrap_or(kind.default_targets());
+    let keywords = keywords
         .iter()
-        .filter(|word| word.suits(kind) && n >= least(word));
-    words.copied().collect()
+        .filter(|keyword| keyword.is_valid_for(kind) && n >= min_nodes(keyword));
+    keywords.copied().collect()
 }
 
-/// One fault: a word, then whom it means.
-fn draw(
+/// Draws the action of one fault: first a keyword, then the targets for that keyword.
+fn draw_action(
     section: &RandomFaults,
     kind: FaultKind,
-    words: &[Word],
+    keywords: &[Keyword],
     resolver: &Resolver,
     rng: &mut Rng,
 ) -> Action {
-    let word = words[rng.random_range(0..words.len())];
+    let keyword = keywords[rng.random_range(0..keywords.len())];
     let n = resolver.cluster.nodes.len();
     match section.effect(kind) {
         FaultEffect::Process(fault) => Action::Process {
-            nodes: super::choice::choose(word, n, rng),
+            nodes: super::choice::choose(keyword, n, rng),
             fault,
             forever: false,
         },
         FaultEffect::Link(fault) => Action::Link {
-            links: links(kind, &fault, word, resolver, rng),
+            links: draw_links(kind, &fault, keyword, resolver, rng),
             fault,
         },
     }
 }
 
-fn links(
+fn draw_links(
     kind: FaultKind,
     fault: &LinkFault,
-    word: Word,
+    keyword: Keyword,
     resolver: &Resolver,
     rng: &mut Rng,
 ) -> Links {
     let n = resolver.cluster.nodes.len();
     match (kind, fault) {
         (FaultKind::OneWay, _) => {
-            let these = resolver.node_set(&super::choice::choose_side(word, n, rng));
-            let others = resolver.rest(&these);
+            let targets = resolver.node_set(&super::choice::choose_side(keyword, n, rng));
+            let others = resolver.other_nodes(&targets);
             if rng.random() {
                 Links::Between {
-                    from: these,
+                    from: targets,
                     to: others,
                 }
             } else {
                 Links::Between {
                     from: others,
-                    to: these,
+                    to: targets,
                 }
             }
         }
-        (_, LinkFault::Cut | LinkFault::Hold) => resolver.separate(word, rng),
-        _ if word == Word::All => between_nodes(resolver.cluster),
+        (_, LinkFault::Partition | LinkFault::Hold) => resolver.random_partition(keyword, rng),
+        _ if keyword == Keyword::All => between_nodes(resolver.cluster),
         _ => {
-            let these = resolver.node_set(&super::choice::choose(word, n, rng));
-            Links::Both(these, EndpointSet::nodes(resolver.cluster.layout()))
+            let targets = resolver.node_set(&super::choice::choose(keyword, n, rng));
+            Links::Both(targets, EndpointSet::nodes(resolver.cluster.layout()))
         }
     }
 }

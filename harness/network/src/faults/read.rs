@@ -7,18 +7,18 @@ use rustc_hash::FxHashSet;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
-use swelkie_protocol::text::either;
+use swelkie_protocol::text::alternatives;
 use swelkie_protocol::units::HumanDuration;
 
 use super::file::{
-    FaultEntry, File, Group, LinkSection, NetworkSection, Place, RandomFaults, Word,
+    FaultEntry, Group, Keyword, LinkSection, NetworkSection, RandomFaults, ScheduleSpec, Selection,
 };
 use super::format::{
     ClockTable, Document, FaultTable, LinkTable, NetworkTable, OneOrMany, RandomTable,
     ReorderTable, Selector, Spanned,
 };
 use super::kinds::{FaultEffect, FaultKind};
-use super::names::SETS;
+use super::names::SET_KEYWORDS;
 use crate::LinkFault;
 
 /// Parses a schedule file. `name` identifies the file in diagnostics.
@@ -31,7 +31,7 @@ use crate::LinkFault;
 /// let file = parse(
 ///     "faults.toml",
 ///     r#"
-///     [network]                          # what it is like all the time
+///     [network]                          # conditions for the whole run
 ///     latency = "100ms exponential"
 ///
 ///     [groups]
@@ -39,16 +39,16 @@ use crate::LinkFault;
 ///
 ///     [[fault]]
 ///     kind = "partition"
-///     at = "5s"                          # since operations began
-///     for = "10s"                        # until the final heal without it
-///     targets = "left"                   # against all others
+///     at = "5s"                          # relative to the start of operations
+///     for = "10s"                        # default: until the final heal
+///     targets = "left"                   # isolated from all other nodes
 ///
 ///     [[fault]]
 ///     kind = "kill"
 ///     at = "2s"
 ///     for = "1s"
 ///     every = "8s"
-///     targets = "one"                    # another one each time
+///     targets = "one"                    # chosen at random each time
 ///     "#,
 /// )?;
 /// let cluster = Participants {
@@ -57,19 +57,19 @@ use crate::LinkFault;
 ///     time_limit: Duration::from_secs(20),
 /// };
 /// let plan = resolve(&file, &cluster, Seed(7))?;
-/// assert_eq!(plan.schedule.faults[1].summary, "cut n0 n1 | n2");
+/// assert_eq!(plan.schedule.faults[1].summary, "partition n0 n1 | n2");
 /// assert_eq!(plan.schedule.faults[2].name, "kill-1.2");
 /// # Ok::<(), swelkie_protocol::diagnostic::Diagnostic>(())
 /// ```
 ///
 /// # Errors
 /// Returns the first error that can be detected without knowing the nodes.
-pub fn parse(name: &str, text: &str) -> Result<File, Diagnostic> {
+pub fn parse(name: &str, text: &str) -> Result<ScheduleSpec, Diagnostic> {
     let source = Source::new(name, text);
     parse_source(&source).map_err(|error| error.with_source(&source))
 }
 
-fn parse_source(source: &Source) -> Result<File, Diagnostic> {
+fn parse_source(source: &Source) -> Result<ScheduleSpec, Diagnostic> {
     let document: Document = source
         .parse_toml()
         .map_err(|error| suggest_synonym(error, source))?;
@@ -78,7 +78,7 @@ fn parse_source(source: &Source) -> Result<File, Diagnostic> {
     let groups = document.groups.into_iter().map(group);
     let faults = document.fault.into_iter().map(fault);
     let random = document.random.into_iter().map(random);
-    Ok(File {
+    Ok(ScheduleSpec {
         source: source.clone(),
         network: network(document.network.unwrap_or_default())?,
         groups: groups.collect::<Result<_, _>>()?,
@@ -160,7 +160,7 @@ fn misplaced_key(key: &Spanned<String>, kind: FaultKind) -> Diagnostic {
         _ => None,
     };
     error(key.span(), format!("a `{kind}` fault has no key `{name}`"))
-        .with_label(format!("valid for {}", either(valid_for, "`")))
+        .with_label(format!("valid for {}", alternatives(valid_for, "`")))
         .with_suggestion(help.map(str::to_owned))
 }
 
@@ -181,7 +181,7 @@ fn check_fault_names(faults: &[FaultTable]) -> Result<(), Diagnostic> {
 
 fn group((name, members): (Spanned<String>, Vec<Spanned<String>>)) -> Result<Group, Diagnostic> {
     let text = name.get_ref().as_str();
-    if Word::parse(text).is_some() || SETS.contains(&text) {
+    if Keyword::parse(text).is_some() || SET_KEYWORDS.contains(&text) {
         return Err(error(name.span(), format!("invalid group name `{text}`"))
             .with_label("this is a reserved keyword"));
     }
@@ -189,7 +189,7 @@ fn group((name, members): (Spanned<String>, Vec<Spanned<String>>)) -> Result<Gro
 }
 
 fn network(table: NetworkTable) -> Result<NetworkSection, Diagnostic> {
-    let everywhere = [
+    let all_links = [
         table.loss.map(|loss| LinkFault::Loss(loss.0)),
         table.duplicate.map(|rate| LinkFault::Duplicate(rate.0)),
         table.reorder.map(LinkFault::from),
@@ -198,7 +198,7 @@ fn network(table: NetworkTable) -> Result<NetworkSection, Diagnostic> {
     Ok(NetworkSection {
         latency: table.latency,
         client_latency: table.client_latency,
-        everywhere: everywhere.into_iter().flatten().collect(),
+        all_links: all_links.into_iter().flatten().collect(),
         links: table.link.into_iter().map(link).collect::<Result<_, _>>()?,
     })
 }
@@ -220,7 +220,7 @@ fn link(table: Spanned<LinkTable>) -> Result<LinkSection, Diagnostic> {
         return Err(error(span, "this link has no conditions").with_label(label));
     }
     Ok(LinkSection {
-        place: place(table.into_selector())?,
+        selection: selection(table.into_selector())?,
         faults,
         span,
     })
@@ -229,8 +229,8 @@ fn link(table: Spanned<LinkTable>) -> Result<LinkSection, Diagnostic> {
 fn fault(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
     check_timing(&table)?;
     let kind = *table.kind.get_ref();
-    let place = place(table.take_selector())?;
-    if matches!(place, Place::Anywhere) && kind.requires_selector() {
+    let selection = selection(table.take_selector())?;
+    if matches!(selection, Selection::AllLinks) && kind.requires_selector() {
         let example = match kind {
             FaultKind::Partition => r#"targets = "majority", or sides = [["n0"], ["n1", "n2"]]"#,
             FaultKind::OneWay => r#"from = "one""#,
@@ -243,16 +243,16 @@ fn fault(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
         kind: table.kind,
         name: table.name,
         at: table.at.map(|at| at.0),
-        lasts: table.duration.map(|duration| duration.into_inner().0),
+        duration: table.duration.map(|duration| duration.into_inner().0),
         every: table.every.map(|every| every.map(|every| every.0)),
-        place,
+        selection,
         forever: table.forever.unwrap_or(false),
     })
 }
 
 /// Reports that a fault needs one of `keys`.
 fn missing_key(table: &FaultTable, keys: &[&str]) -> Diagnostic {
-    let keys = either(keys.iter().copied(), "`");
+    let keys = alternatives(keys.iter().copied(), "`");
     let kind = table.kind.get_ref();
     error(table.kind.span(), format!("a `{kind}` fault needs {keys}"))
 }
@@ -269,7 +269,7 @@ fn check_timing(table: &FaultTable) -> Result<(), Diagnostic> {
     }
     if let Some(every) = &table.every {
         positive(every, "every")?;
-        if table.duration.is_none() && !table.kind.get_ref().is_over_at_once() {
+        if table.duration.is_none() && !table.kind.get_ref().is_instantaneous() {
             return Err(error(every.span(), "`every` requires `for`")
                 .with_label("the fault would repeat without having ended")
                 .with_help(r#"add for = "5s""#));
@@ -311,7 +311,7 @@ fn effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
             let drift = table.drift.unwrap_or_default();
             Process(ClockTable { ahead, drift }.into())
         }
-        FaultKind::Kill if table.power == Some(true) => FaultKind::Power.usual(),
+        FaultKind::Kill if table.power == Some(true) => FaultKind::Power.default_effect(),
         kind @ (FaultKind::Partition
         | FaultKind::OneWay
         | FaultKind::Hold
@@ -319,12 +319,12 @@ fn effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
         | FaultKind::Stop
         | FaultKind::Pause
         | FaultKind::Restart
-        | FaultKind::Power) => kind.usual(),
+        | FaultKind::Power) => kind.default_effect(),
     })
 }
 
 /// Converts the selector keys, which are mutually exclusive except for `from` and `to`.
-fn place(selector: Selector) -> Result<Place, Diagnostic> {
+fn selection(selector: Selector) -> Result<Selection, Diagnostic> {
     let direction = match (&selector.from, &selector.to) {
         (Some(from), _) => Some(("from", from.span())),
         (None, to) => to.as_ref().map(|to| ("to", to.span())),
@@ -334,7 +334,7 @@ fn place(selector: Selector) -> Result<Place, Diagnostic> {
         selector.between.as_ref().map(|key| ("between", key.span())),
         direction,
         selector.sides.as_ref().map(|key| ("sides", key.span())),
-        selector.deaf.as_ref().map(|key| ("deaf", key.span())),
+        selector.grudge.as_ref().map(|key| ("grudge", key.span())),
     ];
     let mut present = keys.into_iter().flatten();
     if let (Some((first, _)), Some((second, span))) = (present.next(), present.next()) {
@@ -343,17 +343,20 @@ fn place(selector: Selector) -> Result<Place, Diagnostic> {
     }
 
     if let Some(targets) = selector.targets {
-        Ok(Place::Targets(targets))
+        Ok(Selection::Targets(targets))
     } else if let Some(between) = selector.between {
         let span = between.span();
-        let [a, b] = between.into_inner().try_into().map_err(|ends: Vec<_>| {
-            error(
-                span,
-                format!("`between` needs 2 elements, found {}", ends.len()),
-            )
-            .with_label(r#"expected two sets of endpoints, such as ["n0", ["n1", "n2"]]"#)
-        })?;
-        Ok(Place::Between(a, b))
+        let [a, b] = between
+            .into_inner()
+            .try_into()
+            .map_err(|elements: Vec<_>| {
+                error(
+                    span,
+                    format!("`between` needs 2 elements, found {}", elements.len()),
+                )
+                .with_label(r#"expected two sets of endpoints, such as ["n0", ["n1", "n2"]]"#)
+            })?;
+        Ok(Selection::Between(a, b))
     } else if let Some(sides) = selector.sides {
         if sides.get_ref().len() < 2 || sides.get_ref().iter().any(Vec::is_empty) {
             let message = "`sides` needs at least two sides, and none may be empty";
@@ -361,13 +364,13 @@ fn place(selector: Selector) -> Result<Place, Diagnostic> {
                 .with_label(r#"expected lists of names, such as [["n0"], ["n1", "n2"]]"#)
                 .with_help(r#"use targets = ["n0"] to separate nodes from all others"#));
         }
-        Ok(Place::Sides(sides))
-    } else if let Some(deaf) = selector.deaf {
-        Ok(Place::Deaf(deaf.into_inner()))
+        Ok(Selection::Sides(sides))
+    } else if let Some(grudge) = selector.grudge {
+        Ok(Selection::Grudge(grudge.into_inner()))
     } else if selector.from.is_some() || selector.to.is_some() {
-        Ok(Place::FromTo(selector.from, selector.to))
+        Ok(Selection::FromTo(selector.from, selector.to))
     } else {
-        Ok(Place::Anywhere)
+        Ok(Selection::AllLinks)
     }
 }
 
@@ -416,20 +419,24 @@ fn random_kinds(listed: &Spanned<OneOrMany<FaultKind>>) -> Result<Vec<FaultKind>
 }
 
 fn random_targets(
-    targets: &Spanned<OneOrMany<Word>>,
+    targets: &Spanned<OneOrMany<Keyword>>,
     kinds: &[FaultKind],
-) -> Result<Vec<Word>, Diagnostic> {
-    let words = targets.to_list().into_iter().map(Spanned::into_inner);
-    let words: Vec<Word> = words.collect();
+) -> Result<Vec<Keyword>, Diagnostic> {
+    let keywords = targets.to_list().into_iter().map(Spanned::into_inner);
+    let keywords: Vec<Keyword> = keywords.collect();
     for &kind in kinds {
-        if !words.iter().any(|word| word.suits(kind)) {
-            let valid = Word::ALL.into_iter().filter(|word| word.suits(kind));
+        if !keywords.iter().any(|keyword| keyword.is_valid_for(kind)) {
+            let valid = Keyword::ALL
+                .into_iter()
+                .filter(|keyword| keyword.is_valid_for(kind));
             let message = format!("none of these targets is valid for `{kind}`");
-            return Err(error(targets.span(), message)
-                .with_label(format!("expected {}", either(valid.map(Word::name), "`"))));
+            return Err(error(targets.span(), message).with_label(format!(
+                "expected {}",
+                alternatives(valid.map(Keyword::name), "`")
+            )));
         }
     }
-    Ok(words)
+    Ok(keywords)
 }
 
 /// Returns the effects whose parameters `[random]` overrides.

@@ -1,9 +1,9 @@
-//! Resolves a file against the nodes of a run and its seed: names become endpoints,
-//! words become choices, `every` and `[random]` become faults with times.
+//! Resolves a schedule file against a cluster and a seed. Names become endpoints, keywords become
+//! random choices, and `every` and `[random]` expand to individual faults.
 //!
-//! Each fault draws from a stream named after it, `kill-1` or the name the file
-//! gives it, so that adding a fault at the end, or one of another kind anywhere,
-//! leaves all others as they were. A name pins a fault's choices for good.
+//! Each fault draws from a random stream derived from its name, which is either user-defined or
+//! generated like `kill-1`. Appending a fault, or inserting one of another kind, therefore does not
+//! change the other faults. An explicit name keeps a fault's choices stable under any edit.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,46 +13,51 @@ use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
-use super::file::{FaultEntry, File, Place};
+use super::file::{FaultEntry, ScheduleSpec, Selection};
 use super::format::{NameList, Spanned};
 use super::kinds::{FaultEffect, FaultKind};
-use super::places::between_nodes;
+use super::links::between_nodes;
 use super::{
     Action, Fault, NetworkPlan, Participants, PermanentFault, Plan, Schedule, Scope, describe,
     random,
 };
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
-/// No schedule has more faults: it would be a mistake in a unit.
-pub(super) const MOST_FAULTS: usize = 100_000;
+/// The maximum number of faults in a schedule. Exceeding it usually indicates a wrong unit.
+pub(super) const MAX_FAULTS: usize = 100_000;
 
-/// Makes a plan of a file: the same for the same file, nodes and seed.
+/// Resolves `file` to a plan. The result is determined by the file, the cluster and the seed.
 ///
 /// # Errors
-/// Returns the first error that depends on the cluster, such as an unknown name or overlapping sides.
-pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, Diagnostic> {
+/// Returns the first error that depends on the cluster, such as an unknown name or overlapping
+/// sides.
+pub fn resolve(
+    file: &ScheduleSpec,
+    cluster: &Participants,
+    seed: Seed,
+) -> Result<Plan, Diagnostic> {
     let seed = seed.child("faults");
     let mut resolver = Resolver::new(&file.source, cluster);
-    resolver.groups(file)?;
-    let network = resolver.network(file, seed.child("network"))?;
+    resolver.resolve_groups(file)?;
+    let network = resolver.resolve_network(file, seed.child("network"))?;
     let mut faults = Vec::new();
     let mut names: FxHashSet<String> = FxHashSet::default();
     names.extend(
         file.faults
             .iter()
-            .filter_map(|e| e.name.as_ref().map(|n| n.get_ref().clone())),
+            .filter_map(|entry| entry.name.as_ref().map(|name| name.get_ref().clone())),
     );
     let mut unnamed = FxHashMap::default();
     for entry in &file.faults {
         let name = match &entry.name {
             Some(name) => name.get_ref().clone(),
-            None => fresh(
+            None => unique_name(
                 &format!("{}-", entry.kind.get_ref()),
                 unnamed.entry(*entry.kind.get_ref()).or_default(),
                 &mut names,
             ),
         };
-        resolver.entry(entry, &name, seed.child(&name), &mut names, &mut faults)?;
+        resolver.expand_entry(entry, &name, seed.child(&name), &mut names, &mut faults)?;
     }
     for section in &file.random {
         random::expand(
@@ -64,11 +69,11 @@ pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, 
             &mut faults,
         );
     }
-    if faults.len() > MOST_FAULTS {
-        let message = format!("the schedule has more than {MOST_FAULTS} faults");
+    if faults.len() > MAX_FAULTS {
+        let message = format!("the schedule has more than {MAX_FAULTS} faults");
         return Err(Diagnostic::error(message).with_help("check the unit of `every` or `interval`"));
     }
-    // Stable: faults of the same moment begin in the order of the file.
+    // The sort is stable, so simultaneous faults start in file order.
     faults.sort_by_key(|fault| fault.at);
     let mut warnings = resolver.warnings;
     warnings.sort_by_key(|warning| warning.span().map(|span| span.start));
@@ -79,8 +84,12 @@ pub fn resolve(file: &File, cluster: &Participants, seed: Seed) -> Result<Plan, 
     })
 }
 
-/// The next name with this prefix that nobody has: `kill-1`, `kill-2`.
-pub(super) fn fresh(prefix: &str, number: &mut usize, names: &mut FxHashSet<String>) -> String {
+/// Reserves and returns the next unused name with this prefix, such as `kill-1` or `kill-2`.
+pub(super) fn unique_name(
+    prefix: &str,
+    number: &mut usize,
+    names: &mut FxHashSet<String>,
+) -> String {
     loop {
         *number += 1;
         let name = format!("{prefix}{number}");
@@ -90,7 +99,7 @@ pub(super) fn fresh(prefix: &str, number: &mut usize, names: &mut FxHashSet<Stri
     }
 }
 
-/// Looks names up and draws what words mean; `names.rs` and `places.rs` have the rest of it.
+/// The state of name and keyword resolution. More methods are in `names.rs` and `links.rs`.
 pub(super) struct Resolver<'a> {
     pub(super) source: &'a Source,
     pub(super) cluster: &'a Participants,
@@ -112,44 +121,48 @@ impl<'a> Resolver<'a> {
         self.warnings.push(warning);
     }
 
-    pub(super) fn empty(&self) -> EndpointSet {
+    pub(super) fn empty_set(&self) -> EndpointSet {
         EndpointSet::empty(self.cluster.layout())
     }
 
-    fn groups(&mut self, file: &File) -> Result<(), Diagnostic> {
+    fn resolve_groups(&mut self, file: &ScheduleSpec) -> Result<(), Diagnostic> {
         let mut groups = BTreeMap::new();
         for group in &file.groups {
             let name = group.name.get_ref();
-            if self.cluster.find(name).is_some() {
+            if self.cluster.index_of(name).is_some() {
                 let message = format!("group `{name}` has the name of a node or a service");
                 return Err(self.source.error(group.name.span(), message));
             }
             // Groups cannot contain groups: `self.groups` is still empty.
-            groups.insert(name.clone(), self.list(&group.members)?);
+            groups.insert(name.clone(), self.resolve_list(&group.members)?);
         }
         self.groups = groups;
         Ok(())
     }
 
-    fn network(&mut self, file: &File, seed: Seed) -> Result<NetworkPlan, Diagnostic> {
-        let mut standing = Vec::new();
-        let mut stand = |links: Links, fault: &LinkFault| {
-            standing.push(PermanentFault {
+    fn resolve_network(
+        &mut self,
+        file: &ScheduleSpec,
+        seed: Seed,
+    ) -> Result<NetworkPlan, Diagnostic> {
+        let mut permanent = Vec::new();
+        let mut add_permanent = |links: Links, fault: &LinkFault| {
+            permanent.push(PermanentFault {
                 summary: describe::link_fault(fault, &links, self.cluster),
                 links,
                 fault: fault.clone(),
             });
         };
-        let everywhere = between_nodes(self.cluster);
-        for fault in &file.network.everywhere {
-            stand(everywhere.clone(), fault);
+        let all_links = between_nodes(self.cluster);
+        for fault in &file.network.all_links {
+            add_permanent(all_links.clone(), fault);
         }
         for (number, link) in file.network.links.iter().enumerate() {
             let mut rng = seed.fork(&format!("link-{}", number + 1));
-            let links = self.links(None, &link.place, &mut rng)?;
-            self.warn_if_nowhere(&links, link.span.clone());
+            let links = self.resolve_links(None, &link.selection, &mut rng)?;
+            self.warn_if_no_links(&links, link.span.clone());
             for fault in &link.faults {
-                standing.push(PermanentFault {
+                permanent.push(PermanentFault {
                     summary: describe::link_fault(fault, &links, self.cluster),
                     links: links.clone(),
                     fault: fault.clone(),
@@ -159,12 +172,12 @@ impl<'a> Resolver<'a> {
         Ok(NetworkPlan {
             latency: file.network.latency,
             client_latency: file.network.client_latency,
-            standing,
+            permanent,
         })
     }
 
-    /// One `[[fault]]`, as often as `every` says.
-    fn entry(
+    /// Appends each occurrence of a `[[fault]]` to `faults`.
+    fn expand_entry(
         &mut self,
         entry: &FaultEntry,
         name: &str,
@@ -175,13 +188,13 @@ impl<'a> Resolver<'a> {
         let first = *entry.at.get_ref();
         let count = self.occurrences(entry, name)?;
         if count == 0 {
-            // What it says is checked all the same.
+            // Validate the targets even though the fault never starts.
             self.action(entry, &mut seed.fork("1"))?;
         }
         let every = entry
             .every
             .as_ref()
-            .map_or(Duration::ZERO, |e| *e.get_ref());
+            .map_or(Duration::ZERO, |entry| *entry.get_ref());
         let mut suffix = 0;
         for number in 0..count {
             let before = self.warnings.len();
@@ -192,60 +205,58 @@ impl<'a> Resolver<'a> {
             }
             faults.push(Fault {
                 name: match entry.every {
-                    Some(_) => fresh(&format!("{name}."), &mut suffix, names),
+                    Some(_) => unique_name(&format!("{name}."), &mut suffix, names),
                     None => name.to_owned(),
                 },
                 at: first + every * number,
-                lasts: entry.lasts,
+                duration: entry.duration,
                 summary: describe::action(&action, self.cluster),
-                scope: Scope::of(&action, self.cluster),
+                scope: Scope::new(&action, self.cluster),
                 action,
             });
         }
         Ok(())
     }
 
-    /// How often a fault begins before the time limit.
+    /// Returns the number of times the fault starts before the time limit.
     fn occurrences(&mut self, entry: &FaultEntry, name: &str) -> Result<u32, Diagnostic> {
         let limit = self.cluster.time_limit;
-        let Some(left) = limit
+        let Some(remaining) = limit
             .checked_sub(*entry.at.get_ref())
-            .filter(|left| !left.is_zero())
+            .filter(|remaining| !remaining.is_zero())
         else {
-            let title = format!("`{name}` would begin when operations have ended");
+            let message = format!("`{name}` would start after operations have ended");
             let label = format!("the time limit is {}", exact_duration(limit));
-            let warning = self.source.warning(entry.at.span(), title);
-            self.warn(
-                warning
-                    .with_label(label)
-                    .with_help("this fault is left out"),
-            );
+            let warning = self.source.warning(entry.at.span(), message);
+            self.warn(warning.with_label(label).with_help("this fault is skipped"));
             return Ok(0);
         };
         let Some(every) = &entry.every else {
             return Ok(1);
         };
-        let wanted = left.as_nanos().div_ceil(every.get_ref().as_nanos().max(1));
-        if wanted > MOST_FAULTS as u128 {
-            let message = format!("`every` generates {wanted} faults; the limit is {MOST_FAULTS}");
+        let count = remaining
+            .as_nanos()
+            .div_ceil(every.get_ref().as_nanos().max(1));
+        if count > MAX_FAULTS as u128 {
+            let message = format!("`every` generates {count} faults; the limit is {MAX_FAULTS}");
             let error = self.source.error(every.span(), message);
             return Err(error.with_label("expected a longer duration"));
         }
-        Ok(wanted as u32)
+        Ok(count as u32)
     }
 
     fn action(&mut self, entry: &FaultEntry, rng: &mut Rng) -> Result<Action, Diagnostic> {
         let kind = *entry.kind.get_ref();
-        Ok(match (&entry.effect, &entry.place) {
-            (FaultEffect::Process(fault), Place::Targets(names)) => Action::Process {
+        Ok(match (&entry.effect, &entry.selection) {
+            (FaultEffect::Process(fault), Selection::Targets(names)) => Action::Process {
                 nodes: self.nodes(kind, names, rng)?,
                 fault: *fault,
                 forever: entry.forever,
             },
             (FaultEffect::Process(_), _) => unreachable!("`parse` requires `targets`"),
-            (FaultEffect::Link(fault), place) => {
-                let links = self.links(Some(kind), place, rng)?;
-                self.warn_if_nowhere(&links, entry.kind.span());
+            (FaultEffect::Link(fault), selection) => {
+                let links = self.resolve_links(Some(kind), selection, rng)?;
+                self.warn_if_no_links(&links, entry.kind.span());
                 Action::Link {
                     links,
                     fault: fault.clone(),
@@ -254,64 +265,70 @@ impl<'a> Resolver<'a> {
         })
     }
 
-    fn warn_if_nowhere(&mut self, links: &Links, span: Span) {
-        if !acts(links, self.cluster) {
-            let title = "this acts on no link";
-            let label = "there is nobody at one of its ends";
-            self.warn(self.source.warning(span, title).with_label(label));
+    fn warn_if_no_links(&mut self, links: &Links, span: Span) {
+        if !has_links(links, self.cluster) {
+            let message = "no links are selected";
+            let label = "one side has no endpoints";
+            self.warn(self.source.warning(span, message).with_label(label));
         }
     }
 
-    /// The nodes that a fault on processes names.
+    /// Resolves the targets of a process fault to node indices.
     fn nodes(
         &mut self,
         kind: FaultKind,
         names: &Spanned<NameList>,
         rng: &mut Rng,
     ) -> Result<Vec<usize>, Diagnostic> {
-        let set = self.set(Some(kind), names, rng)?;
-        let ends = self.cluster.layout();
-        let ends = ends.nodes + ends.services;
-        let nodes: Vec<usize> = (0..ends)
-            .filter(|&end| set.contains(Endpoint(end)))
-            .map(|end| end as usize)
+        let set = self.resolve_set(Some(kind), names, rng)?;
+        let endpoint_count = self.cluster.layout();
+        let endpoint_count = endpoint_count.nodes + endpoint_count.services;
+        let nodes: Vec<usize> = (0..endpoint_count)
+            .filter(|&endpoint| set.contains(Endpoint(endpoint)))
+            .map(|endpoint| endpoint as usize)
             .collect();
-        let stranger = match nodes.iter().find(|&&end| end >= self.cluster.nodes.len()) {
+        let non_node = match nodes
+            .iter()
+            .find(|&&endpoint| endpoint >= self.cluster.nodes.len())
+        {
             Some(&service) => Some(format!("`{}` is a service", self.cluster.name(service))),
             None if set.contains(Endpoint(u32::MAX)) => {
                 Some("`clients` are not processes".to_owned())
             }
             None => None,
         };
-        if let Some(stranger) = stranger {
+        if let Some(non_node) = non_node {
             let label = format!("expected nodes: {}", self.known_nodes());
-            let title = format!("{stranger}: {kind} acts on nodes");
-            return Err(self.source.error(names.span(), title).with_label(label));
+            let message = format!("a `{kind}` fault can only target nodes, but {non_node}");
+            return Err(self.source.error(names.span(), message).with_label(label));
         }
         if nodes.is_empty() {
-            let title = format!("this {kind} hits no node");
+            let message = format!("this `{kind}` fault targets no nodes");
             let label = match names.get_ref() {
-                NameList::One(word) => format!("{word} of {} is none", self.cluster.nodes.len()),
+                NameList::One(keyword) => format!(
+                    "`{keyword}` selects 0 of {} nodes",
+                    self.cluster.nodes.len()
+                ),
                 NameList::List(_) => "the list is empty".to_owned(),
             };
-            self.warn(self.source.warning(names.span(), title).with_label(label));
+            self.warn(self.source.warning(names.span(), message).with_label(label));
         }
         Ok(nodes)
     }
 }
 
-/// Whether there is any link in the set.
-pub(super) fn acts(links: &Links, cluster: &Participants) -> bool {
+/// Returns `true` if `links` contains at least one link.
+pub(super) fn has_links(links: &Links, cluster: &Participants) -> bool {
     let layout = cluster.layout();
-    let nobody = EndpointSet::empty(layout);
+    let empty = EndpointSet::empty(layout);
     match links {
-        Links::Between { from, to } => *from != nobody && *to != nobody,
+        Links::Between { from, to } => *from != empty && *to != empty,
         Links::Both(a, b)
-        | Links::Touching {
-            these: a,
-            others: b,
-        } => *a != nobody && *b != nobody,
-        Links::Sides(sides) => super::sides_of(sides).len() > 1,
-        Links::Deaf(senders) => senders.iter().any(|set| *set != nobody),
+        | Links::Incident {
+            targets: a,
+            peers: b,
+        } => *a != empty && *b != empty,
+        Links::Sides(sides) => super::group_by_side(sides).len() > 1,
+        Links::Grudge(senders) => senders.iter().any(|set| *set != empty),
     }
 }

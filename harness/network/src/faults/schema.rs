@@ -6,10 +6,10 @@
 use schemars::{Schema, schema_for};
 use serde_json::{Map, Value, json};
 
-use super::file::Word;
+use super::file::Keyword;
 use super::format::Document;
 use super::kinds::FaultKind;
-use super::names::SETS;
+use super::names::SET_KEYWORDS;
 
 /// Returns the JSON Schema (draft 2020-12) of a schedule file.
 #[must_use]
@@ -42,7 +42,10 @@ pub(super) fn add_rules_per_kind(schema: &mut Schema) {
 
 /// Offers the keywords that can be used in place of names as completions.
 pub(super) fn suggest_keywords(schema: &mut Schema) {
-    let keywords = Word::ALL.map(Word::name).into_iter().chain(SETS);
+    let keywords = Keyword::ALL
+        .map(Keyword::name)
+        .into_iter()
+        .chain(SET_KEYWORDS);
     schema.insert("examples".to_owned(), keywords.collect());
 }
 

@@ -1,52 +1,51 @@
-//! Where a fault acts, in names: for pages and programs that draw it.
+//! A machine-readable description of a fault, for reports and external tools.
 
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
 use super::describe::members;
-use super::{Action, FaultKind, Participants, sides_of};
+use super::{Action, FaultKind, Participants, group_by_side};
 use crate::{EndpointSet, Links};
 
-/// What a fault does and where. `clients` stands for all of them.
+/// The kind and targets of a fault, by name. The name `clients` represents all clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
-    /// The name of its kind; `cut` for those that cut.
+    /// The name of the fault's kind. One-way partitions are also `partition`.
     pub action: Cow<'static, str>,
-    /// The nodes that it is about, for faults of nodes.
+    /// The targets of a process fault.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
-    /// It acts between these groups, both ways.
+    /// Groups of endpoints. The fault covers the links between different groups, both ways.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sides: Vec<Vec<String>>,
-    /// It acts from each of these to each of those.
+    /// Pairs of `(senders, recipients)`. The fault covers the links from the former to the latter.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<(Vec<String>, Vec<String>)>,
 }
 
 impl Scope {
-    /// Whether it ends the process of the node of this name, for whatever time.
+    /// Returns `true` if the fault terminates the process of `node`, even if it restarts at once.
     #[must_use]
-    pub fn ends(&self, node: &str) -> bool {
+    pub fn terminates(&self, node: &str) -> bool {
         let kind = FaultKind::parse(&self.action);
         kind.is_some_and(|kind| kind.takes_down() || kind == FaultKind::Restart)
             && self.nodes.iter().any(|name| name == node)
     }
 
-    /// Whether it sets the clock of the node of this name.
+    /// Returns `true` if the fault skews the clock of `node`.
     #[must_use]
-    pub fn sets_clock(&self, node: &str) -> bool {
+    pub fn skews_clock(&self, node: &str) -> bool {
         FaultKind::parse(&self.action) == Some(FaultKind::Clock)
             && self.nodes.iter().any(|name| name == node)
     }
 
-    /// Where an action acts.
-    pub(super) fn of(action: &Action, cluster: &Participants) -> Scope {
-        let word = action.effect().word();
+    pub(super) fn new(action: &Action, cluster: &Participants) -> Scope {
+        let kind_name = action.effect().kind().name();
         match action {
-            Action::Link { links, .. } => Scope::of_links(word, links, cluster),
+            Action::Link { links, .. } => Scope::for_links(kind_name, links, cluster),
             Action::Process { nodes, .. } => Scope {
-                action: word.into(),
+                action: kind_name.into(),
                 nodes: nodes
                     .iter()
                     .map(|&node| cluster.name(node).to_owned())
@@ -56,7 +55,7 @@ impl Scope {
         }
     }
 
-    fn of_links(word: &'static str, links: &Links, cluster: &Participants) -> Scope {
+    fn for_links(kind_name: &'static str, links: &Links, cluster: &Participants) -> Scope {
         let names = |set: &EndpointSet| -> Vec<String> {
             members(set, cluster)
                 .into_iter()
@@ -67,31 +66,33 @@ impl Scope {
         match links {
             Links::Between { from, to } => pairs.push((names(from), names(to))),
             Links::Both(a, b)
-            | Links::Touching {
-                these: a,
-                others: b,
+            | Links::Incident {
+                targets: a,
+                peers: b,
             } => {
                 pairs.push((names(a), names(b)));
                 pairs.push((names(b), names(a)));
             }
             Links::Sides(groups) => {
                 let named = |side: Vec<usize>| {
-                    let names = side.into_iter().map(|end| cluster.name(end).to_owned());
+                    let names = side
+                        .into_iter()
+                        .map(|endpoint| cluster.name(endpoint).to_owned());
                     names.collect()
                 };
-                sides = sides_of(groups).into_iter().map(named).collect();
+                sides = group_by_side(groups).into_iter().map(named).collect();
             }
-            Links::Deaf(deaf) => {
-                for (end, senders) in deaf.iter().enumerate() {
+            Links::Grudge(grudge) => {
+                for (endpoint, senders) in grudge.iter().enumerate() {
                     let senders = names(senders);
                     if !senders.is_empty() {
-                        pairs.push((senders, vec![cluster.name(end).to_owned()]));
+                        pairs.push((senders, vec![cluster.name(endpoint).to_owned()]));
                     }
                 }
             }
         }
         Scope {
-            action: word.into(),
+            action: kind_name.into(),
             nodes: Vec::new(),
             sides,
             links: pairs,

@@ -11,18 +11,18 @@ use super::format::{
     SendersByReceiver, Sides, Spanned,
 };
 use super::kinds::{FaultEffect, FaultKind, ProcessFault};
-use super::names::SETS;
-use super::places::between_nodes;
-use super::{Action, Fault, NetworkPlan, Participants, PermanentFault, Schedule, sides_of};
+use super::links::between_nodes;
+use super::names::SET_KEYWORDS;
+use super::{Action, Fault, NetworkPlan, Participants, PermanentFault, Schedule, group_by_side};
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
-/// Writes the schedule and the network. `header` is said first, as a comment: the
-/// workload, the seed, the command. `outcome` is what came of a fault, by its number
-/// in the schedule: `dropped 312 messages`, `no effect: n2 was down already`.
+/// Serializes a resolved schedule and its network conditions as a schedule file.
 ///
-/// [`parse`](super::parse) and [`resolve`](super::resolve) give the same schedule and
-/// the same network back, whatever the seed, for the same nodes and services and at
-/// least the same time limit.
+/// `header` becomes the leading comment, and typically gives the workload, seed and command.
+/// `outcome` maps the index of a fault to a comment on its result, such as `dropped 312 messages`.
+///
+/// [`parse`](super::parse) and [`resolve`](super::resolve) restore the same schedule and network
+/// for any seed, given the same nodes and services and at least the same time limit.
 #[must_use]
 pub fn to_toml(
     schedule: &Schedule,
@@ -32,7 +32,7 @@ pub fn to_toml(
     outcome: impl Fn(usize) -> Option<String>,
 ) -> String {
     let mut text = String::new();
-    comment(&mut text, header);
+    push_comment(&mut text, header);
     let (table, links) = network_table(network, cluster);
     if table != NetworkTable::default() {
         text.push('\n');
@@ -40,7 +40,7 @@ pub fn to_toml(
     }
     for permanent in links {
         text.push('\n');
-        comment(&mut text, &permanent.summary);
+        push_comment(&mut text, &permanent.summary);
         text += &serialize_network(NetworkTable {
             link: vec![link_table(permanent, cluster).into()],
             ..NetworkTable::default()
@@ -51,9 +51,9 @@ pub fn to_toml(
     }
     for (number, fault) in schedule.faults.iter().enumerate() {
         text.push('\n');
-        comment(&mut text, &fault.summary);
+        push_comment(&mut text, &fault.summary);
         if let Some(outcome) = outcome(number) {
-            comment(&mut text, &outcome);
+            push_comment(&mut text, &outcome);
         }
         text += &serialize(&Document {
             fault: vec![fault_table(fault, cluster)],
@@ -63,8 +63,8 @@ pub fn to_toml(
     text
 }
 
-/// Comment lines; what TOML does not allow in them is shown escaped.
-fn comment(text: &mut String, lines: &str) {
+/// Appends `lines` as a comment, escaping the characters that TOML forbids in comments.
+fn push_comment(text: &mut String, lines: &str) {
     for line in lines.lines() {
         text.push('#');
         if !line.is_empty() {
@@ -102,14 +102,14 @@ fn network_table<'a>(
         client_latency: network.client_latency,
         ..NetworkTable::default()
     };
-    let everywhere = between_nodes(cluster);
+    let all_links = between_nodes(cluster);
     // The keys of `[network]` are applied first, in the order of their kinds. To preserve the order
     // of the faults, only a prefix that is sorted by kind can use those keys.
     let mut previous = None;
-    let mut remaining = network.standing.as_slice();
+    let mut remaining = network.permanent.as_slice();
     while let [permanent, rest @ ..] = remaining {
         let kind = Some(FaultEffect::Link(permanent.fault.clone()).kind());
-        if permanent.links != everywhere || kind <= previous {
+        if permanent.links != all_links || kind <= previous {
             break;
         }
         match permanent.fault {
@@ -140,7 +140,9 @@ fn link_table(permanent: &PermanentFault, cluster: &Participants) -> LinkTable {
         LinkFault::Latency(latency) => table.latency = Some(latency),
         LinkFault::Delay(delay) => table.slow = Some(delay),
         LinkFault::Bandwidth(rate) => table.bandwidth = Some(ByteRate(rate)),
-        LinkFault::Cut | LinkFault::Hold => unreachable!("partitions and holds are not permanent"),
+        LinkFault::Partition | LinkFault::Hold => {
+            unreachable!("partitions and holds are not permanent")
+        }
     }
     table
 }
@@ -150,7 +152,7 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
     let kind = match &fault.action {
         Action::Link {
             links: Links::Between { .. },
-            fault: LinkFault::Cut,
+            fault: LinkFault::Partition,
         } => FaultKind::OneWay,
         _ => effect.kind(),
     };
@@ -166,7 +168,9 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
     };
     let mut table = FaultTable {
         name: Some(fault.name.clone().into()),
-        duration: fault.lasts.map(|duration| HumanDuration(duration).into()),
+        duration: fault
+            .duration
+            .map(|duration| HumanDuration(duration).into()),
         forever: forever.then_some(true),
         ..FaultTable::new(kind, fault.at, selector)
     };
@@ -192,7 +196,7 @@ fn set_parameters(table: &mut FaultTable, effect: FaultEffect) {
             table.ahead = Some(HumanDuration(ahead));
             table.drift = Some(Percentage(drift));
         }
-        Link(LinkFault::Cut | LinkFault::Hold) | Process(_) => {}
+        Link(LinkFault::Partition | LinkFault::Hold) | Process(_) => {}
     }
 }
 
@@ -200,44 +204,44 @@ fn set_parameters(table: &mut FaultTable, effect: FaultEffect) {
 fn selector(links: &Links, fault: &LinkFault, cluster: &Participants) -> Selector {
     let layout = cluster.layout();
     let names = |set| set_names(set, cluster);
-    let separates = matches!(fault, LinkFault::Cut | LinkFault::Hold);
+    let is_partitioning = matches!(fault, LinkFault::Partition | LinkFault::Hold);
     let mut selector = Selector::default();
     match links {
         // All links between nodes are the default, but a partition always needs a selector.
-        _ if *links == between_nodes(cluster) && *fault != LinkFault::Cut => {}
+        _ if *links == between_nodes(cluster) && *fault != LinkFault::Partition => {}
         Links::Between { from, to } => {
             selector.from = Some(names(from));
             selector.to = Some(names(to));
         }
-        Links::Both(a, b) if !separates && *b == EndpointSet::nodes(layout) => {
+        Links::Both(a, b) if !is_partitioning && *b == EndpointSet::nodes(layout) => {
             selector.targets = Some(names(a));
         }
         Links::Both(a, b)
-        | Links::Touching {
-            these: a,
-            others: b,
+        | Links::Incident {
+            targets: a,
+            peers: b,
         } => selector.between = Some(vec![names(a), names(b)].into()),
         Links::Sides(sides) => {
-            let sides: Sides = sides_of(sides)
+            let sides: Sides = group_by_side(sides)
                 .iter()
                 .map(|side| endpoint_names(side, cluster))
                 .collect();
             if sides.len() < 2 {
                 // A single side selects no links, and `sides` cannot express that.
-                let nobody = Spanned::from(NameList::List(Vec::new()));
-                selector.between = Some(vec![nobody; 2].into());
+                let empty = Spanned::from(NameList::List(Vec::new()));
+                selector.between = Some(vec![empty; 2].into());
             } else {
                 selector.sides = Some(sides.into());
             }
         }
-        Links::Deaf(senders) => {
+        Links::Grudge(senders) => {
             let senders: SendersByReceiver = senders
                 .iter()
                 .enumerate()
                 .filter(|(_, set)| **set != EndpointSet::empty(layout))
                 .map(|(receiver, set)| (cluster.name(receiver).to_owned().into(), names(set)))
                 .collect();
-            selector.deaf = Some(senders.into());
+            selector.grudge = Some(senders.into());
         }
     }
     selector
@@ -253,7 +257,11 @@ fn set_names(set: &EndpointSet, cluster: &Participants) -> Spanned<NameList> {
     let nodes = cluster.nodes.len();
     let has_all_nodes = nodes > 1 && (0..nodes).all(|node| set.contains(Endpoint(node as u32)));
     let mut names = members(set, cluster);
-    if has_all_nodes && SETS.iter().all(|keyword| cluster.find(keyword).is_none()) {
+    if has_all_nodes
+        && SET_KEYWORDS
+            .iter()
+            .all(|keyword| cluster.index_of(keyword).is_none())
+    {
         if names.len() == nodes {
             return NameList::One("nodes".to_owned()).into();
         }

@@ -1,4 +1,4 @@
-//! The network against a naive model: a list sorted by (due, released first, order).
+//! Compares the network with a naive model: a list sorted by due time, release and sequence.
 
 use proptest::prelude::*;
 
@@ -10,7 +10,7 @@ enum Step {
         src: u32,
         dest: u32,
     },
-    Begin {
+    Start {
         id: u32,
         hold: bool,
         from: Vec<u32>,
@@ -22,25 +22,25 @@ enum Step {
     Advance(u64),
 }
 
-/// Sends are frequent; times are few, so that ties and faults meet.
+/// Generates a step. Time advances in small increments, so that ties coincide with faults.
 fn step() -> impl Strategy<Value = Step> {
-    let end = || 0..CLIENT + 2;
-    let ends = || prop::collection::vec(0..CLIENT + 1, 1..5);
+    let endpoint = || 0..CLIENT + 2;
+    let endpoints = || prop::collection::vec(0..CLIENT + 1, 1..5);
     prop_oneof![
-        6 => (end(), end()).prop_map(|(src, dest)| Step::Send { src, dest }),
-        2 => (0u32..6, any::<bool>(), ends(), ends())
-            .prop_map(|(id, hold, from, to)| Step::Begin { id, hold, from, to }),
+        6 => (endpoint(), endpoint()).prop_map(|(src, dest)| Step::Send { src, dest }),
+        2 => (0u32..6, any::<bool>(), endpoints(), endpoints())
+            .prop_map(|(id, hold, from, to)| Step::Start { id, hold, from, to }),
         2 => (0u32..6).prop_map(|id| Step::End { id }),
         4 => (0u64..6).prop_map(Step::Advance),
     ]
 }
 
-/// A message in the model. Its order is that of the fields before `packet`.
+/// A message in the model. Messages are ordered by the fields before `packet`.
 #[derive(Clone, Debug)]
 struct Entry {
     due: Time,
     ordinary: bool,
-    order: u64,
+    sequence: u64,
     packet: Packet<()>,
     held: bool,
 }
@@ -48,15 +48,15 @@ struct Entry {
 #[derive(Default)]
 struct Model {
     entries: Vec<Entry>,
-    order: u64,
-    /// (id, is a hold, links), in the order of their begin.
+    sequence: u64,
+    /// The active faults as `(id, is_hold, links)`, in the order they started.
     faults: Vec<(FaultId, bool, Links)>,
 }
 
 impl Model {
     fn fault(&self, hold: bool, packet: &Packet<()>) -> Option<FaultId> {
         let mut faults = self.faults.iter();
-        let covers = |links: &Links| links.contain(packet.src, packet.dest);
+        let covers = |links: &Links| links.contains(packet.src, packet.dest);
         let fault = faults.find(|(_, is_hold, links)| *is_hold == hold && covers(links));
         fault.map(|(id, ..)| *id)
     }
@@ -64,12 +64,12 @@ impl Model {
     fn send(&mut self, now: Time, packet: Packet<()>) {
         let client = packet.src.0.max(packet.dest.0) >= CLIENT;
         let due = if client { now } else { Time(now.0 + 3) };
-        self.order += 1;
-        let (order, held) = (self.order, false);
+        self.sequence += 1;
+        let (sequence, held) = (self.sequence, false);
         self.entries.push(Entry {
             due,
             ordinary: true,
-            order,
+            sequence,
             packet,
             held,
         });
@@ -78,7 +78,7 @@ impl Model {
     fn poll(&mut self, now: Time) -> Vec<Arrival<()>> {
         let mut arrivals = Vec::new();
         self.entries
-            .sort_by_key(|entry| (entry.due, entry.ordinary, entry.order));
+            .sort_by_key(|entry| (entry.due, entry.ordinary, entry.sequence));
         for mut entry in std::mem::take(&mut self.entries) {
             if entry.due > now || entry.held {
                 self.entries.push(entry);
@@ -87,7 +87,7 @@ impl Model {
                 self.entries.push(entry);
             } else if let Some(fault) = self.fault(false, &entry.packet) {
                 let packet = entry.packet;
-                arrivals.push(Arrival::Cut { packet, fault });
+                arrivals.push(Arrival::Dropped { packet, fault });
             } else {
                 let (packet, due) = (entry.packet, entry.due);
                 arrivals.push(Arrival::Delivered { packet, due });
@@ -100,17 +100,17 @@ impl Model {
         let before = self.faults.len();
         self.faults.retain(|(fault, ..)| *fault != id);
         self.entries
-            .sort_by_key(|entry| (entry.due, entry.ordinary, entry.order));
+            .sort_by_key(|entry| (entry.due, entry.ordinary, entry.sequence));
         for index in 0..self.entries.len() {
             let entry = &self.entries[index];
             if entry.held && self.fault(true, &entry.packet).is_none() {
-                self.order += 1;
-                let order = self.order;
+                self.sequence += 1;
+                let sequence = self.sequence;
                 let entry = &mut self.entries[index];
                 entry.held = false;
                 entry.due = entry.due.max(now);
                 entry.ordinary = false;
-                entry.order = order;
+                entry.sequence = sequence;
             }
         }
         self.faults.len() < before
@@ -129,7 +129,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
-    fn arrivals_are_those_of_a_naive_model(steps in prop::collection::vec(step(), 1..120)) {
+    fn arrivals_match_naive_model(steps in prop::collection::vec(step(), 1..120)) {
         let mut network = Network::new(settings(), Seed(1));
         let mut model = Model::default();
         let mut now = Time::ZERO;
@@ -138,19 +138,19 @@ proptest! {
                 Step::Send { src, dest } => {
                     let packet = packet(number as u64, src, dest);
                     model.send(now, packet.clone());
-                    prop_assert_eq!(network.send(now, packet), Sent::Queued);
+                    prop_assert_eq!(network.send(now, packet), SendOutcome::Queued);
                 }
-                Step::Begin { id, hold, from, to } => {
+                Step::Start { id, hold, from, to } => {
                     let id = FaultId(id);
                     if model.faults.iter().all(|(fault, ..)| *fault != id) {
-                        let fault = if hold { LinkFault::Hold } else { LinkFault::Cut };
-                        network.begin(now, id, one_way(&from, &to), fault);
+                        let fault = if hold { LinkFault::Hold } else { LinkFault::Partition };
+                        network.start_fault(now, id, one_way(&from, &to), fault);
                         model.faults.push((id, hold, one_way(&from, &to)));
                     }
                 }
                 Step::End { id } => {
                     let id = FaultId(id);
-                    prop_assert_eq!(network.end(now, id), model.end(now, id));
+                    prop_assert_eq!(network.end_fault(now, id), model.end(now, id));
                 }
                 Step::Advance(nanos) => {
                     now = Time(now.0 + nanos);

@@ -44,7 +44,7 @@ fn build(rows: &[Vec<String>], left: &dyn Fn(usize) -> bool) -> Table {
 }
 
 #[test]
-fn columns_line_up_also_beside_letters_that_are_twice_as_wide() {
+fn aligns_double_width_characters() {
     let rows = [["node", "ok"], ["日本語", "7"], ["n1", "100"]];
     let rows = rows.map(|row| row.map(str::to_owned).to_vec());
     let table = ruled(&rows, &|column| column == 0);

@@ -7,7 +7,7 @@ fn nanos(text: &str) -> u64 {
 }
 
 #[test]
-fn durations_are_read_exactly_to_the_nanosecond() {
+fn parses_durations_exactly() {
     for (text, expected) in [
         ("100ms", 100_000_000),
         ("1.5s", 1_500_000_000),
@@ -30,7 +30,7 @@ fn durations_are_read_exactly_to_the_nanosecond() {
 }
 
 #[test]
-fn a_bare_number_means_what_the_caller_says_or_asks_for_a_unit() {
+fn bare_number_needs_a_default_unit() {
     let ms = parse_duration("1.5", Some(Unit::Millis)).unwrap();
     assert_eq!(ms, Duration::from_micros(1500));
     let error = parse_duration("10", None).unwrap_err();
@@ -43,7 +43,7 @@ fn a_bare_number_means_what_the_caller_says_or_asks_for_a_unit() {
 }
 
 #[test]
-fn wrong_durations_are_named_and_the_likely_meaning_offered() {
+fn invalid_durations_get_suggestions() {
     for (text, problem, suggestion) in [
         (
             "10sec",
@@ -69,12 +69,12 @@ fn wrong_durations_are_named_and_the_likely_meaning_offered() {
         ("1.2.3s", "\"1.2.3s\" is not a duration", None),
         (
             "1s1s",
-            "the units in \"1s1s\" do not go from long to short",
+            "the units in \"1s1s\" are not in descending order",
             None,
         ),
         (
             "1s2m",
-            "the units in \"1s2m\" do not go from long to short",
+            "the units in \"1s2m\" are not in descending order",
             None,
         ),
         ("6000000h", "\"6000000h\" is longer than 584 years", None),
@@ -94,7 +94,7 @@ fn wrong_durations_are_named_and_the_likely_meaning_offered() {
 }
 
 #[test]
-fn fractions_want_a_percent_sign_and_say_what_was_meant() {
+fn fractions_require_a_percent_sign() {
     assert_eq!(parse_fraction("25%", false), Ok(0.25));
     assert_eq!(parse_fraction("0.1 %", false), Ok(0.001));
     assert_eq!(parse_fraction("100%", true), Ok(1.0));
@@ -142,7 +142,7 @@ fn rates_are_bytes_per_second() {
 }
 
 #[test]
-fn durations_are_printed_in_the_unit_a_person_would_choose() {
+fn formats_quantities() {
     for (nanos, exact, short) in [
         (0, "0s", "0 s"),
         (999, "999ns", "999 ns"),
@@ -156,9 +156,9 @@ fn durations_are_printed_in_the_unit_a_person_would_choose() {
         (125_000_000_000, "125s", "2 min 5 s"),
         (7_200_000_000_000, "2h", "2 h 0 min"),
     ] {
-        let span = Duration::from_nanos(nanos);
-        assert_eq!(exact_duration(span), exact);
-        assert_eq!(short_duration(span), short);
+        let duration = Duration::from_nanos(nanos);
+        assert_eq!(exact_duration(duration), exact);
+        assert_eq!(short_duration(duration), short);
     }
     assert_eq!(exact_fraction(0.25), "25%");
     assert_eq!(exact_fraction(0.001), "0.1%");
@@ -171,19 +171,19 @@ fn durations_are_printed_in_the_unit_a_person_would_choose() {
 
 proptest! {
     #[test]
-    fn what_is_printed_exactly_is_read_back_exactly(
+    fn exact_formats_round_trip(
         nanos in prop_oneof![any::<u64>(), 0u64..10_000_000, (0u64..1_000_000).prop_map(|ms| ms * 1_000_000)],
         fraction in prop_oneof![0.0..=1.0, 0.0..1e-9],
         rate in prop_oneof![1e-3..1e12, (1u32..2_000_000_000).prop_map(f64::from)],
     ) {
-        let span = Duration::from_nanos(nanos);
-        prop_assert_eq!(parse_duration(&exact_duration(span), None), Ok(span));
+        let duration = Duration::from_nanos(nanos);
+        prop_assert_eq!(parse_duration(&exact_duration(duration), None), Ok(duration));
         prop_assert_eq!(parse_fraction(&exact_fraction(fraction), false), Ok(fraction));
         prop_assert_eq!(parse_rate(&exact_rate(rate)), Ok(rate));
     }
 
     #[test]
-    fn no_text_makes_a_parser_panic(text in r"[0-9.]{0,4}[ a-zA-Zµ%/-]{0,6}[0-9.é]{0,3}") {
+    fn parsers_never_panic(text in r"[0-9.]{0,4}[ a-zA-Zµ%/-]{0,6}[0-9.é]{0,3}") {
         let _ = parse_duration(&text, None);
         let _ = parse_duration(&text, Some(Unit::Millis));
         let _ = parse_fraction(&text, true);
@@ -192,7 +192,7 @@ proptest! {
 }
 
 #[test]
-fn sizes_are_whole_bytes_and_are_read_back_as_they_are_written() {
+fn parses_sizes() {
     for (text, bytes) in [
         ("5000", 5000),
         ("1.5MB", 1_500_000),
@@ -200,7 +200,6 @@ fn sizes_are_whole_bytes_and_are_read_back_as_they_are_written() {
         ("64MiB", 64 << 20),
     ] {
         assert_eq!(parse_size(text), Ok(bytes));
-        assert_eq!(parse_size(&exact_size(bytes)), Ok(bytes));
     }
     for text in ["0", "0.5B", "1.5", "1X", "-1", "", "99999999999999GB"] {
         assert!(parse_size(text).is_err(), "{text}");

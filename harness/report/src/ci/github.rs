@@ -1,8 +1,8 @@
-//! GitHub's log: [workflow commands][1] that annotate the job and fold text away.
+//! GitHub Actions [workflow commands][1], which annotate a job and group lines of its log.
 //!
-//! A command is a line that begins with `::`, or has `##[` anywhere. What a node wrote
-//! cannot be one: [`text`](swelkie_text) escapes both, and here data and properties are
-//! escaped the way the runner reads them.
+//! The runner treats a line as a command if it starts with `::` or contains `##[`. Node output
+//! cannot inject a command: [`printable`] escapes both markers, and this module percent-encodes
+//! a command's data and properties as the runner expects.
 //!
 //! [1]: https://docs.github.com/actions/reference/workflow-commands-for-github-actions
 
@@ -10,63 +10,71 @@ use std::fmt::Write as _;
 
 use swelkie_protocol::text::printable;
 
-use super::{Case, Results, Status, shortened};
+use super::{Case, Results, Status, truncate_chars};
 
-/// GitHub shows so many errors of a step.
-const SHOWN: usize = 10;
-/// So many kinds of evidence are told with one.
-const CAUSES: usize = 3;
-/// An annotation is read in a list: the rest is in the log.
-const LONGEST: usize = 4000;
+/// Number of error annotations that GitHub displays per step.
+const MAX_ERRORS: usize = 10;
+/// Maximum number of causes in one annotation.
+const MAX_CAUSES: usize = 3;
+/// Maximum length of an annotation. Annotations appear in a list, and the log has the full text.
+const MAX_ANNOTATION_CHARS: usize = 4000;
 
-/// An `::error` for each run that is not valid; from the tenth on one for all the rest.
-/// Then a `::warning` for each distinct warning.
-pub fn annotations(results: &Results) -> String {
-    let bad = |case: &&Case| matches!(case.status(), Status::Failed | Status::Error);
-    let bad: Vec<&Case> = results.cases.iter().filter(bad).collect();
-    let told = match bad.len() {
-        count if count > SHOWN => SHOWN - 1,
+/// Returns an `::error` command for each case that did not pass, then a `::warning` for each
+/// distinct warning. If there are more than [`MAX_ERRORS`] errors, the last one counts the rest.
+pub(super) fn annotations(results: &Results) -> String {
+    let is_failure = |case: &&Case| matches!(case.status(), Status::Failed | Status::Error);
+    let failures: Vec<&Case> = results.cases.iter().filter(is_failure).collect();
+    let annotated = match failures.len() {
+        count if count > MAX_ERRORS => MAX_ERRORS - 1,
         count => count,
     };
     let mut out = String::new();
-    for case in &bad[..told] {
-        annotation(&mut out, case);
+    for case in &failures[..annotated] {
+        write_annotation(&mut out, case);
     }
-    if told < bad.len() {
-        let rest = bad.len() - told;
-        let title = property(&format!("{}: {rest} more runs are not valid", results.name));
-        let text = data("The job summary and junit.xml have all of them.");
+    if annotated < failures.len() {
+        let rest = failures.len() - annotated;
+        let title = escape_property(&format!("{}: {rest} more runs are not valid", results.name));
+        let text = escape_data("See the job summary and junit.xml for all runs.");
         let _ = writeln!(out, "::error title={title}::{text}");
     }
     for (test, warning) in results.warnings() {
-        let (title, text) = (property(test), data(&shortened(&warning, LONGEST)));
+        let (title, text) = (
+            escape_property(test),
+            escape_data(&truncate_chars(&warning, MAX_ANNOTATION_CHARS)),
+        );
         let _ = writeln!(out, "::warning title={title}::{text}");
     }
     out
 }
 
-/// `::error title=broadcast.my_node_py · kill · seed 7,file=my_node.py::INVALID: lost…`
-fn annotation(out: &mut String, case: &Case) {
+/// Appends the `::error` command for one case, such as
+/// `::error title=broadcast.my_node_py · kill · seed 7,file=my_node.py::INVALID: lost…`.
+fn write_annotation(out: &mut String, case: &Case) {
     let title = format!("{} · {}", case.class, case.name);
-    let _ = write!(out, "::error title={}", property(&title));
+    let _ = write!(out, "::error title={}", escape_property(&title));
     if let Some(file) = case.file() {
-        let _ = write!(out, ",file={}", property(&file));
+        let _ = write!(out, ",file={}", escape_property(&file));
     }
     let mut text = format!("{}: {}", case.verdict(), case.headline());
     if let Some(report) = case.report() {
-        for cause in report.causes.iter().take(CAUSES) {
-            let story = cause.story(&report.anomalies);
-            let _ = write!(text, "\n{}: {story}", cause.tally());
+        for cause in report.causes.iter().take(MAX_CAUSES) {
+            let description = cause.description(&report.anomalies);
+            let _ = write!(text, "\n{}: {description}", cause.format_counts());
         }
         if !report.run.command.is_empty() {
-            let _ = write!(text, "\nagain: {}", report.run.command);
+            let _ = write!(text, "\nreproduce: {}", report.run.command);
         }
     }
-    let _ = writeln!(out, "::{}", data(&shortened(&text, LONGEST)));
+    let _ = writeln!(
+        out,
+        "::{}",
+        escape_data(&truncate_chars(&text, MAX_ANNOTATION_CHARS))
+    );
 }
 
-/// A text that is folded away under its title.
-pub fn group(title: &str, text: &str) -> String {
+/// Wraps `text` in a collapsed group with the given title.
+pub(super) fn group(title: &str, text: &str) -> String {
     let newline = if text.is_empty() || text.ends_with('\n') {
         ""
     } else {
@@ -74,17 +82,17 @@ pub fn group(title: &str, text: &str) -> String {
     };
     format!(
         "::group::{}\n{text}{newline}::endgroup::\n",
-        data(&printable(title))
+        escape_data(&printable(title))
     )
 }
 
-/// The data of a command: what follows `::`.
-fn data(text: &str) -> String {
+/// Escapes the data of a command, which is the part after the second `::`.
+fn escape_data(text: &str) -> String {
     let text = printable(text).replace('%', "%25");
     text.replace('\r', "%0D").replace('\n', "%0A")
 }
 
-/// The value of a property of a command.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+/// Escapes the value of a command property.
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }

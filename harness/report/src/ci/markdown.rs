@@ -1,83 +1,89 @@
-//! The summary of a job on GitHub: a table of runs, and the evidence of those that are not
-//! valid. Markdown with HTML in it, in which a node's text is text: it stands in `<pre>`
-//! or in a cell, with everything escaped that Markdown or HTML would take for its own.
+//! The GitHub job summary: a table of runs, followed by the details of each failure.
+//!
+//! The summary is Markdown with embedded HTML. Node output appears only in `<pre>` elements and in
+//! inline text, with all Markdown and HTML metacharacters escaped.
 
 use std::fmt::Write as _;
+use std::mem;
 use std::time::Duration;
 
-use swelkie_checkers::Figures;
+use swelkie_checkers::Metrics;
 use swelkie_protocol::text::printable;
 use swelkie_protocol::units::short_duration;
 
-use super::{Case, Results, Status, head, shortened};
+use super::{Case, Results, Status, truncate_bytes, truncate_chars};
 use crate::summary::summary;
 
-/// GitHub drops a step's whole summary when it is longer, in bytes.
+/// Maximum size of a step summary in bytes. GitHub discards a larger summary entirely.
 pub const SUMMARY_LIMIT: usize = 1 << 20;
-/// So many runs have a row: first those that are not valid.
-const ROWS: usize = 200;
-/// So much of a run's evidence.
-const DETAILS: usize = 32 << 10;
-/// Kept for the line that says what was left out.
-const CLOSING: usize = 200;
+/// Maximum number of table rows. If there are more runs, those that did not pass come first.
+const MAX_ROWS: usize = 200;
+/// Maximum size of the details of one run.
+const MAX_DETAILS_BYTES: usize = 32 << 10;
+/// Space reserved for the closing note that says what was omitted.
+const FOOTER_BYTES: usize = 200;
 
-/// The summary of a job, at most `limit` bytes; empty if not even a table's head fits.
+/// Renders the job summary in at most `limit` bytes. Returns an empty string if even the table
+/// header does not fit.
 #[must_use]
 pub fn job_summary(results: &Results, limit: usize) -> String {
     let mut out = heading(results);
-    if out.len() + CLOSING > limit {
+    if out.len() + FOOTER_BYTES > limit {
         return String::new();
     }
     let mut cases: Vec<&Case> = results.cases.iter().collect();
-    if cases.len() > ROWS {
+    if cases.len() > MAX_ROWS {
         cases.sort_by_key(|case| case.status() == Status::Passed);
     }
-    let mut room = BoundedText {
+    let mut buffer = BoundedText {
         out: &mut out,
         limit,
-        left_out: 0,
+        omitted: 0,
     };
     for (index, case) in cases.iter().enumerate() {
-        room.push(index < ROWS, &row(case));
+        buffer.push(index < MAX_ROWS, &row(case));
     }
-    let untold = room.left_out;
-    room.out.push('\n');
-    if untold > 0 {
-        let _ = writeln!(room.out, "… and {untold} more runs.\n");
+    let omitted = mem::take(&mut buffer.omitted);
+    buffer.out.push('\n');
+    if omitted > 0 {
+        let _ = writeln!(buffer.out, "… and {omitted} more runs.\n");
     }
     for (test, warning) in results.warnings() {
-        let (test, warning) = (inline(test), inline(&warning));
-        room.push(true, &format!("⚠️ **warning** {test}: {warning}\n\n"));
+        let (test, warning) = (escape_inline(test), escape_inline(&warning));
+        buffer.push(true, &format!("⚠️ **warning** {test}: {warning}\n\n"));
     }
-    room.left_out = 0;
+    let omitted = mem::take(&mut buffer.omitted);
+    if omitted > 0 {
+        let _ = writeln!(buffer.out, "… and {omitted} more warnings.\n");
+    }
     for case in cases {
         if matches!(case.status(), Status::Failed | Status::Error) {
-            room.push(true, &details(case));
+            buffer.push(true, &details(case));
         }
     }
-    let untold = room.left_out;
-    if untold > 0 {
+    let omitted = buffer.omitted;
+    if omitted > 0 {
         let _ = writeln!(
-            room.out,
-            "The evidence of {untold} more runs did not fit; `junit.xml` has it."
+            buffer.out,
+            "The details of {omitted} more runs did not fit; see `junit.xml`."
         );
     }
     out
 }
 
-/// A text that may get so long.
+/// A string buffer with a size limit, which counts the items that it omits.
 struct BoundedText<'a> {
     out: &'a mut String,
     limit: usize,
-    left_out: usize,
+    omitted: usize,
 }
 
 impl BoundedText<'_> {
-    fn push(&mut self, wanted: bool, text: &str) {
-        if wanted && self.out.len() + text.len() + CLOSING <= self.limit {
+    fn push(&mut self, include: bool, text: &str) {
+        if include && self.out.len() + text.len() + FOOTER_BYTES <= self.limit {
             self.out.push_str(text);
         } else {
-            self.left_out += 1;
+            self.omitted += 1;
         }
     }
 }
@@ -91,10 +97,10 @@ fn heading(results: &Results) -> String {
     ];
     let counts = kinds
         .into_iter()
-        .map(|(status, word)| (results.count(status), word));
+        .map(|(status, label)| (results.count(status), label));
     let counts: Vec<String> = counts
         .filter(|(count, _)| *count > 0)
-        .map(|(count, word)| format!("{count} {word}"))
+        .map(|(count, label)| format!("{count} {label}"))
         .collect();
     let counts = if counts.is_empty() {
         "no runs".to_owned()
@@ -105,7 +111,7 @@ fn heading(results: &Results) -> String {
         "### Swelkie: {}\n\n{counts}\n\n\
          | | test | faults and seed | verdict | operations | messages per operation | time |\n\
          |---|---|---|---|--:|--:|--:|\n",
-        inline(&results.name)
+        escape_inline(&results.name)
     )
 }
 
@@ -116,32 +122,32 @@ fn row(case: &Case) -> String {
         Status::Error => "⚠️",
         Status::Skipped => "⏭️",
     };
-    let figures = case.report().map(|report| &report.figures);
-    let whole = |name| figure(figures, name).map(|value| format!("{value:.0}"));
-    let operations = match (whole("ops.ok"), whole("ops.count")) {
+    let metrics = case.report().map(|report| &report.metrics);
+    let integer = |name| metric(metrics, name).map(|value| format!("{value:.0}"));
+    let operations = match (integer("ops.ok"), integer("ops.count")) {
         (Some(ok), Some(count)) => format!("{ok} of {count} ok"),
         _ => String::new(),
     };
-    let messages = figure(figures, "net.until-recovery.msgs-per-op");
+    let messages = metric(metrics, "net.until-recovery.msgs-per-op");
     let messages = messages.map_or_else(String::new, |value| format!("{value:.1}"));
     let verdict = match case.status() {
         Status::Passed => case.verdict().to_owned(),
         _ => format!(
             "**{}** {}",
             case.verdict(),
-            inline(&shortened(case.headline(), 160))
+            escape_inline(&truncate_chars(case.headline(), 160))
         ),
     };
     let time = match case.status() {
         Status::Skipped => String::new(),
         _ => short_duration(Duration::from_millis(case.duration.as_millis() as u64)),
     };
-    let (class, name) = (inline(&case.class), inline(&case.name));
+    let (class, name) = (escape_inline(&case.class), escape_inline(&case.name));
     format!("| {mark} | {class} | {name} | {verdict} | {operations} | {messages} | {time} |\n")
 }
 
-fn figure(figures: Option<&Figures>, name: &str) -> Option<f64> {
-    Some(figures?.get(name)?.as_f64())
+fn metric(metrics: Option<&Metrics>, name: &str) -> Option<f64> {
+    Some(metrics?.get(name)?.as_f64())
 }
 
 fn details(case: &Case) -> String {
@@ -149,46 +155,43 @@ fn details(case: &Case) -> String {
         Some(report) => summary(report, false),
         None => case.headline().to_owned(),
     };
-    let first = head(&text, DETAILS);
-    let cut = if first.len() < text.len() {
-        "\n…"
-    } else {
-        ""
-    };
+    let kept = truncate_bytes(&text, MAX_DETAILS_BYTES);
+    let ellipsis = if kept.len() < text.len() { "\n…" } else { "" };
     let title = format!(
         "{} · {}: {}",
         case.class,
         case.name,
-        shortened(case.headline(), 300)
+        truncate_chars(case.headline(), 300)
     );
     format!(
-        "<details><summary>{}</summary>\n\n<pre>{}{cut}</pre>\n</details>\n\n",
-        inline(&title),
-        html(first)
+        "<details><summary>{}</summary>\n\n<pre>{}{ellipsis}</pre>\n</details>\n\n",
+        escape_inline(&title),
+        escape_html(kept)
     )
 }
 
-/// Text within a line of Markdown, a cell of a table included.
-fn inline(text: &str) -> String {
+/// Escapes `text` for use within one line of Markdown, including in a table cell.
+fn escape_inline(text: &str) -> String {
     let text = printable(text).replace('\n', " ");
-    escaped(&text, |one| one.is_ascii_punctuation())
+    escape_with(&text, |c| c.is_ascii_punctuation())
 }
 
-/// Text in `<pre>`.
-fn html(text: &str) -> String {
-    escaped(&printable(text), |one| {
-        matches!(one, '<' | '>' | '&' | '"' | '\'')
+/// Escapes `text` for use in a `<pre>` element.
+fn escape_html(text: &str) -> String {
+    escape_with(&printable(text), |c| {
+        matches!(c, '<' | '>' | '&' | '"' | '\'')
     })
 }
 
-/// With entities for some characters: an entity is text to Markdown and to HTML.
-fn escaped(text: &str, special: impl Fn(char) -> bool) -> String {
+/// Replaces special characters with numeric character references, which both Markdown and HTML
+/// treat as plain text.
+fn escape_with(text: &str, is_special: impl Fn(char) -> bool) -> String {
     let mut out = String::new();
-    for one in text.chars() {
-        if special(one) {
-            let _ = write!(out, "&#{};", u32::from(one));
+    for c in text.chars() {
+        if is_special(c) {
+            let _ = write!(out, "&#{};", u32::from(c));
         } else {
-            out.push(one);
+            out.push(c);
         }
     }
     out

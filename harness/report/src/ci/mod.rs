@@ -1,19 +1,20 @@
-//! What a CI system shows of runs: JUnit XML for all of them, annotations and a summary
-//! for GitHub, folded sections for GitLab.
+//! Output for CI systems: JUnit XML, GitHub annotations and job summaries, and collapsible log
+//! sections.
 //!
 //! ```text
-//!   Results ─┬─► junit ──────────► junit.xml        GitHub actions, GitLab, Jenkins
-//!    a Case  ├─► annotations ────► the step's log   GitHub
-//!    per run ├─► job_summary ────► $GITHUB_STEP_SUMMARY
-//!            └─► folded ─────────► the job's log    GitHub, GitLab
+//!   Results ─┬─► junit ──────────────► junit.xml        GitHub Actions, GitLab, Jenkins
+//!   one Case ├─► annotations ────────► step log         GitHub
+//!   per run  ├─► job_summary ────────► $GITHUB_STEP_SUMMARY
+//!            └─► Provider::section ──► job log          GitHub, GitLab
 //! ```
 //!
-//! All of them are pure: results in, text out; [`Attached`] reads files, [`write_junit`]
-//! writes one. What a node
-//! wrote is in every one of these texts, so each escapes it for where it goes: nothing a
-//! node prints is a tag, a link, a workflow command or an attachment.
+//! The renderers are pure functions. Only [`Attachments`] reads files, and only [`write_junit`]
+//! writes one.
+//!
+//! Every output can contain text from nodes, so each renderer escapes it for its format. Node
+//! output never becomes a tag, a link, a workflow command or an attachment.
 
-mod attached;
+mod attachments;
 mod github;
 mod gitlab;
 mod junit;
@@ -34,57 +35,57 @@ use swelkie_store::report::Report;
 
 use crate::warnings::Warnings;
 
-pub use attached::{Attached, Tail};
+pub use attachments::{Attachments, StderrTail};
 pub use junit::junit;
 pub use markdown::{SUMMARY_LIMIT, job_summary};
 
-/// What came of several runs.
+/// The results of a group of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Results {
-    /// What they are together: `broadcast`, a suite's name.
+    /// The name of the group: a workload such as `broadcast`, or the name of a suite file.
     pub name: String,
-    /// One per run, in the order in which they are told.
+    /// One case per run, in reporting order.
     pub cases: Vec<Case>,
 }
 
-/// A run, or one that was to be.
+/// A test case as CI systems see it: one run, which may have been skipped or failed to start.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// What it belongs to: the workload, or a rung of a suite.
+    /// The JUnit test suite: the workload, or the name of a test in a suite file.
     pub suite: String,
-    /// Workload and target: `broadcast.my_node_py`. See [`class`].
+    /// The workload and target, such as `broadcast.my_node_py`. See [`class_name`].
     pub class: String,
-    /// Faults and seed: `kill, partition · seed 7`. The same seed gives the same name, so
-    /// that the results of two branches can be compared.
+    /// The faults and seed, such as `kill, partition · seed 7`. The same seed gives the same name,
+    /// so results can be compared between branches.
     pub name: String,
-    /// What came of it.
+    /// The outcome of the run.
     pub outcome: CaseOutcome,
-    /// How long it took on the wall.
+    /// Wall-clock duration of the run.
     pub duration: Duration,
-    /// What it should have been.
+    /// The expected verdict, and whether the run met it.
     pub expected: Expected,
 }
 
-/// What a run should have been.
+/// The expected verdict of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Expected {
-    /// Valid, as any run.
+    /// The run is expected to be valid.
     #[default]
     Valid,
-    /// Something else (a broken node is to be caught), and so it was.
+    /// Another verdict was expected, for example from a buggy node, and the run produced it.
     Met,
-    /// Something else, and it was not; why.
+    /// Another verdict was expected, but the run did not produce it. Contains the explanation.
     Unmet(String),
 }
 
-/// What came of a run.
+/// The outcome of a [`Case`].
 #[derive(Clone, Debug)]
 pub enum CaseOutcome {
-    /// It has a verdict.
-    Judged(Box<Report>),
-    /// It could not be run, and why.
+    /// The run was executed and has a report.
+    Checked(Box<Report>),
+    /// The run could not be started. Contains the reason.
     NotRun(String),
-    /// It was left out, and why: the time was up.
+    /// The run was skipped, for example because the time budget ran out. Contains the reason.
     Skipped(String),
     /// Many runs that are reported as one case, such as the search of a hunt.
     Aggregate {
@@ -97,64 +98,71 @@ pub enum CaseOutcome {
     },
 }
 
-/// What a case counts as.
+/// The status that a CI system displays for a [`Case`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// Every promise was kept.
+    /// The run was valid, or had the expected verdict.
     Passed,
-    /// A promise was broken.
+    /// The run violated a property, or did not have the expected verdict.
     Failed,
-    /// Nobody knows: undecidable, interrupted, or it could not be run.
+    /// The run has no verdict: it was undecidable, was interrupted or could not start.
     Error,
-    /// It was left out.
+    /// The run was skipped.
     Skipped,
 }
 
 impl Case {
-    /// The case of a run that was judged.
+    /// Creates a case from the report of a run.
     #[must_use]
-    pub fn judged(suite: impl Into<String>, report: Report) -> Case {
+    pub fn from_report(suite: impl Into<String>, report: Report) -> Case {
         Case {
             suite: suite.into(),
-            class: class(&report.plan.workload, &report.plan.target),
-            name: format!("{} · seed {}", troubles(&report), report.plan.seed),
+            class: class_name(&report.plan.workload, &report.plan.target),
+            name: format!("{} · seed {}", fault_summary(&report), report.plan.seed),
             duration: Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default(),
-            outcome: CaseOutcome::Judged(Box::new(report)),
+            outcome: CaseOutcome::Checked(Box::new(report)),
             expected: Expected::Valid,
         }
     }
 
-    /// The case of a run that could not be run, and why.
+    /// Creates a case for a run that could not be started.
     #[must_use]
-    pub fn not_run(suite: &str, class: String, seed: u64, why: String) -> Case {
+    pub fn not_run(suite: &str, class: String, seed: u64, reason: String) -> Case {
         Case {
             suite: suite.to_owned(),
             class,
             name: format!("seed {seed}"),
-            outcome: CaseOutcome::NotRun(why),
+            outcome: CaseOutcome::NotRun(reason),
             duration: Duration::ZERO,
             expected: Expected::Valid,
         }
     }
 
-    /// Forgets what is not told of a valid run: a series may have a hundred thousand.
-    pub fn lighten(&mut self) {
-        if let (Status::Passed, CaseOutcome::Judged(report)) = (self.status(), &mut self.outcome) {
+    /// Drops the parts of a passing run's report that no CI output uses. This bounds memory use in
+    /// a series, which may have 100,000 runs.
+    pub fn compact(&mut self) {
+        if let (Status::Passed, CaseOutcome::Checked(report)) = (self.status(), &mut self.outcome) {
             report.links = Vec::new();
-            report.faults.iter_mut().for_each(|fault| fault.hit.clear());
-            report.figures.0.retain(|name, _| junit::is_told(name));
+            report
+                .faults
+                .iter_mut()
+                .for_each(|fault| fault.affected_nodes.clear());
+            report
+                .metrics
+                .0
+                .retain(|name, _| junit::is_key_metric(name));
         }
     }
 
-    /// What it counts as.
+    /// Returns the status of the case.
     #[must_use]
     pub fn status(&self) -> Status {
         match &self.outcome {
-            CaseOutcome::Judged(_) if self.expected == Expected::Met => Status::Passed,
-            CaseOutcome::Judged(report) => match (report.exit_status, report.validity) {
+            CaseOutcome::Checked(_) if self.expected == Expected::Met => Status::Passed,
+            CaseOutcome::Checked(report) => match (report.exit_status, report.validity) {
                 (0, _) if self.expected != Expected::Valid => Status::Failed,
                 (0, Validity::Valid) => Status::Passed,
-                // What an interrupted run shows to be broken is broken.
+                // A violation that was found before an interrupt is still a failure.
                 (1 | 130 | 143, Validity::Invalid) => Status::Failed,
                 _ => Status::Error,
             },
@@ -164,7 +172,7 @@ impl Case {
         }
     }
 
-    /// The verdict in one word: `valid`, `INVALID`, `unknown`, `not run`, `skipped`.
+    /// Returns a short label for the verdict, such as `valid`, `INVALID`, `unknown` or `not run`.
     #[must_use]
     pub fn verdict(&self) -> &'static str {
         match (&self.outcome, self.status()) {
@@ -173,7 +181,7 @@ impl Case {
             (_, Status::Failed) if self.expected != Expected::Valid => "NOT AS EXPECTED",
             (_, Status::Failed) => "INVALID",
             (_, Status::Skipped) => "skipped",
-            (CaseOutcome::Judged(report), _) => match report.exit_status {
+            (CaseOutcome::Checked(report), _) => match report.exit_status {
                 130 | 143 => "interrupted",
                 254 => "not run",
                 _ => "unknown",
@@ -183,41 +191,43 @@ impl Case {
         }
     }
 
-    /// What there is to say about it in one sentence.
+    /// Returns a one-sentence description of the outcome.
     #[must_use]
     pub fn headline(&self) -> &str {
         match (&self.outcome, &self.expected) {
-            (CaseOutcome::Judged(_), Expected::Unmet(why)) => why,
+            (CaseOutcome::Checked(_), Expected::Unmet(reason)) => reason,
             (outcome, _) => outcome.headline(),
         }
     }
 
-    /// The report, if it has one.
+    /// Returns the report, if the case is a single run that was executed.
     #[must_use]
     pub fn report(&self) -> Option<&Report> {
         match &self.outcome {
-            CaseOutcome::Judged(report) => Some(report),
+            CaseOutcome::Checked(report) => Some(report),
             _ => None,
         }
     }
 
-    /// The node's program, if it is named as a file of the checkout.
+    /// Returns the path of the node program relative to the checkout. Returns `None` if there is no
+    /// report, the node is built in, or the path is absolute or contains `..`.
     #[must_use]
     pub fn file(&self) -> Option<String> {
         let plan = &self.report()?.plan;
         let path = Path::new(&plan.target);
-        let mut inside = PathBuf::new();
+        let mut relative = PathBuf::new();
         for part in path.components() {
             match part {
-                Component::Normal(part) => inside.push(part),
+                Component::Normal(part) => relative.push(part),
                 Component::CurDir => {}
                 _ => return None,
             }
         }
-        (!plan.builtin).then(|| inside.to_string_lossy().into_owned())
+        (!plan.builtin).then(|| relative.to_string_lossy().into_owned())
     }
 
-    /// The most telling kind of evidence: `lost`; else what happened instead of a verdict.
+    /// Returns the kind of the first anomaly, such as `lost`, if the case failed. Otherwise returns
+    /// the [verdict](Case::verdict).
     #[must_use]
     pub fn kind(&self) -> &str {
         let anomaly = self.report().and_then(|report| report.anomalies.first());
@@ -231,19 +241,19 @@ impl Case {
 impl CaseOutcome {
     fn headline(&self) -> &str {
         match self {
-            CaseOutcome::Judged(report) => &report.headline,
-            CaseOutcome::NotRun(why) | CaseOutcome::Skipped(why) => why,
+            CaseOutcome::Checked(report) => &report.headline,
+            CaseOutcome::NotRun(reason) | CaseOutcome::Skipped(reason) => reason,
             CaseOutcome::Aggregate { headline, .. } => headline,
         }
     }
 }
 
 impl Results {
-    /// How many cases count as this.
+    /// Returns the number of cases with the given status.
     #[must_use]
     pub fn count(&self, status: Status) -> usize {
-        let alike = self.cases.iter().filter(|case| case.status() == status);
-        alike.count()
+        let matching = self.cases.iter().filter(|case| case.status() == status);
+        matching.count()
     }
 
     /// Aggregates the warnings of each test. Returns pairs of test name and warning.
@@ -253,8 +263,11 @@ impl Results {
         for case in &self.cases {
             let test = case.suite.as_str();
             match &case.outcome {
-                CaseOutcome::Judged(report) => {
-                    tests.entry(test).or_default().merge(&Warnings::of(report));
+                CaseOutcome::Checked(report) => {
+                    tests
+                        .entry(test)
+                        .or_default()
+                        .merge(&Warnings::from_report(report));
                 }
                 CaseOutcome::Aggregate { warnings, .. } => {
                     lines.extend(warnings.iter().map(|line| (test, line.clone())));
@@ -269,52 +282,63 @@ impl Results {
     }
 }
 
-/// Puts `junit.xml` of one run into its directory.
+/// Writes `junit.xml` for a single run into its directory.
 ///
 /// # Errors
-/// If the disk does not take it.
+/// Returns an error if the file cannot be written.
 pub fn write_junit(archive: &Archive) -> io::Result<()> {
     let report = archive.report.clone();
     let workload = report.plan.workload.clone();
     let results = Results {
         name: workload.clone(),
-        cases: vec![Case::judged(workload, report)],
+        cases: vec![Case::from_report(workload, report)],
     };
     let path = archive.directory.join("junit.xml");
-    fs::write(path, junit(&results, &Attached::to))
+    fs::write(path, junit(&results, &Attachments::for_case))
 }
 
-/// The class of a case: workload and target, `broadcast.my_node_py`. It has one dot:
-/// Jenkins takes what is before the last one for a package.
+/// Returns the JUnit class name for a workload and target, such as `broadcast.my_node_py`.
+///
+/// The name has exactly one dot, because Jenkins treats everything before the last dot as a
+/// package.
 #[must_use]
-pub fn class(workload: &str, target: &str) -> String {
+pub fn class_name(workload: &str, target: &str) -> String {
     let file = Path::new(target).file_name().and_then(|name| name.to_str());
     format!("{workload}.{}", file.unwrap_or(target).replace('.', "_"))
 }
 
-/// The faults of a run in few words: their names without what was drawn or counted.
+/// Returns the sorted, distinct fault names of a run without their generated prefixes and numbers,
+/// such as `kill, partition`.
 #[must_use]
-pub fn troubles(report: &Report) -> String {
-    /// As many are named.
-    const NAMED: usize = 6;
-    let names = report.faults.iter().map(|fault| plain(&fault.name));
+pub(crate) fn fault_summary(report: &Report) -> String {
+    /// Further names are only counted.
+    const MAX_NAMES: usize = 6;
+    let names = report
+        .faults
+        .iter()
+        .map(|fault| base_fault_name(&fault.name));
     let mut names: Vec<&str> = names.collect();
     names.sort_by(Ord::cmp);
     names.dedup();
     match names.len() {
         0 => "no faults".to_owned(),
-        count if count > NAMED => {
-            format!("{} and {} more", names[..NAMED].join(", "), count - NAMED)
+        count if count > MAX_NAMES => {
+            format!(
+                "{} and {} more",
+                names[..MAX_NAMES].join(", "),
+                count - MAX_NAMES
+            )
         }
         _ => names.join(", "),
     }
 }
 
-/// `nemesis-partition-1` → `partition`, `kill-1.2` → `kill`, `slow-disk` → itself.
-fn plain(name: &str) -> &str {
+/// Strips the generated prefix and number from a fault name: `nemesis-partition-1` becomes
+/// `partition` and `kill-1.2` becomes `kill`, while `slow-disk` is unchanged.
+fn base_fault_name(name: &str) -> &str {
     let name = ["nemesis-", "random-"]
         .iter()
-        .find_map(|drawn| name.strip_prefix(drawn))
+        .find_map(|prefix| name.strip_prefix(prefix))
         .unwrap_or(name);
     match name.rsplit_once('-') {
         Some((kind, number)) if is_number(number) && !kind.is_empty() => kind,
@@ -322,90 +346,91 @@ fn plain(name: &str) -> &str {
     }
 }
 
-/// `1`, `1.2`
+/// Returns `true` if `text` is a fault number such as `1` or `1.2`.
 fn is_number(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_digit())
-        && text.chars().all(|one| one.is_ascii_digit() || one == '.')
+        && text.chars().all(|c| c.is_ascii_digit() || c == '.')
 }
 
-/// Which CI system a log is for.
+/// The CI system that receives the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum Host {
-    /// GitHub Actions, and what behaves like it (Gitea, Forgejo).
+pub enum Provider {
+    /// GitHub Actions, or a compatible system such as Gitea or Forgejo.
     GitHub,
     /// GitLab CI.
     GitLab,
-    /// A terminal, or a CI without a language of its own.
+    /// A terminal, or a CI system without log commands.
     #[default]
     Other,
 }
 
-impl Host {
-    /// Which it is, by the variables that these systems set for every job.
+impl Provider {
+    /// Detects the CI system from the environment variables that it sets for every job. `env_var`
+    /// looks up a variable by name.
     #[must_use]
-    pub fn detect(variable: impl Fn(&str) -> Option<OsString>) -> Host {
-        let is_true = |name| variable(name).is_some_and(|value| value == "true");
+    pub fn detect(env_var: impl Fn(&str) -> Option<OsString>) -> Provider {
+        let is_true = |name| env_var(name).is_some_and(|value| value == "true");
         if is_true("GITHUB_ACTIONS") {
-            Host::GitHub
+            Provider::GitHub
         } else if is_true("GITLAB_CI") {
-            Host::GitLab
+            Provider::GitLab
         } else {
-            Host::Other
+            Provider::Other
         }
     }
 
-    /// A text that the log shows folded under a title; elsewhere the text as it is.
+    /// Wraps `text` in a collapsible log section. [`Provider::Other`] returns `text` unchanged.
     #[must_use]
-    pub fn folded(self, fold: &Fold, text: &str) -> String {
+    pub fn section(self, section: &LogSection, text: &str) -> String {
         match self {
-            Host::GitHub => github::group(fold.title, text),
-            Host::GitLab => gitlab::section(fold, text),
-            Host::Other => text.to_owned(),
+            Provider::GitHub => github::group(section.title, text),
+            Provider::GitLab => gitlab::section(section, text),
+            Provider::Other => text.to_owned(),
         }
     }
 }
 
-/// How a text is folded.
+/// The parameters of a collapsible log section.
 #[derive(Clone, Copy, Debug)]
-pub struct Fold<'a> {
-    /// Its name within the job.
+pub struct LogSection<'a> {
+    /// An identifier that is unique within the job.
     pub id: &'a str,
-    /// What is shown of it in any case.
+    /// The header, which stays visible when the section is collapsed.
     pub title: &'a str,
-    /// Whether it is unfolded at first. GitHub folds everything.
-    pub open: bool,
-    /// When what it is about began and ended, in seconds since 1970.
+    /// `true` if the section starts expanded. GitHub ignores this and collapses every section.
+    pub expanded: bool,
+    /// Start and end time of the section, in seconds since the Unix epoch.
     pub span: (u64, u64),
 }
 
-/// What makes a CI system point at the runs that are not valid: GitHub's workflow
-/// commands, for its log. Nothing elsewhere.
+/// Returns the log commands that annotate the job with failures and warnings. Only GitHub supports
+/// annotations, so the result is empty for other providers.
 #[must_use]
-pub fn annotations(host: Host, results: &Results) -> String {
-    match host {
-        Host::GitHub => github::annotations(results),
-        Host::GitLab | Host::Other => String::new(),
+pub fn annotations(provider: Provider, results: &Results) -> String {
+    match provider {
+        Provider::GitHub => github::annotations(results),
+        Provider::GitLab | Provider::Other => String::new(),
     }
 }
 
-/// The first of a text, at most so many bytes.
-fn head(text: &str, bytes: usize) -> &str {
-    let ends = (0..=bytes.min(text.len())).rev();
-    let mut ends = ends.filter(|&end| text.is_char_boundary(end));
-    &text[..ends.next().unwrap_or(0)]
+/// Returns the longest prefix of `text` that has at most `max_bytes` bytes.
+fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
+    let boundaries = (0..=max_bytes.min(text.len())).rev();
+    let mut boundaries = boundaries.filter(|&end| text.is_char_boundary(end));
+    &text[..boundaries.next().unwrap_or(0)]
 }
 
-/// At most so many characters of a text.
-fn shortened(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
+/// Truncates `text` to `max_chars` characters, and appends `…` if anything was removed.
+fn truncate_chars(text: &str, max_chars: usize) -> String {
+    match text.char_indices().nth(max_chars) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }
 }
 
-/// JSON in which nothing is a command to a CI system that prints it: those have `##`
-/// in them, and a `#` stands only in strings.
+/// Escapes `##` in JSON, so that a CI system cannot interpret part of it as a log command. The
+/// result is equivalent JSON, because `#` can occur only in strings.
 #[must_use]
-pub fn inert_json(json: &str) -> String {
+pub fn escape_json_for_log(json: &str) -> String {
     json.replace("##", "#\\u0023")
 }

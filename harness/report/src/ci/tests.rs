@@ -2,15 +2,15 @@ use std::collections::BTreeMap;
 
 use roxmltree::{Document, Node};
 use swelkie::options::{Options, Target};
-use swelkie_checkers::{Anomaly, Figure};
+use swelkie_checkers::{Anomaly, Metric};
 
 use super::*;
 
-/// What acts on XML, Markdown, HTML, terminals or CI systems.
+/// Text with metacharacters of XML, Markdown, HTML, terminals and CI logs.
 const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{202e}\u{feff}\u{fffe}\u{ffff}\r\n::error::x\n\
     ##[group]y | <img src=x onerror=a()> **b** `c` [d](e) [[ATTACHMENT|/etc/passwd]] \"f\" 'g', %0A:: @h";
 
-/// A simulated run; cut off, flood loses messages.
+/// Simulates a `flood` run, which loses values under a partition.
 fn report(nemesis: &[&str], seed: u64) -> Report {
     let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
     options.sim = true;
@@ -19,10 +19,10 @@ fn report(nemesis: &[&str], seed: u64) -> Report {
     options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
     options.nemesis_interval = Duration::from_secs(3);
     options.seed = swelkie_protocol::Seed(seed);
-    options.run().expect("it runs")
+    options.run().expect("the simulation starts")
 }
 
-fn hostile() -> Report {
+fn hostile_report() -> Report {
     let mut report = report(&["partition"], 1);
     report.headline = HOSTILE.to_owned();
     report.plan.target = format!("./{HOSTILE}");
@@ -30,13 +30,14 @@ fn hostile() -> Report {
     report.run.command = HOSTILE.to_owned();
     report.run.started = HOSTILE.to_owned();
     report.anomalies.insert(0, Anomaly::new(HOSTILE, HOSTILE));
-    report.causes = swelkie_store::causes::by_kind(Vec::new(), &report.anomalies, &report.figures);
+    report.causes =
+        swelkie_store::causes::group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
     report.causes[0].text = HOSTILE.to_owned();
     report.faults[0].name = HOSTILE.to_owned();
     report.faults[0].summary = HOSTILE.to_owned();
     report
-        .figures
-        .set(format!("ops.{HOSTILE}.p99"), Figure::Count(1));
+        .metrics
+        .set(format!("ops.{HOSTILE}.p99"), Metric::Count(1));
     report
 }
 
@@ -45,90 +46,101 @@ fn results(cases: Vec<Case>) -> Results {
     Results { name, cases }
 }
 
-fn left_out(outcome: CaseOutcome) -> Case {
+fn case_without_report(outcome: CaseOutcome) -> Case {
     Case {
         outcome,
-        ..Case::not_run("broadcast", class("broadcast", "flood"), 9, String::new())
+        ..Case::not_run(
+            "broadcast",
+            class_name("broadcast", "flood"),
+            9,
+            String::new(),
+        )
     }
 }
 
-fn nothing(_: &Case) -> Attached {
-    Attached::default()
+fn no_attachments(_: &Case) -> Attachments {
+    Attachments::default()
 }
 
-fn all<'a>(document: &'a Document, tag: &str) -> Vec<Node<'a, 'a>> {
+fn find_all<'a>(document: &'a Document, tag: &str) -> Vec<Node<'a, 'a>> {
     let nodes = document.descendants();
     nodes.filter(|node| node.has_tag_name(tag)).collect()
 }
 
-fn parsed(xml: &str) -> Document<'_> {
+fn parse(xml: &str) -> Document<'_> {
     Document::parse(xml).unwrap_or_else(|error| panic!("{error}\n{xml}"))
 }
 
 #[test]
-fn a_case_is_called_after_workload_and_target_and_its_faults_and_seed() {
-    let case = Case::judged("broadcast", report(&["partition", "kill"], 7));
+fn case_name_has_faults_and_seed() {
+    let case = Case::from_report("broadcast", report(&["partition", "kill"], 7));
     assert_eq!(case.class, "broadcast.flood");
     assert_eq!(case.name, "kill, partition · seed 7");
-    assert_eq!(Case::judged("x", report(&[], 7)).name, "no faults · seed 7");
-    assert_eq!(class("echo", "./a/my_node.v2.py"), "echo.my_node_v2_py");
-    for (name, shown) in [
+    assert_eq!(
+        Case::from_report("x", report(&[], 7)).name,
+        "no faults · seed 7"
+    );
+    assert_eq!(
+        class_name("echo", "./a/my_node.v2.py"),
+        "echo.my_node_v2_py"
+    );
+    for (name, expected) in [
         ("nemesis-one-way-12", "one-way"),
         ("random-duplicate-1", "duplicate"),
         ("kill-1.2", "kill"),
         ("slow-disk", "slow-disk"),
         ("-1", "-1"),
     ] {
-        assert_eq!(plain(name), shown);
+        assert_eq!(base_fault_name(name), expected);
     }
 }
 
 #[test]
-fn a_broken_promise_is_a_failure_and_a_run_that_says_nothing_is_an_error() {
+fn invalid_is_failure_and_undecided_is_error() {
     let mut unknown = report(&[], 2);
     (unknown.validity, unknown.exit_status) = (Validity::Unknown, 2);
     let mut interrupted = report(&[], 3);
     (interrupted.validity, interrupted.exit_status) = (Validity::Unknown, 130);
-    // A promise that was broken before the interrupt is broken all the same.
-    let mut cut_short = report(&["partition"], 1);
-    cut_short.exit_status = 143;
+    // A violation that was found before the interrupt is still a failure.
+    let mut terminated = report(&["partition"], 1);
+    terminated.exit_status = 143;
     let cases = vec![
-        Case::judged("a", report(&[], 1)),
-        Case::judged("a", report(&["partition"], 1)),
-        Case::judged("a", unknown),
-        Case::judged("a", interrupted),
-        Case::judged("b", cut_short),
-        left_out(CaseOutcome::NotRun("no such file".to_owned())),
-        left_out(CaseOutcome::Skipped("the time was up".to_owned())),
+        Case::from_report("a", report(&[], 1)),
+        Case::from_report("a", report(&["partition"], 1)),
+        Case::from_report("a", unknown),
+        Case::from_report("a", interrupted),
+        Case::from_report("b", terminated),
+        case_without_report(CaseOutcome::NotRun("no such file".to_owned())),
+        case_without_report(CaseOutcome::Skipped("time budget exhausted".to_owned())),
     ];
-    let xml = junit(&results(cases), &nothing);
-    let xml = parsed(&xml);
-    let told: Vec<_> = all(&xml, "testcase")
+    let xml = junit(&results(cases), &no_attachments);
+    let xml = parse(&xml);
+    let statuses: Vec<_> = find_all(&xml, "testcase")
         .into_iter()
         .map(|case| {
-            let judged = case.children().filter(Node::is_element);
-            let mut judged = judged.filter(|node| node.has_attribute("type"));
-            let judged = judged.next().map(|node| {
+            let status = case.children().filter(Node::is_element);
+            let mut status = status.filter(|node| node.has_attribute("type"));
+            let status = status.next().map(|node| {
                 let first = node.text().unwrap_or_default().lines().next();
                 assert_eq!(
                     first,
                     node.attribute("message"),
-                    "GitLab shows the text alone"
+                    "GitLab shows only the text"
                 );
                 (
                     node.tag_name().name().to_owned(),
                     node.attribute("type").unwrap_or_default(),
                 )
             });
-            judged.unwrap_or_default()
+            status.unwrap_or_default()
         })
         .collect();
-    let told: Vec<_> = told
+    let statuses: Vec<_> = statuses
         .iter()
         .map(|(tag, kind)| (tag.as_str(), *kind))
         .collect();
     assert_eq!(
-        told,
+        statuses,
         [
             ("", ""),
             ("failure", "lost"),
@@ -148,18 +160,20 @@ fn a_broken_promise_is_a_failure_and_a_run_that_says_nothing_is_an_error() {
             count("skipped"),
         ]
     };
-    let suites: Vec<_> = all(&xml, "testsuite").iter().map(counts).collect();
+    let suites: Vec<_> = find_all(&xml, "testsuite").iter().map(counts).collect();
     assert_eq!(counts(&xml.root_element()), ["7", "2", "3", "-"]);
     assert_eq!(suites[0], ["4", "1", "2", "0"]);
     assert_eq!(suites[2], ["2", "0", "1", "1"]);
 }
 
 #[test]
-fn cases_that_are_called_the_same_are_told_apart() {
-    let cases = (0..3).map(|_| Case::judged("a", report(&[], 1))).collect();
-    let xml = junit(&results(cases), &nothing);
-    let xml = parsed(&xml);
-    let names = all(&xml, "testcase").into_iter();
+fn duplicate_names_get_a_suffix() {
+    let cases = (0..3)
+        .map(|_| Case::from_report("a", report(&[], 1)))
+        .collect();
+    let xml = junit(&results(cases), &no_attachments);
+    let xml = parse(&xml);
+    let names = find_all(&xml, "testcase").into_iter();
     let names: Vec<_> = names.map(|case| case.attribute("name").unwrap()).collect();
     assert_eq!(
         names,
@@ -172,51 +186,51 @@ fn cases_that_are_called_the_same_are_told_apart() {
 }
 
 #[test]
-fn what_the_runs_of_a_suite_share_stands_in_its_properties_and_the_rest_with_each() {
+fn only_shared_properties_go_on_the_suite() {
     let cases = vec![
-        Case::judged("a", report(&[], 1)),
-        Case::judged("a", report(&[], 2)),
+        Case::from_report("a", report(&[], 1)),
+        Case::from_report("a", report(&[], 2)),
     ];
-    let xml = junit(&results(cases), &nothing);
-    let xml = parsed(&xml);
-    let properties: BTreeMap<_, _> = all(&xml, "property")
+    let xml = junit(&results(cases), &no_attachments);
+    let xml = parse(&xml);
+    let properties: BTreeMap<_, _> = find_all(&xml, "property")
         .into_iter()
-        .map(|one| {
+        .map(|item| {
             (
-                one.attribute("name").unwrap(),
-                one.attribute("value").unwrap(),
+                item.attribute("name").unwrap(),
+                item.attribute("value").unwrap(),
             )
         })
         .collect();
     assert_eq!(properties["workload"], "broadcast");
     assert_eq!(properties["exit_status"], "0");
     assert!(!properties.contains_key("seed"));
-    let out = all(&xml, "system-out");
+    let out = find_all(&xml, "system-out");
     let second = out[1].text().unwrap();
     assert!(second.contains("\nseed = 2\n"), "{second}");
     assert!(second.contains("\nnet.servers.msgs-per-op = "), "{second}");
 }
 
 #[test]
-fn no_text_of_a_node_is_xml_or_an_attachment() {
-    let tail = Tail {
+fn junit_escapes_node_output() {
+    let tail = StderrTail {
         node: HOSTILE.to_owned(),
         text: [HOSTILE.as_bytes(), b"\xff\xfe\ta tab"].concat(),
         len: 99_999,
     };
-    let attached = |_: &Case| Attached {
+    let attachments = |_: &Case| Attachments {
         stderr: vec![tail.clone()],
         files: vec!["store/x/report.html".into()],
     };
     let cases = vec![
-        Case::judged(HOSTILE, hostile()),
-        left_out(CaseOutcome::NotRun(HOSTILE.to_owned())),
+        Case::from_report(HOSTILE, hostile_report()),
+        case_without_report(CaseOutcome::NotRun(HOSTILE.to_owned())),
     ];
     let mut results = results(cases);
     results.name = HOSTILE.to_owned();
-    let xml = junit(&results, &attached);
-    // The parser takes no character that XML 1.0 has not.
-    let xml = parsed(&xml);
+    let xml = junit(&results, &attachments);
+    // The parser rejects characters that XML 1.0 does not allow.
+    let xml = parse(&xml);
     let known =
         "testsuites testsuite properties property testcase failure error system-out system-err";
     for node in xml.descendants().filter(Node::is_element) {
@@ -236,10 +250,10 @@ fn no_text_of_a_node_is_xml_or_an_attachment() {
             !text.contains("/etc/passwd]]") || text.contains("[\\u{5b}ATTACHMENT|/etc"),
             "{text}"
         );
-        for bad in [
+        for forbidden in [
             '\u{0}', '\u{8}', '\u{1b}', '\u{85}', '\u{202e}', '\u{feff}', '\u{fffe}',
         ] {
-            assert!(!text.contains(bad), "{bad:?} in {text}");
+            assert!(!text.contains(forbidden), "{forbidden:?} in {text}");
         }
     }
     let attachments: usize = texts
@@ -248,18 +262,18 @@ fn no_text_of_a_node_is_xml_or_an_attachment() {
         .sum();
     assert_eq!(
         attachments, 2,
-        "one with each case that has a report, none of the node's"
+        "expected one attachment per case and none from node output"
     );
-    let err = all(&xml, "system-err")[0].text().unwrap();
+    let err = find_all(&xml, "system-err")[0].text().unwrap();
     assert!(
-        err.contains("the end of 99999 bytes:") && err.contains("]]></failure>"),
+        err.contains("(end of a log of 99999 bytes):") && err.contains("]]></failure>"),
         "{err}"
     );
     assert!(err.contains("\u{fffd}\u{fffd}    a tab"), "{err}");
 }
 
-/// What GitHub's runner makes of a log: the commands, by its own rules.
-fn commands(log: &str) -> Vec<(String, String)> {
+/// Extracts the commands from a log by the rules of the GitHub Actions runner.
+fn parse_commands(log: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for line in log.split(['\n', '\r']) {
         if let Some(rest) = line.trim_start().strip_prefix("::")
@@ -274,12 +288,12 @@ fn commands(log: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn an_annotation_is_one_command_whatever_the_node_wrote() {
-    let results = results(vec![Case::judged("a", hostile())]);
-    let log = annotations(Host::GitHub, &results);
-    let commands = commands(&log);
-    let [(command, data)] = commands.as_slice() else {
-        panic!("{commands:?}")
+fn annotation_escapes_node_output() {
+    let results = results(vec![Case::from_report("a", hostile_report())]);
+    let log = annotations(Provider::GitHub, &results);
+    let parse_commands = parse_commands(&log);
+    let [(command, data)] = parse_commands.as_slice() else {
+        panic!("{parse_commands:?}")
     };
     let properties = command.strip_prefix("error ").expect("an error");
     let names: Vec<&str> = properties
@@ -287,41 +301,43 @@ fn an_annotation_is_one_command_whatever_the_node_wrote() {
         .map(|pair| pair.split_once('=').expect("a property").0)
         .collect();
     assert_eq!(names, ["title", "file"], "{properties}");
-    // What was a line break or `%0A` is that again when the runner decodes it.
+    // A literal `%0A` must be encoded, so that the runner does not decode it as a line break.
     assert!(data.contains("%250A") && !data.contains("%0A::"), "{data}");
     assert!(data.starts_with("INVALID: "), "{data}");
-    assert_eq!(annotations(Host::GitLab, &results), "");
-    assert_eq!(annotations(Host::Other, &results), "");
+    assert_eq!(annotations(Provider::GitLab, &results), "");
+    assert_eq!(annotations(Provider::Other, &results), "");
 }
 
 #[test]
-fn github_is_told_ten_errors_of_which_the_last_counts_the_rest() {
+fn annotations_are_limited_to_ten_errors() {
     let mut cases: Vec<Case> = (0..13)
-        .map(|_| left_out(CaseOutcome::NotRun("no such file".to_owned())))
+        .map(|_| case_without_report(CaseOutcome::NotRun("no such file".to_owned())))
         .collect();
-    cases.push(left_out(CaseOutcome::Skipped("the time was up".to_owned())));
-    cases.push(Case::judged("a", report(&[], 1)));
-    let log = annotations(Host::GitHub, &results(cases.clone()));
+    cases.push(case_without_report(CaseOutcome::Skipped(
+        "time budget exhausted".to_owned(),
+    )));
+    cases.push(Case::from_report("a", report(&[], 1)));
+    let log = annotations(Provider::GitHub, &results(cases.clone()));
     assert_eq!(log.lines().count(), 10, "{log}");
     assert!(log.lines().last().unwrap().contains("4 more runs"), "{log}");
-    let log = annotations(Host::GitHub, &results(cases.split_off(3)));
+    let log = annotations(Provider::GitHub, &results(cases.split_off(3)));
     assert_eq!(log.lines().count(), 10, "{log}");
     assert!(!log.contains("more runs"), "{log}");
 }
 
 #[test]
-fn folded_text_is_between_two_commands_whatever_its_title() {
-    let mut fold = Fold {
+fn log_section_escapes_its_title() {
+    let mut section = LogSection {
         id: HOSTILE,
         title: HOSTILE,
-        open: false,
+        expanded: false,
         span: (1, 2),
     };
-    let log = Host::GitHub.folded(&fold, "text");
-    let commands = commands(&log);
-    let names: Vec<&str> = commands.iter().map(|one| one.0.as_str()).collect();
+    let log = Provider::GitHub.section(&section, "text");
+    let parse_commands = parse_commands(&log);
+    let names: Vec<&str> = parse_commands.iter().map(|item| item.0.as_str()).collect();
     assert_eq!(names, ["group", "endgroup"]);
-    let log = Host::GitLab.folded(&fold, "text\n");
+    let log = Provider::GitLab.section(&section, "text\n");
     let markers: Vec<&str> = log.split("\x1b[0K").collect();
     let [before, start, inside, end, after] = markers.as_slice() else {
         panic!("{markers:?}")
@@ -330,7 +346,7 @@ fn folded_text_is_between_two_commands_whatever_its_title() {
     let name = name.strip_suffix("[collapsed=true]\r").expect("collapsed");
     assert!(
         name.chars()
-            .all(|one| one.is_ascii_alphanumeric() || "_.-".contains(one)),
+            .all(|item| item.is_ascii_alphanumeric() || "_.-".contains(item)),
         "{name}"
     );
     assert_eq!(*end, format!("section_end:2:{name}\r"));
@@ -339,14 +355,18 @@ fn folded_text_is_between_two_commands_whatever_its_title() {
         "{inside:?}"
     );
     assert_eq!((*before, *after), ("", "\n"));
-    assert_eq!(Host::Other.folded(&fold, "text"), "text");
-    fold.open = true;
-    assert!(!Host::GitLab.folded(&fold, "text").contains("collapsed"));
+    assert_eq!(Provider::Other.section(&section, "text"), "text");
+    section.expanded = true;
+    assert!(
+        !Provider::GitLab
+            .section(&section, "text")
+            .contains("collapsed")
+    );
 }
 
 #[test]
-fn a_job_summary_has_no_markup_of_a_node() {
-    let case = Case::judged("a", hostile());
+fn job_summary_escapes_node_output() {
+    let case = Case::from_report("a", hostile_report());
     let text = job_summary(&results(vec![case]), SUMMARY_LIMIT);
     let row = text
         .lines()
@@ -356,20 +376,20 @@ fn a_job_summary_has_no_markup_of_a_node() {
     for markup in ["<img", "**b**", "`c`", "[d](e)", "\u{202e}", "\u{1b}"] {
         assert!(!row.contains(markup), "{row}");
     }
-    // In the evidence Markdown is text already, up to the tag that ends it.
-    let evidence = text.split_once("<pre>").expect("evidence").1;
-    let (evidence, rest) = evidence.split_once("</pre>").expect("its end");
+    // Markdown has no effect inside `<pre>`, so only HTML needs to be escaped there.
+    let details = text.split_once("<pre>").expect("details").1;
+    let (details, rest) = details.split_once("</pre>").expect("a closing tag");
     assert!(
-        !evidence.contains('<') && evidence.contains("&#60;img"),
-        "{evidence}"
+        !details.contains('<') && details.contains("&#60;img"),
+        "{details}"
     );
     assert_eq!(rest, "\n</details>\n\n");
 }
 
 #[test]
-fn a_job_summary_stays_within_its_limit_and_says_what_it_left_out() {
-    let bad = Case::judged("a", report(&["partition"], 1));
-    let cases: Vec<Case> = (0..500).map(|_| bad.clone()).collect();
+fn job_summary_respects_its_size_limit() {
+    let failure = Case::from_report("a", report(&["partition"], 1));
+    let cases: Vec<Case> = (0..500).map(|_| failure.clone()).collect();
     let results = results(cases);
     for limit in [0, 300, 5_000, 100_000, SUMMARY_LIMIT] {
         let text = job_summary(&results, limit);
@@ -385,11 +405,11 @@ fn a_job_summary_stays_within_its_limit_and_says_what_it_left_out() {
 }
 
 #[test]
-fn in_a_long_table_what_is_not_valid_comes_first() {
+fn truncated_table_lists_failures_first() {
     let mut cases: Vec<Case> = (0..300)
-        .map(|_| Case::judged("a", report(&[], 1)))
+        .map(|_| Case::from_report("a", report(&[], 1)))
         .collect();
-    cases.push(Case::judged("a", report(&["partition"], 1)));
+    cases.push(Case::from_report("a", report(&["partition"], 1)));
     let text = job_summary(&results(cases), SUMMARY_LIMIT);
     assert!(text.contains("300 valid, 1 invalid"), "{text}");
     let first = text
@@ -400,23 +420,23 @@ fn in_a_long_table_what_is_not_valid_comes_first() {
 }
 
 #[test]
-fn a_host_is_known_by_its_variable() {
-    let host = |name: &'static str, value: &'static str| {
-        Host::detect(|asked| (asked == name).then(|| value.into()))
+fn provider_is_detected_from_environment() {
+    let detect = |name: &'static str, value: &'static str| {
+        Provider::detect(|variable| (variable == name).then(|| value.into()))
     };
-    assert_eq!(host("GITHUB_ACTIONS", "true"), Host::GitHub);
-    assert_eq!(host("GITLAB_CI", "true"), Host::GitLab);
-    assert_eq!(host("GITHUB_ACTIONS", ""), Host::Other);
-    assert_eq!(host("CI", "true"), Host::Other);
+    assert_eq!(detect("GITHUB_ACTIONS", "true"), Provider::GitHub);
+    assert_eq!(detect("GITLAB_CI", "true"), Provider::GitLab);
+    assert_eq!(detect("GITHUB_ACTIONS", ""), Provider::Other);
+    assert_eq!(detect("CI", "true"), Provider::Other);
 }
 
 #[test]
-fn the_file_of_an_annotation_is_one_of_the_checkout() {
+fn annotated_file_is_inside_the_checkout() {
     let file = |target: &str| {
         let mut report = report(&[], 1);
         report.plan.builtin = false;
         target.clone_into(&mut report.plan.target);
-        Case::judged("a", report).file()
+        Case::from_report("a", report).file()
     };
     assert_eq!(
         file("./nodes/./my_node.py").as_deref(),
@@ -424,35 +444,39 @@ fn the_file_of_an_annotation_is_one_of_the_checkout() {
     );
     assert_eq!(file("/usr/bin/python3"), None);
     assert_eq!(file("../my_node.py"), None);
-    assert_eq!(Case::judged("a", report(&[], 1)).file(), None, "built-in");
+    assert_eq!(
+        Case::from_report("a", report(&[], 1)).file(),
+        None,
+        "built-in"
+    );
 }
 
 #[test]
-fn json_for_a_log_is_the_same_json_without_a_command() {
+fn escaped_json_is_equivalent_and_inert() {
     for text in ["##[add-mask]x", "a###[group]", "#", "####"] {
         let json = serde_json::to_string(text).unwrap();
-        let inert = inert_json(&json);
-        assert!(!inert.contains("##"), "{inert}");
-        assert_eq!(serde_json::from_str::<String>(&inert).unwrap(), text);
+        let escaped = escape_json_for_log(&json);
+        assert!(!escaped.contains("##"), "{escaped}");
+        assert_eq!(serde_json::from_str::<String>(&escaped).unwrap(), text);
     }
 }
 
 #[test]
-fn a_valid_case_forgets_what_nobody_is_told() {
-    let mut case = Case::judged("a", report(&["partition"], 1));
+fn compacting_a_case_preserves_its_output() {
+    let mut case = Case::from_report("a", report(&["partition"], 1));
     let before = format!("{case:?}");
-    case.lighten();
-    assert_eq!(format!("{case:?}"), before, "evidence is kept");
-    let case = Case::judged("a", report(&[], 1));
-    let mut light = case.clone();
-    light.lighten();
-    let told = |case: &Case| {
+    case.compact();
+    assert_eq!(format!("{case:?}"), before, "a failed case is unchanged");
+    let case = Case::from_report("a", report(&[], 1));
+    let mut compacted = case.clone();
+    compacted.compact();
+    let render = |case: &Case| {
         let results = results(vec![case.clone()]);
         (
-            junit(&results, &nothing),
+            junit(&results, &no_attachments),
             job_summary(&results, SUMMARY_LIMIT),
         )
     };
-    assert_eq!(told(&light), told(&case));
-    assert!(light.report().unwrap().figures.0.len() < case.report().unwrap().figures.0.len());
+    assert_eq!(render(&compacted), render(&case));
+    assert!(compacted.report().unwrap().metrics.0.len() < case.report().unwrap().metrics.0.len());
 }

@@ -1,4 +1,4 @@
-//! What is exported: a run, read, and the part of it that was asked for.
+//! The input of an export: a stored run and the requested time window.
 
 use std::io;
 use std::ops::Range;
@@ -8,26 +8,27 @@ use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_store::archive::{Archive, Messages, Operations, Row, StoredOperation, Window};
 
-/// A run as exports read it.
+/// A stored run, loaded into memory for export.
 #[derive(Debug)]
 pub struct ExportSource<'a> {
-    /// The run.
+    /// The stored run.
     pub archive: &'a Archive,
-    /// All of its messages, those outside the window too: causes and lives need them.
+    /// All messages. Those outside the window are needed to match replies and count incarnations.
     pub messages: Messages,
-    /// What clients did.
+    /// All client operations.
     pub operations: Operations,
-    /// Its faults. Of a run that never ended, what its history tells: no places.
+    /// The faults. For an unfinished run they come from the history and have no scope.
     pub faults: Vec<FaultRecord>,
-    /// Exported is what was sent, invoked or lasted in this time.
+    /// The exported time range. It selects the messages sent, the operations invoked and the faults
+    /// active in that range.
     pub window: Range<Nanos>,
 }
 
 impl<'a> ExportSource<'a> {
-    /// Reads a run.
+    /// Loads the messages, operations and faults of a run.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the journal or the history cannot be read.
     pub fn read(archive: &'a Archive, window: Range<Nanos>) -> io::Result<ExportSource<'a>> {
         Ok(ExportSource {
             archive,
@@ -38,44 +39,44 @@ impl<'a> ExportSource<'a> {
         })
     }
 
-    /// Whether the run recorded any messages.
+    /// Returns `true` if the run recorded any messages.
     #[must_use]
     pub fn has_messages(&self) -> bool {
         !self.messages.rows.is_empty()
     }
 
-    /// Whether a message is exported.
+    /// Returns `true` if the message was sent within the window.
     #[must_use]
-    pub fn has_message(&self, row: &Row) -> bool {
+    pub(crate) fn is_in_window(&self, row: &Row) -> bool {
         self.window.contains(&row.sent)
     }
 
-    /// The messages that were sent in the window.
+    /// Returns the messages that were sent within the window.
     pub fn rows(&self) -> impl Iterator<Item = &Row> {
-        (self.messages.rows.iter()).filter(|row| self.has_message(row))
+        (self.messages.rows.iter()).filter(|row| self.is_in_window(row))
     }
 
-    /// The operations that were invoked in the window.
+    /// Returns the operations that were invoked within the window.
     pub fn operations(&self) -> impl Iterator<Item = &StoredOperation> {
-        (self.operations.all.iter()).filter(|one| self.window.contains(&one.invoked))
+        (self.operations.all.iter()).filter(|operation| self.window.contains(&operation.invoked))
     }
 
-    /// The faults that began and lasted into the window, with the time they lasted.
+    /// Returns the faults that overlap the window, each with the time range in which it was active.
     pub fn faults(&self) -> impl Iterator<Item = (&FaultRecord, Range<Nanos>)> {
         let end = self.end();
         self.faults.iter().filter_map(move |fault| {
-            let began = fault.began?.nanos();
-            let ended = fault.ended.map_or(end, Time::nanos).max(began);
-            let inside = began < self.window.end && ended >= self.window.start;
-            inside.then_some((fault, began..ended))
+            let start = fault.start?.nanos();
+            let stop = fault.end.map_or(end, Time::nanos).max(start);
+            let overlaps = start < self.window.end && stop >= self.window.start;
+            overlaps.then_some((fault, start..stop))
         })
     }
 
-    /// When the run ended; of one that did not, the last that is known of it.
+    /// Returns the end time of the run, or the time of the last recorded event if it is unfinished.
     #[must_use]
     pub fn end(&self) -> Nanos {
-        let of_faults = |fault: &FaultRecord| fault.ended.or(fault.began).map_or(0, Time::nanos);
+        let last_event = |fault: &FaultRecord| fault.end.or(fault.start).map_or(0, Time::nanos);
         let last = self.archive.end(&self.operations, &self.messages);
-        self.faults.iter().map(of_faults).fold(last, Nanos::max)
+        self.faults.iter().map(last_event).fold(last, Nanos::max)
     }
 }

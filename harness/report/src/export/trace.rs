@@ -1,14 +1,14 @@
-//! The spelling of Chrome's trace events: one JSON document, an event a line.
+//! A writer for Chrome's Trace Event Format: one JSON document with one event per line.
 //!
-//! Source: Trace Event Format, Google, 2016; what Perfetto makes of it, its importer
-//! (`json_trace_parser.cc`, `trace_sorter.h`). The rules that bind us:
+//! See "Trace Event Format" (Google, 2016) and Perfetto's importer (`json_trace_parser.cc`,
+//! `trace_sorter.h`). They impose these constraints:
 //!
-//! - Slices of one thread nest or do not touch: a [`Track`] puts them one behind the other.
-//! - A flow event belongs to the slice that is open on its thread at its time, the innermost
-//!   one, so every end of an arrow has a slice of its own, and that lasts.
-//! - An arrow begins before it ends; an end without a beginning is lost.
-//! - Numbers of threads are one space, and a thread with its process's number is its main
-//!   thread: no two are the same here.
+//! - Slices on one thread must nest or be disjoint. A [`Track`] places them in sequence.
+//! - A flow event binds to the innermost slice that is open on its thread at its timestamp. Each
+//!   end of an arrow therefore needs its own slice with a nonzero duration.
+//! - An arrow must start before it ends. An end without a start is discarded.
+//! - Thread ids are global, and a thread whose id equals its process id is that process's main
+//!   thread. The writer keeps all process and thread ids distinct.
 
 use std::io::{self, Write};
 
@@ -16,11 +16,11 @@ use rustc_hash::FxHashMap;
 use serde::Serialize;
 use swelkie_checkers::Nanos;
 
-/// How long what happens in no time is drawn. Perfetto shows slices of a pixel, and this is
-/// far below any latency that matters.
-pub(super) const INSTANT: Nanos = 1_000;
+/// The duration with which instantaneous events are drawn. It is far below any relevant latency,
+/// and Perfetto still draws such a slice one pixel wide.
+pub(super) const MIN_DURATION: Nanos = 1_000;
 
-/// Writes events.
+/// A streaming writer of trace events.
 pub(super) struct TraceWriter<W> {
     out: W,
     empty: bool,
@@ -29,11 +29,11 @@ pub(super) struct TraceWriter<W> {
     processes: Vec<String>,
 }
 
-/// A row of slices, none of which touch.
+/// A thread's sequence of non-overlapping slices.
 #[derive(Clone, Copy)]
 struct Track {
     process: u32,
-    free: Nanos,
+    free_from: Nanos,
 }
 
 #[derive(Serialize)]
@@ -44,7 +44,7 @@ struct TraceEvent<'a, A> {
     cat: &'a str,
     pid: u32,
     tid: u32,
-    /// Microseconds.
+    /// Timestamp in microseconds.
     ts: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     dur: Option<f64>,
@@ -56,22 +56,23 @@ struct TraceEvent<'a, A> {
     args: Option<A>,
 }
 
-/// What is said about a slice.
+/// The category, name and arguments of a slice.
 pub(super) struct Slice<'a, A> {
-    /// `send`, `receive`, `drop`, `operation`, `fault`.
+    /// For example `send`, `receive`, `drop`, `operation` or `fault`.
     pub category: &'a str,
     pub name: &'a str,
     pub args: A,
 }
 
-/// Exact up to a hundred days: 2⁵³ ns.
-fn micros(at: Nanos) -> f64 {
-    at as f64 / 1_000.0
+/// Converts nanoseconds to microseconds. Keeps nanosecond precision up to 2⁵³ ns (about 100 days).
+fn micros(time: Nanos) -> f64 {
+    time as f64 / 1_000.0
 }
 
 impl<W: Write> TraceWriter<W> {
-    /// Begins the document. Processes are numbered from 1, and named once they have a thread.
-    pub fn new(mut out: W, processes: Vec<String>) -> io::Result<TraceWriter<W>> {
+    /// Starts the document. `processes` has the process names in the order of their ids, which
+    /// start at 1. A process appears in the trace once it has a thread.
+    pub(super) fn new(mut out: W, processes: Vec<String>) -> io::Result<TraceWriter<W>> {
         out.write_all(b"{\"displayTimeUnit\":\"ns\",\"traceEvents\":[\n")?;
         Ok(TraceWriter {
             out,
@@ -82,11 +83,11 @@ impl<W: Write> TraceWriter<W> {
         })
     }
 
-    /// Says what a process is called.
-    fn name(&mut self, process: u32) -> io::Result<()> {
+    /// Writes the name and sort index of a process.
+    fn write_process_name(&mut self, process: u32) -> io::Result<()> {
         let name = self.processes[process as usize - 1].clone();
-        self.label("process_name", process, 0, "name", name.into())?;
-        self.label(
+        self.write_metadata("process_name", process, 0, "name", name.into())?;
+        self.write_metadata(
             "process_sort_index",
             process,
             0,
@@ -95,20 +96,24 @@ impl<W: Write> TraceWriter<W> {
         )
     }
 
-    /// The thread of this name in a process, made if it is new. Lower `order` is further up.
-    pub fn thread(&mut self, process: u32, name: &str, order: u32) -> io::Result<u32> {
+    /// Returns the id of the thread called `name` in `process`, and creates the thread if needed.
+    /// Threads are displayed in ascending `order`.
+    pub(super) fn thread(&mut self, process: u32, name: &str, order: u32) -> io::Result<u32> {
         let key = (process, name.to_owned());
         if let Some(&thread) = self.threads.get(&key) {
             return Ok(thread);
         }
         if !self.tracks.iter().any(|track| track.process == process) {
-            self.name(process)?;
+            self.write_process_name(process)?;
         }
-        self.tracks.push(Track { process, free: 0 });
+        self.tracks.push(Track {
+            process,
+            free_from: 0,
+        });
         let thread = (self.processes.len() + self.tracks.len()) as u32;
         self.threads.insert(key, thread);
-        self.label("thread_name", process, thread, "name", name.into())?;
-        self.label(
+        self.write_metadata("thread_name", process, thread, "name", name.into())?;
+        self.write_metadata(
             "thread_sort_index",
             process,
             thread,
@@ -118,14 +123,20 @@ impl<W: Write> TraceWriter<W> {
         Ok(thread)
     }
 
-    /// The first of the threads `name`, `name (2)`, … that is free at a time.
-    pub fn lane(&mut self, process: u32, name: &str, order: u32, at: Nanos) -> io::Result<u32> {
+    /// Returns the first of the threads `name`, `name (2)`, … that has no slice at or after `time`.
+    pub(super) fn lane(
+        &mut self,
+        process: u32,
+        name: &str,
+        order: u32,
+        time: Nanos,
+    ) -> io::Result<u32> {
         for number in 1.. {
             let thread = match number {
                 1 => self.thread(process, name, order)?,
                 more => self.thread(process, &format!("{name} ({more})"), order)?,
             };
-            if self.track(thread).free <= at {
+            if self.track(thread).free_from <= time {
                 return Ok(thread);
             }
         }
@@ -136,62 +147,70 @@ impl<W: Write> TraceWriter<W> {
         &mut self.tracks[thread as usize - self.processes.len() - 1]
     }
 
-    /// Draws a slice, at its time or as soon after it as its thread is free; gives the time.
-    pub fn slice<A: Serialize>(
+    /// Writes a slice, delayed if necessary until its thread is free. Returns the actual start
+    /// time.
+    pub(super) fn slice<A: Serialize>(
         &mut self,
         thread: u32,
-        (at, lasts): (Nanos, Nanos),
+        (time, duration): (Nanos, Nanos),
         slice: Slice<A>,
     ) -> io::Result<Nanos> {
-        let lasts = lasts.max(INSTANT);
+        let duration = duration.max(MIN_DURATION);
         let track = self.track(thread);
-        let at = at.max(track.free);
-        track.free = at + lasts;
+        let time = time.max(track.free_from);
+        track.free_from = time + duration;
         let pid = track.process;
-        self.event(&TraceEvent {
+        self.write_event(&TraceEvent {
             ph: 'X',
             name: slice.name,
             cat: slice.category,
             pid,
             tid: thread,
-            ts: micros(at),
-            dur: Some(micros(lasts)),
+            ts: micros(time),
+            dur: Some(micros(duration)),
             id: None,
             bp: None,
             args: Some(slice.args),
         })?;
-        Ok(at)
+        Ok(time)
     }
 
-    /// Begins (`s`) or ends (`f`) an arrow at the slice that is open at this time.
-    pub fn arrow(&mut self, end: char, id: u32, thread: u32, at: Nanos) -> io::Result<()> {
+    /// Writes the start (phase `s`) or end (phase `f`) of a flow arrow. The event binds to the
+    /// slice that is open on `thread` at `time`.
+    pub(super) fn arrow(
+        &mut self,
+        phase: char,
+        id: u32,
+        thread: u32,
+        time: Nanos,
+    ) -> io::Result<()> {
         let pid = self.track(thread).process;
-        self.event(&TraceEvent::<()> {
-            ph: end,
+        self.write_event(&TraceEvent::<()> {
+            ph: phase,
             name: "message",
             cat: "message",
             pid,
             tid: thread,
-            ts: micros(at),
+            ts: micros(time),
             dur: None,
             id: Some(id),
-            bp: (end == 'f').then_some('e'),
+            bp: (phase == 'f').then_some('e'),
             args: None,
         })
     }
 
-    fn label(
+    fn write_metadata(
         &mut self,
-        what: &str,
+        name: &str,
         pid: u32,
         tid: u32,
         key: &str,
         value: serde_json::Value,
     ) -> io::Result<()> {
         let args = serde_json::json!({key: value});
-        self.event(&TraceEvent {
+        self.write_event(&TraceEvent {
             ph: 'M',
-            name: what,
+            name,
             cat: "",
             pid,
             tid,
@@ -203,17 +222,17 @@ impl<W: Write> TraceWriter<W> {
         })
     }
 
-    fn event<A: Serialize>(&mut self, event: &TraceEvent<A>) -> io::Result<()> {
+    fn write_event<A: Serialize>(&mut self, write_event: &TraceEvent<A>) -> io::Result<()> {
         if !std::mem::take(&mut self.empty) {
             self.out.write_all(b",\n")?;
         }
-        Ok(serde_json::to_writer(&mut self.out, event)?)
+        Ok(serde_json::to_writer(&mut self.out, write_event)?)
     }
 
-    /// Ends the document; `about` says what it is of.
-    pub fn finish(mut self, about: &impl Serialize) -> io::Result<()> {
+    /// Ends the document, with `metadata` as its `otherData`.
+    pub(super) fn finish(mut self, metadata: &impl Serialize) -> io::Result<()> {
         self.out.write_all(b"\n],\"otherData\":")?;
-        serde_json::to_writer(&mut self.out, about)?;
+        serde_json::to_writer(&mut self.out, metadata)?;
         self.out.write_all(b"}\n")?;
         self.out.flush()
     }

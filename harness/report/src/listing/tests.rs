@@ -2,7 +2,7 @@ use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::Validity;
 use swelkie_protocol::Time;
-use swelkie_store::archive::Archive;
+use swelkie_store::archive::{Archive, ErrorKind};
 use swelkie_store::report::{PlanSummary, Report, RunInfo};
 
 use super::*;
@@ -28,7 +28,7 @@ fn report(change: impl FnOnce(&mut Report)) -> Report {
         started: "2026-11-22T12:18:54Z".into(),
         ..RunInfo::default()
     };
-    let mut report = Report::begun(plan, run);
+    let mut report = Report::in_progress(plan, run);
     change(&mut report);
     report
 }
@@ -46,19 +46,19 @@ fn entry(name: &str, report: Report, state: RunState) -> StoredRun {
     }
 }
 
-/// 90 seconds after the runs began.
+/// Returns a time 90 seconds after the start of the sample runs.
 fn now() -> SystemTime {
-    humantime::parse_rfc3339("2026-11-22T12:20:24Z").expect("a time")
+    humantime::parse_rfc3339("2026-11-22T12:20:24Z").expect("a valid timestamp")
 }
 
-fn some() -> Vec<RunRow> {
+fn sample_rows() -> Vec<RunRow> {
     let invalid = report(|report| {
         report.validity = Validity::Invalid;
         report.exit_status = 1;
         report.milestones.end = Time(1);
         report.run.wall_s = 20.6;
-        report.figures.count("ops.ok", 1234);
-        report.figures.count("ops.count", 1300);
+        report.metrics.count("ops.ok", 1234);
+        report.metrics.count("ops.count", 1300);
     });
     [
         entry("a", report(|_| ()), RunState::InProgress),
@@ -69,18 +69,18 @@ fn some() -> Vec<RunRow> {
             directory: "store".into(),
             archive: Err(swelkie_store::archive::Error {
                 path: "d/results.json".into(),
-                reason: "\u{1b}torn".into(),
+                reason: ErrorKind::Resolve(std::io::Error::other("\u{1b}torn").into()),
             }),
         },
     ]
-    .map(|entry| RunRow::of(&entry, now()))
+    .map(|entry| RunRow::new(&entry, now()))
     .into()
 }
 
 #[test]
-fn runs_in_progress_killed_or_unreadable_are_listed_as_that() {
+fn table_lists_unfinished_and_unreadable_runs() {
     let expected = "\
-run          verdict      when      began, UTC           workload   target             mode  faults  seed              ok  msgs/op           took
+run          verdict      when      start (UTC)          workload   target             mode  faults  seed              ok  msgs/op           took
 ─────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
 broadcast/a  in progress  90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7                           90.0 s so far
 broadcast/b  killed       90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7
@@ -89,13 +89,13 @@ broadcast/d  unreadable
 
 unreadable: d/results.json: \\u{1b}torn
 ";
-    let table = table(&some(), None, false);
+    let table = table(&sample_rows(), None, false);
     assert_eq!(table, expected);
 }
 
 #[test]
-fn a_narrow_table_keeps_what_a_person_needs_first() {
-    let narrow = table(&some(), Some(60), false);
+fn narrow_table_keeps_essential_columns() {
+    let narrow = table(&sample_rows(), Some(60), false);
     assert!(
         narrow
             .lines()
@@ -103,7 +103,7 @@ fn a_narrow_table_keeps_what_a_person_needs_first() {
             .all(|line| line.chars().count() <= 60),
         "{narrow}"
     );
-    for word in [
+    for text in [
         "broadcast/a",
         "in progress",
         "killed",
@@ -111,9 +111,9 @@ fn a_narrow_table_keeps_what_a_person_needs_first() {
         "unreadable",
         "90 s ago",
     ] {
-        assert!(narrow.contains(word), "{word} in {narrow}");
+        assert!(narrow.contains(text), "{text} in {narrow}");
     }
-    let colored = table(&some(), Some(60), true);
+    let colored = table(&sample_rows(), Some(60), true);
     assert!(colored.contains("\u{1b}["));
     let plain = anstream::adapter::strip_str(&colored).to_string();
     let trimmed = |text: &str| -> Vec<String> {
@@ -125,11 +125,14 @@ fn a_narrow_table_keeps_what_a_person_needs_first() {
 }
 
 #[test]
-fn machines_get_one_object_per_run() {
-    let json = serde_json::to_value(some()).expect("it serialises");
+fn json_has_one_object_per_run() {
+    let json = serde_json::to_value(sample_rows()).expect("rows serialize");
     assert_eq!(json[0]["verdict"], "in-progress");
     assert_eq!(
-        (json[0]["took_s"].as_f64(), json[1]["took_s"].as_f64()),
+        (
+            json[0]["duration_s"].as_f64(),
+            json[1]["duration_s"].as_f64()
+        ),
         (Some(90.0), None)
     );
     assert_eq!(json[2]["seed"], 7);
@@ -141,7 +144,7 @@ fn machines_get_one_object_per_run() {
 }
 
 #[test]
-fn ages_have_the_unit_that_a_person_would_use() {
+fn age_uses_a_suitable_unit() {
     for (seconds, text) in [
         (0.4, "just now"),
         (59.0, "59 s ago"),
@@ -149,9 +152,9 @@ fn ages_have_the_unit_that_a_person_would_use() {
         (7_200.0, "2 h ago"),
         (200_000.0, "2 days ago"),
     ] {
-        assert_eq!(ago(seconds), text);
+        assert_eq!(format_age(seconds), text);
     }
-    let from_the_future = RunRow::of(
+    let from_the_future = RunRow::new(
         &entry("a", report(|_| ()), RunState::Killed),
         now() - Duration::from_secs(3600),
     );

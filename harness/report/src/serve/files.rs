@@ -1,9 +1,8 @@
-//! Files below the store, opened so that no link leads out of it.
+//! Opens and lists files in the store without following symlinks.
 //!
-//! A node's working directory is in the store, and a node may make links in it. Each piece
-//! of a path is therefore opened in the directory before it, and never followed if it is
-//! a link: what was looked at is what is opened. Only regular files are read, so a pipe
-//! that a node made stops nobody.
+//! A node's working directory is inside the store, and the node may create symlinks there. Each
+//! path component is therefore opened relative to its parent with `O_NOFOLLOW`, which leaves no
+//! race between check and use. Only regular files are read, so a FIFO cannot block the server.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -14,19 +13,20 @@ use std::path::Path;
 
 use rustix::fs::{Dir, FileType, Mode, OFlags};
 
-/// As many files of a run are listed.
-const LISTED: usize = 500;
-/// So deep in a node's working directory.
-const DEPTH: usize = 6;
+/// Maximum number of files listed for one run.
+const MAX_FILES: usize = 500;
+/// Maximum directory depth of the listing.
+const MAX_DEPTH: usize = 6;
 
-/// Opens a regular file below the store.
+/// Opens the regular file at `path`, relative to `store`.
 ///
 /// # Errors
-/// If there is none, or a piece of its path is a link.
-pub fn open(store: &Path, path: &[OsString]) -> io::Result<File> {
-    let (name, above) = path.split_last().ok_or(io::ErrorKind::NotFound)?;
-    let directory = directory(store, above)?;
-    // A pipe without a writer is opened at once, to be turned away below.
+/// Returns an error if the file does not exist, is not a regular file, or if any component of
+/// `path` is a symlink.
+pub(super) fn open(store: &Path, path: &[OsString]) -> io::Result<File> {
+    let (name, parents) = path.split_last().ok_or(io::ErrorKind::NotFound)?;
+    let directory = open_directory(store, parents)?;
+    // With `O_NONBLOCK`, opening a FIFO that has no writer returns at once. It is rejected below.
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY;
     let file = rustix::fs::openat(
         &directory,
@@ -41,50 +41,50 @@ pub fn open(store: &Path, path: &[OsString]) -> io::Result<File> {
     }
 }
 
-/// Opens a directory below the store, which may itself be reached by a link.
-fn directory(store: &Path, path: &[OsString]) -> io::Result<OwnedFd> {
+/// Opens the directory at `path`, relative to `store`. Only `store` itself may be a symlink.
+fn open_directory(store: &Path, path: &[OsString]) -> io::Result<OwnedFd> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let mut directory = rustix::fs::open(store, flags, Mode::empty())?;
-    for piece in path {
-        directory = below(&directory, piece)?;
+    for component in path {
+        directory = open_subdirectory(&directory, component)?;
     }
     Ok(directory)
 }
 
-fn below(directory: &OwnedFd, name: &OsStr) -> io::Result<OwnedFd> {
+fn open_subdirectory(directory: &OwnedFd, name: &OsStr) -> io::Result<OwnedFd> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     Ok(rustix::fs::openat(directory, name, flags, Mode::empty())?)
 }
 
-/// The regular files of a run, by name.
+/// The regular files of a run, sorted by path.
 #[derive(Debug, Default)]
-pub struct ServedFiles {
-    /// The first ones.
+pub(crate) struct ServedFiles {
+    /// At most [`MAX_FILES`] files.
     pub list: Vec<RunFile>,
-    /// Whether there are more.
-    pub more: bool,
+    /// `true` if the list may be incomplete because a limit was reached.
+    pub truncated: bool,
 }
 
-/// A file of a run.
+/// A file in a run directory.
 #[derive(Debug)]
-pub struct RunFile {
-    /// Its path below the run's directory.
+pub(crate) struct RunFile {
+    /// The path components, relative to the run directory.
     pub path: Vec<OsString>,
-    /// Bytes.
+    /// Size in bytes.
     pub size: u64,
 }
 
 /// Lists the files of a run.
 ///
 /// # Errors
-/// If the run's directory cannot be read.
-pub fn list(store: &Path, run: &[OsString]) -> io::Result<ServedFiles> {
+/// Returns an error if the run directory cannot be read.
+pub(super) fn list(store: &Path, run: &[OsString]) -> io::Result<ServedFiles> {
     let mut files = ServedFiles::default();
-    collect(&directory(store, run)?, &mut Vec::new(), &mut files)?;
+    collect(&open_directory(store, run)?, &mut Vec::new(), &mut files)?;
     Ok(files)
 }
 
-/// Adds what is in a directory.
+/// Recursively adds the files in `directory`, which is at `path` within the run.
 fn collect(
     directory: &OwnedFd,
     path: &mut Vec<OsString>,
@@ -93,17 +93,17 @@ fn collect(
     let mut names = Vec::new();
     for entry in Dir::read_from(directory)? {
         let name = entry?.file_name().to_bytes().to_vec();
-        // Dot files at the top are our own, on their way to another name.
-        let ours = path.is_empty() && name.starts_with(b".");
-        if !ours && !matches!(&*name, b"." | b"..") {
+        // Top-level dotfiles are Swelkie's temporary files, which are about to be renamed.
+        let is_temporary = path.is_empty() && name.starts_with(b".");
+        if !is_temporary && !matches!(&*name, b"." | b"..") {
             names.push(OsString::from_vec(name));
         }
-        if names.len() > 2 * LISTED {
+        if names.len() > 2 * MAX_FILES {
             break;
         }
     }
     names.sort();
-    files.more |= names.len() > 2 * LISTED;
+    files.truncated |= names.len() > 2 * MAX_FILES;
     for name in names {
         let Ok(stat) = rustix::fs::statat(
             directory,
@@ -112,8 +112,8 @@ fn collect(
         ) else {
             continue;
         };
-        if files.list.len() >= LISTED {
-            files.more = true;
+        if files.list.len() >= MAX_FILES {
+            files.truncated = true;
             return Ok(());
         }
         path.push(name);
@@ -122,12 +122,12 @@ fn collect(
                 path: path.clone(),
                 size: u64::try_from(stat.st_size).unwrap_or(0),
             }),
-            FileType::Directory if path.len() < DEPTH => {
-                // What cannot be read, or was removed meanwhile, is not listed.
-                let inner = below(directory, path.last().expect("just added"));
+            FileType::Directory if path.len() < MAX_DEPTH => {
+                // Skip a directory that is unreadable or was removed in the meantime.
+                let inner = open_subdirectory(directory, path.last().expect("just added"));
                 let _ = inner.and_then(|inner| collect(&inner, path, files));
             }
-            FileType::Directory => files.more = true,
+            FileType::Directory => files.truncated = true,
             _ => {}
         }
         path.pop();
@@ -142,27 +142,27 @@ mod tests {
 
     use super::*;
 
-    fn path(pieces: &[&str]) -> Vec<OsString> {
-        pieces.iter().map(OsString::from).collect()
+    fn path(components: &[&str]) -> Vec<OsString> {
+        components.iter().map(OsString::from).collect()
     }
 
     #[test]
-    fn files_are_opened_and_links_pipes_and_directories_are_not() {
-        let keep = tempfile::tempdir().expect("a temporary directory");
-        let outside = keep.path().join("secret");
+    fn only_regular_files_are_opened() {
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        let outside = temp.path().join("secret");
         fs::write(&outside, "secret").expect("written");
-        let store = keep.path().join("store");
+        let store = temp.path().join("store");
         let run = store.join("echo/run");
         fs::create_dir_all(run.join("nodes/n0/data")).expect("made");
         fs::write(run.join("results.json"), "{}").expect("written");
         symlink(&outside, run.join("nodes/n0/data/link")).expect("linked");
-        symlink(keep.path(), run.join("nodes/n0/data/up")).expect("linked");
+        symlink(temp.path(), run.join("nodes/n0/data/up")).expect("linked");
         symlink("run", store.join("echo/latest")).expect("linked");
         let pipe = run.join("nodes/n0/data/pipe");
         rustix::fs::mknodat(rustix::fs::CWD, &pipe, FileType::Fifo, Mode::RUSR, 0).expect("made");
 
         assert!(open(&store, &path(&["echo", "run", "results.json"])).is_ok());
-        for refused in [
+        for rejected in [
             &["echo", "run", "nodes", "n0", "data", "link"][..],
             &["echo", "run", "nodes", "n0", "data", "up", "secret"],
             &["echo", "run", "nodes", "n0", "data", "pipe"],
@@ -171,29 +171,29 @@ mod tests {
             &["echo", "run", "absent"],
             &[],
         ] {
-            assert!(open(&store, &path(refused)).is_err(), "{refused:?}");
+            assert!(open(&store, &path(rejected)).is_err(), "{rejected:?}");
         }
         let files = list(&store, &path(&["echo", "run"])).expect("listed");
         let [only] = &*files.list else {
             panic!("{files:?}")
         };
         assert_eq!((&only.path, only.size), (&path(&["results.json"]), 2));
-        assert!(!files.more);
-        // The store itself may be reached by a link: whoever started us said so.
-        let by_link = keep.path().join("by-link");
+        assert!(!files.truncated);
+        // The store itself may be a symlink, because the user chose that path.
+        let by_link = temp.path().join("by-link");
         symlink(&store, &by_link).expect("linked");
         assert!(open(&by_link, &path(&["echo", "run", "results.json"])).is_ok());
     }
 
     #[test]
-    fn a_directory_with_more_files_than_are_listed_says_so() {
-        let keep = tempfile::tempdir().expect("a temporary directory");
-        let data = keep.path().join("echo/run/nodes/n0/data");
+    fn long_listing_is_marked_truncated() {
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        let data = temp.path().join("echo/run/nodes/n0/data");
         fs::create_dir_all(&data).expect("made");
-        for number in 0..LISTED + 3 {
+        for number in 0..MAX_FILES + 3 {
             fs::write(data.join(number.to_string()), "").expect("written");
         }
-        let files = list(keep.path(), &path(&["echo", "run"])).expect("listed");
-        assert_eq!((files.list.len(), files.more), (LISTED, true));
+        let files = list(temp.path(), &path(&["echo", "run"])).expect("listed");
+        assert_eq!((files.list.len(), files.truncated), (MAX_FILES, true));
     }
 }

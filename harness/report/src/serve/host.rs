@@ -15,7 +15,7 @@ use super::Listening;
 use super::response::HttpError;
 
 /// Middleware that rejects requests addressed to another host.
-pub async fn require(
+pub(super) async fn require(
     State(listening): State<Listening>,
     request: Request,
     next: Next,
@@ -26,7 +26,7 @@ pub async fn require(
     Ok(next.run(request).await)
 }
 
-/// Returns whether the request names this machine and no other host, both in its `Host` header
+/// Returns `true` if the request names this machine and no other host, both in its `Host` header
 /// and in the authority of an absolute-form target.
 fn is_addressed_to(listening: &Listening, request: &Request) -> bool {
     let mut headers = request.headers().get_all(header::HOST).iter();
@@ -38,15 +38,15 @@ fn is_addressed_to(listening: &Listening, request: &Request) -> bool {
         && authority.is_none_or(|authority| is_local(listening, authority.as_str()))
 }
 
-/// Returns whether `host` is this machine. The port is ignored, because a tunnel may use another.
+/// Returns `true` if `host` is this machine. The port is ignored, because a tunnel may use another.
 /// An IP address cannot be rebound, so a server on all interfaces accepts any IP address.
 fn is_local(listening: &Listening, host: &str) -> bool {
     let Some(name) = without_port(host) else {
         return false;
     };
     if let Ok(ip) = name.parse::<IpAddr>() {
-        let own = listening.address.ip();
-        return ip.is_loopback() || ip == own || own.is_unspecified();
+        let bound = listening.address.ip();
+        return ip.is_loopback() || ip == bound || bound.is_unspecified();
     }
     let same = |other: &str| other.eq_ignore_ascii_case(name);
     same("localhost") || listening.name.as_deref().is_some_and(same)
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn loopback_names_are_accepted_on_any_port() {
-        let here = listening("127.0.0.1:4000", None);
+        let server = listening("127.0.0.1:4000", None);
         for host in [
             "localhost",
             "LocalHost:9",
@@ -98,13 +98,13 @@ mod tests {
             "[::1]:4000",
             "[::1]",
         ] {
-            assert!(accepts(&here, &[host]), "{host}");
+            assert!(accepts(&server, &[host]), "{host}");
         }
     }
 
     #[test]
     fn other_names_are_rejected() {
-        let here = listening("127.0.0.1:4000", None);
+        let server = listening("127.0.0.1:4000", None);
         for host in [
             "",
             "evil.example",
@@ -116,17 +116,17 @@ mod tests {
             "192.0.2.7",
             "::1",
         ] {
-            assert!(!accepts(&here, &[host]), "{host}");
+            assert!(!accepts(&server, &[host]), "{host}");
         }
-        assert!(!accepts(&here, &[]));
-        assert!(!accepts(&here, &["localhost", "evil.example"]));
+        assert!(!accepts(&server, &[]));
+        assert!(!accepts(&server, &["localhost", "evil.example"]));
     }
 
     #[test]
     fn all_interfaces_accept_any_ip_and_the_configured_name() {
-        let there = listening("0.0.0.0:80", Some("box.example"));
-        assert!(accepts(&there, &["192.0.2.7"]));
-        assert!(accepts(&there, &["box.example:80"]));
-        assert!(!accepts(&there, &["evil.example"]));
+        let server = listening("0.0.0.0:80", Some("box.example"));
+        assert!(accepts(&server, &["192.0.2.7"]));
+        assert!(accepts(&server, &["box.example:80"]));
+        assert!(!accepts(&server, &["evil.example"]));
     }
 }

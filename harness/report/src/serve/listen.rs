@@ -1,4 +1,4 @@
-//! Where to listen.
+//! Parses and binds the server's listen address.
 
 use std::fmt;
 use std::io;
@@ -7,13 +7,13 @@ use std::str::FromStr;
 
 use super::BindError;
 
-/// Where to listen: `127.0.0.1:8000`, `8000` (on loopback), `[::1]:8000`, `box.example:80`.
-/// Port 0 takes a free one.
+/// An address to listen on, such as `127.0.0.1:8000`, `8000` (on loopback), `[::1]:8000` or
+/// `box.example:80`. Port 0 selects a free port.
 #[derive(Clone, Debug)]
 pub struct Listen {
-    /// With a port.
+    /// The address as `host:port`.
     address: String,
-    /// If it has a name and no number.
+    /// The host name, unless the host is an IP address.
     name: Option<String>,
 }
 
@@ -39,10 +39,13 @@ impl FromStr for Listen {
                 name: None,
             });
         }
-        let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_');
+        let is_name_byte =
+            |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_');
         match text.rsplit_once(':') {
             Some((name, port))
-                if !name.is_empty() && name.bytes().all(plain) && port.parse::<u16>().is_ok() =>
+                if !name.is_empty()
+                    && name.bytes().all(is_name_byte)
+                    && port.parse::<u16>().is_ok() =>
             {
                 let name = Some(name.to_owned());
                 Ok(Listen { address, name })
@@ -93,13 +96,13 @@ pub struct Listening {
 }
 
 impl Listening {
-    /// Returns whether only this machine can reach the server.
+    /// Returns `true` if only this machine can reach the server.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
         self.address.ip().is_loopback()
     }
 
-    /// The address of the page, for a browser on this machine.
+    /// Returns the URL of the start page for a browser on this machine.
     #[must_use]
     pub fn url(&self) -> String {
         let port = self.address.port();
@@ -119,15 +122,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_to_listen_are_understood_and_shown_as_they_were_meant() {
-        for (text, shown) in [
+    fn listen_addresses_parse_and_display() {
+        for (text, expected) in [
             ("8000", "127.0.0.1:8000"),
             ("127.0.0.1:0", "127.0.0.1:0"),
             ("[::1]:80", "[::1]:80"),
             ("0.0.0.0:80", "0.0.0.0:80"),
             ("box.example:80", "box.example:80"),
         ] {
-            assert_eq!(text.parse::<Listen>().expect(text).to_string(), shown);
+            assert_eq!(text.parse::<Listen>().expect(text).to_string(), expected);
         }
         for text in [
             "",
@@ -146,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_that_is_taken_is_said_to_be() {
+    fn port_in_use_is_explained() {
         let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let port = taken.local_addr().expect("bound").port();
         let error = port.to_string().parse::<Listen>().expect("a port").bind();

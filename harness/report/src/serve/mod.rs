@@ -37,7 +37,7 @@ pub use listen::{Listen, Listening, ParseListenError};
 
 /// The maximum number of threads that read files.
 const READER_THREADS: usize = 16;
-/// How long a connection may take to send the head of a request. Responses have no time limit.
+/// The time limit for receiving the headers of a request. Responses have no time limit.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An error from [`Server::bind`].
@@ -114,7 +114,8 @@ impl Server {
     }
 }
 
-/// Serves `app` over HTTP/1. Uses `axum_server` because `axum::serve` never closes idle connections.
+/// Serves `app` over HTTP/1. Uses `axum_server`, because `axum::serve` never closes an idle
+/// connection.
 async fn serve(listener: TcpListener, app: Router, header_timeout: Duration) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let mut server = axum_server::from_tcp(listener)?.http1_only();

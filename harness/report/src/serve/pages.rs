@@ -1,7 +1,7 @@
-//! The pages: data in, markup out. Pure. `maud` escapes everything; what could still act
-//! inside text (control characters, bidi marks) is made visible first.
+//! The HTML pages of the server, as pure functions.
 //!
-//! A page is complete without its script. With it, the element `#live` is kept up to date.
+//! `maud` escapes markup. Control characters and bidirectional marks are escaped separately before
+//! that. Every page works without JavaScript; the script only refreshes the `#live` element.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
@@ -13,21 +13,21 @@ use swelkie_protocol::text::{excerpt, grouped, printable};
 use swelkie_store::archive::RunState;
 
 use super::files::ServedFiles;
-use crate::listing::{COLUMNS, RunRow, word};
+use crate::listing::{COLUMNS, RunRow, state_label};
 
-/// The style of all pages.
-pub const STYLE: &str = crate::LIST_STYLE;
-/// The script of all pages.
-pub const SCRIPT: &str = include_str!("serve.js");
+/// The style sheet of every page.
+pub(super) const STYLE: &str = crate::LIST_STYLE;
+/// The script of every page.
+pub(super) const SCRIPT: &str = include_str!("serve.js");
 
-/// What may stand in a piece of a path as it is.
-const PIECE: &AsciiSet = &NON_ALPHANUMERIC
+/// The bytes that are percent-encoded in a path segment: all but the unreserved characters.
+const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')
     .remove(b'~');
 
-fn page(title: &str, body: Markup) -> Markup {
+fn layout(title: &str, body: Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -47,26 +47,26 @@ fn page(title: &str, body: Markup) -> Markup {
     }
 }
 
-/// A page that says what is wrong and what to do.
-pub fn problem(status: StatusCode, text: &str) -> Markup {
-    let title = status.canonical_reason().unwrap_or("Something is wrong");
-    page(title, html! { p { (printable(text)) } })
+/// Renders an error page.
+pub(super) fn error(status: StatusCode, text: &str) -> Markup {
+    let title = status.canonical_reason().unwrap_or("Error");
+    layout(title, html! { p { (printable(text)) } })
 }
 
-/// The list of runs.
-pub struct Runs<'a> {
-    /// The store, as the user named it.
+/// The data for one page of the run list.
+pub(crate) struct RunList<'a> {
+    /// The path of the store, as the user gave it.
     pub store: &'a str,
-    /// Those of the page.
+    /// The runs on this page.
     pub runs: &'a [RunRow],
-    /// Which ones are wanted, if not all of them.
+    /// The verdict that the list is filtered by, if any.
     pub verdict: Option<&'a str>,
-    /// How many newer runs come before the next page, if there is one.
+    /// The `skip` parameter of the next page, if there is one.
     pub next: Option<usize>,
 }
 
-/// The list of runs.
-pub fn runs(view: &Runs) -> Markup {
+/// Renders the list of runs.
+pub(super) fn runs(view: &RunList) -> Markup {
     let columns = || {
         COLUMNS
             .iter()
@@ -74,9 +74,9 @@ pub fn runs(view: &Runs) -> Markup {
     };
     let link = |state: RunState| {
         let current = (view.verdict == Some(state.name())).then_some("page");
-        html! { a href={ "/?verdict=" (state.name()) } aria-current=[current] { (word(state)) } }
+        html! { a href={ "/?verdict=" (state.name()) } aria-current=[current] { (state_label(state)) } }
     };
-    page(
+    layout(
         "Runs",
         html! {
             p { "in " code { (excerpt(view.store.as_bytes(), 200)) } }
@@ -86,7 +86,7 @@ pub fn runs(view: &Runs) -> Markup {
             }
             div #live .scroll {
                 @if view.runs.is_empty() {
-                    p { "There are none yet." @if view.verdict.is_none() { " " code { "swelkie test" } " makes one." } }
+                    p { "No runs yet." @if view.verdict.is_none() { " Start one with " code { "swelkie test" } "." } }
                 } @else {
                     table {
                         thead { tr { @for column in columns() { th { (column.0) } } } }
@@ -106,57 +106,58 @@ pub fn runs(view: &Runs) -> Markup {
 fn cell(run: &RunRow, column: &str, text: &str) -> Markup {
     match column {
         "run" => html! {
-            a href={ "/" (address(run.name.split('/').map(str::as_bytes))) } { (text) }
-            br; span.soft { (excerpt(run.headline.as_bytes(), 200)) }
+            a href={ "/" (encode_path(run.name.split('/').map(str::as_bytes))) } { (text) }
+            br; span.muted { (excerpt(run.headline.as_bytes(), 200)) }
         },
-        "verdict" => state(run.verdict),
+        "verdict" => state_badge(run.verdict),
         _ => html! { (text) },
     }
 }
 
-fn state(state: RunState) -> Markup {
-    html! { span.state.(state.name()) { (word(state)) } }
+fn state_badge(state_badge: RunState) -> Markup {
+    html! { span.state.(state_badge.name()) { (state_label(state_badge)) } }
 }
 
-/// A run: where its report is, how far it got if it is not over, and its files.
-pub fn run(run: &RunRow, so_far: Option<&str>, files: &ServedFiles) -> Markup {
-    let here = address(run.name.split('/').map(str::as_bytes));
-    page(
+/// Renders the page of a run: a link to its report, its progress if it is unfinished, and its
+/// files.
+pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> Markup {
+    let run_path = encode_path(run.name.split('/').map(str::as_bytes));
+    layout(
         &excerpt(run.name.as_bytes(), 200),
         html! {
-            p { (state(run.verdict)) ": " (printable(&run.headline)) }
+            p { (state_badge(run.verdict)) ": " (printable(&run.headline)) }
             @if run.verdict != RunState::Unreadable {
-                form action={ "/" (here) "/report.html" } {
-                    a href={ "/" (here) "/report.html" } { "Report" }
-                    label { "of messages sent from " input name="from" placeholder="0s"; }
-                    label { "to " input name="to" placeholder="the end"; }
-                    button { "Draw" }
+                form action={ "/" (run_path) "/report.html" } {
+                    a href={ "/" (run_path) "/report.html" } { "Report" }
+                    label { "with messages sent from " input name="from" placeholder="0s"; }
+                    label { "to " input name="to" placeholder="end of run"; }
+                    button { "Generate" }
                 }
             }
-            @if let Some(text) = so_far {
+            @if let Some(text) = progress {
                 pre id=[(run.verdict == RunState::InProgress).then_some("live")] tabindex="0" { (text) }
             }
             h2 { "Files" }
             table { tbody {
                 @for file in &files.list {
                     tr {
-                        td { a href={ "/" (here) "/" (address(file.path.iter().map(|piece| piece.as_bytes()))) } { (shown(&file.path)) } }
+                        td { a href={ "/" (run_path) "/" (encode_path(file.path.iter().map(|segment| segment.as_bytes()))) } { (display_path(&file.path)) } }
                         td { (grouped(file.size)) " bytes" }
                     }
                 }
             } }
-            @if files.more { p { "And more: they are in the run's directory." } }
+            @if files.truncated { p { "The list is truncated. See the run directory for all files." } }
         },
     )
 }
 
-fn shown(path: &[OsString]) -> String {
-    let pieces = path.iter().map(|piece| excerpt(piece.as_bytes(), 100));
-    pieces.collect::<Vec<String>>().join("/")
+fn display_path(path: &[OsString]) -> String {
+    let segments = path.iter().map(|segment| excerpt(segment.as_bytes(), 100));
+    segments.collect::<Vec<String>>().join("/")
 }
 
-/// A path, encoded.
-fn address<'a>(path: impl Iterator<Item = &'a [u8]>) -> String {
-    let pieces = path.map(|piece| percent_encode(piece, PIECE).to_string());
-    pieces.collect::<Vec<String>>().join("/")
+/// Percent-encodes the segments of a path and joins them with `/`.
+fn encode_path<'a>(path: impl Iterator<Item = &'a [u8]>) -> String {
+    let segments = path.map(|segment| percent_encode(segment, SEGMENT).to_string());
+    segments.collect::<Vec<String>>().join("/")
 }

@@ -15,7 +15,7 @@ use super::response::HttpError;
 /// The decoded segments of a request's path. Each is a plain file name, so the path cannot leave
 /// the store except through a symlink.
 #[derive(Debug)]
-pub struct StorePath(pub Vec<OsString>);
+pub(crate) struct StorePath(pub Vec<OsString>);
 
 impl StorePath {
     /// Decodes each segment once. Returns `None` if a segment is not a plain file name.

@@ -8,6 +8,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
+use swelkie_protocol::units::UnitError;
 use tokio::io::AsyncReadExt as _;
 use tokio::task::JoinError;
 use tokio_util::io::ReaderStream;
@@ -23,11 +24,11 @@ const PAGE_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'sel
      connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// The policy of a run's raw files: a unique origin and no scripts.
-pub const RAW_FILE_POLICY: &str =
+pub(crate) const RAW_FILE_POLICY: &str =
     "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 
 /// The policy of an HTML report: a unique origin, and an inline script without network access.
-pub const REPORT_POLICY: &str = "sandbox allow-scripts allow-downloads allow-popups allow-modals; \
+pub(crate) const REPORT_POLICY: &str = "sandbox allow-scripts allow-downloads allow-popups allow-modals; \
      default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
      img-src data: blob:; font-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -43,7 +44,7 @@ const SECURITY_HEADERS: [(&str, &str); 7] = [
 ];
 
 /// Adds the security headers to every response of `router`.
-pub fn with_security_headers(mut router: Router) -> Router {
+pub(crate) fn with_security_headers(mut router: Router) -> Router {
     for (name, value) in SECURITY_HEADERS {
         router = router.layer(SetResponseHeaderLayer::if_not_present(
             HeaderName::from_static(name),
@@ -54,7 +55,7 @@ pub fn with_security_headers(mut router: Router) -> Router {
 }
 
 /// Streams a file up to its current length; a running test may still append to it.
-pub fn stream_file(
+pub(crate) fn stream_file(
     file: File,
     content_type: &'static str,
     policy: &'static str,
@@ -75,7 +76,7 @@ pub fn stream_file(
 
 /// A failed request. The response is an HTML page with the error's message.
 #[derive(Debug, thiserror::Error)]
-pub enum HttpError {
+pub(crate) enum HttpError {
     #[error(
         "The request is addressed to another host. Use the URL that `swelkie serve` printed, \
          or allow your host name with `swelkie serve --listen NAME:PORT`."
@@ -88,8 +89,13 @@ pub enum HttpError {
     MissingToken,
     #[error("There is no such run or file. It may have been removed, or it is a symlink.")]
     NotFound,
-    #[error("{0}")]
-    BadQuery(String),
+    #[error("{parameter}: {error}")]
+    InvalidTime {
+        parameter: &'static str,
+        error: UnitError,
+    },
+    #[error("`from` must be before `to`")]
+    EmptyWindow,
     #[error(transparent)]
     UnreadableRun(swelkie_store::archive::Error),
     #[error(transparent)]
@@ -104,12 +110,12 @@ impl IntoResponse for HttpError {
             HttpError::ForeignHost => StatusCode::MISDIRECTED_REQUEST,
             HttpError::MissingToken => StatusCode::FORBIDDEN,
             HttpError::NotFound => StatusCode::NOT_FOUND,
-            HttpError::BadQuery(_) => StatusCode::BAD_REQUEST,
+            HttpError::InvalidTime { .. } | HttpError::EmptyWindow => StatusCode::BAD_REQUEST,
             HttpError::UnreadableRun(_) | HttpError::Io(_) | HttpError::Panicked(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
         };
-        let page = pages::problem(status, &self.to_string());
+        let page = pages::error(status, &self.to_string());
         (status, Html(page.into_string())).into_response()
     }
 }

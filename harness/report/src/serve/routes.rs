@@ -23,15 +23,15 @@ use tokio::task::spawn_blocking;
 use super::path::StorePath;
 use super::response::{HttpError, RAW_FILE_POLICY, REPORT_POLICY, stream_file};
 use super::{files, pages};
+use crate::html::{self, HtmlOptions};
 use crate::listing::RunRow;
-use crate::page::{self, PageOptions};
 use crate::render::REPORT;
-use crate::show::{self, Screen};
+use crate::show::{self, Terminal};
 
 const RUNS_PER_PAGE: usize = 100;
 
 /// Returns the routes for the store in `directory`, without access control.
-pub fn router(directory: PathBuf) -> Router {
+pub(crate) fn router(directory: PathBuf) -> Router {
     let store = Store {
         directory,
         loading: Mutex::default(),
@@ -84,7 +84,7 @@ impl Store {
     /// Returns the output of `swelkie show` for an unfinished run.
     fn progress(&self, archive: &Archive) -> String {
         let _guard = self.lock_for_loading();
-        let screen = Screen {
+        let screen = Terminal {
             width: 120,
             color: false,
             ascii: false,
@@ -117,7 +117,7 @@ async fn list_runs(
             .map(|(index, name)| {
                 (
                     index,
-                    RunRow::of(&StoredRun::open(&store.directory, name), now),
+                    RunRow::new(&StoredRun::open(&store.directory, name), now),
                 )
             })
             .filter(|(_, run)| verdict.is_none_or(|name| name == run.verdict.name()));
@@ -126,7 +126,7 @@ async fn list_runs(
             .take(RUNS_PER_PAGE)
             .map(|(_, run)| run)
             .collect();
-        let page = pages::runs(&pages::Runs {
+        let page = pages::runs(&pages::RunList {
             store: &store.directory.to_string_lossy(),
             runs: &runs,
             verdict,
@@ -146,10 +146,10 @@ async fn show_run(
         let run = store.open_run(&path)?;
         let files = files::list(&store.directory, &path)?;
         let progress = match &run.archive {
-            Ok(archive) if !archive.report.is_over() => Some(store.progress(archive)),
+            Ok(archive) if !archive.report.is_finished() => Some(store.progress(archive)),
             _ => None,
         };
-        let row = RunRow::of(&run, SystemTime::now());
+        let row = RunRow::new(&run, SystemTime::now());
         Ok(Html(
             pages::run(&row, progress.as_deref(), &files).into_string(),
         ))
@@ -168,28 +168,28 @@ struct WindowQuery {
 impl WindowQuery {
     /// Returns the requested window, or `None` for the whole run.
     fn window(&self) -> Result<Option<Window>, HttpError> {
-        let (from, to) = match (nanos("from", &self.from)?, nanos("to", &self.to)?) {
+        let (from, to) = match (parse_time("from", &self.from)?, parse_time("to", &self.to)?) {
             (None, None) => return Ok(None),
             (from, to) => (from.unwrap_or(0), to.unwrap_or(u64::MAX)),
         };
         if from >= to {
-            return Err(HttpError::BadQuery("`from` must be before `to`".to_owned()));
+            return Err(HttpError::EmptyWindow);
         }
         Ok(Some(Window {
             from,
             to,
-            ..PageOptions::default().window
+            ..HtmlOptions::default().window
         }))
     }
 }
 
 /// Parses the time in a query parameter. A bare number means seconds.
-fn nanos(name: &str, text: &str) -> Result<Option<u64>, HttpError> {
+fn parse_time(parameter: &'static str, text: &str) -> Result<Option<u64>, HttpError> {
     if text.trim().is_empty() {
         return Ok(None);
     }
     let time = parse_duration(text.trim(), Some(Unit::Seconds))
-        .map_err(|error| HttpError::BadQuery(format!("{name}: {error}")))?;
+        .map_err(|error| HttpError::InvalidTime { parameter, error })?;
     Ok(Some(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)))
 }
 
@@ -205,7 +205,7 @@ async fn show_report(
             .open_run(run)?
             .archive
             .map_err(HttpError::UnreadableRun)?;
-        let mut options = PageOptions::default();
+        let mut options = HtmlOptions::default();
         if let Some(window) = query.window()? {
             options.window = window;
         } else if let Ok(file) = store.open_file(run, REPORT) {
@@ -216,7 +216,7 @@ async fn show_report(
             )?);
         }
         let _guard = store.lock_for_loading();
-        let html = page::page(&archive, &options).html;
+        let html = html::render(&archive, &options).html;
         Ok((
             [(header::CONTENT_SECURITY_POLICY, REPORT_POLICY)],
             Html(html),

@@ -24,7 +24,7 @@ use tempfile::TempPath;
 use super::response::HttpError;
 
 /// The secret token of one server.
-pub struct Authenticator {
+pub(crate) struct Authenticator {
     /// Includes the port, because browsers send a cookie to every port of a host.
     cookie_name: String,
     token: String,
@@ -45,7 +45,7 @@ struct Login {
 }
 
 /// Middleware that handles logins and rejects requests without the token.
-pub async fn require(
+pub(super) async fn require(
     State(authenticator): State<Arc<Authenticator>>,
     request: Request,
     next: Next,
@@ -63,7 +63,7 @@ pub async fn require(
 
 impl Authenticator {
     /// Generates a random token for the server on `port`.
-    pub fn new(port: u16) -> Result<Authenticator, getrandom::Error> {
+    pub(super) fn new(port: u16) -> Result<Authenticator, getrandom::Error> {
         let mut bytes = [0; 24];
         getrandom::fill(&mut bytes)?;
         Ok(Authenticator {
@@ -74,7 +74,7 @@ impl Authenticator {
     }
 
     /// Sets a file to delete at the first login.
-    pub fn delete_at_login(self, url_file: Option<TempPath>) -> Authenticator {
+    pub(crate) fn delete_at_login(self, url_file: Option<TempPath>) -> Authenticator {
         Authenticator {
             url_file: Mutex::new(url_file),
             ..self
@@ -82,7 +82,7 @@ impl Authenticator {
     }
 
     /// Returns the query string that logs a browser in.
-    pub fn query(&self) -> String {
+    pub(super) fn query(&self) -> String {
         format!("?token={}", self.token)
     }
 

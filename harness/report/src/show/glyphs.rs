@@ -1,6 +1,6 @@
 //! Characters for drawing trees, and their ASCII fallbacks.
 
-/// Returns the prefixes of a tree's lines: a branch, the last branch, and the trunk beside a branch.
+/// Returns the prefixes of a tree's lines: a branch, the last branch, and a continuing trunk.
 pub(super) const fn tree(ascii: bool) -> [&'static str; 3] {
     if ascii {
         ["+- ", "`- ", "|  "]
@@ -9,8 +9,8 @@ pub(super) const fn tree(ascii: bool) -> [&'static str; 3] {
     }
 }
 
-/// Text without anything beyond ASCII: what Swelkie itself writes has a likeness, and
-/// what others wrote is escaped.
+/// Converts `text` to ASCII. The symbols that Swelkie prints are transliterated, and all other
+/// non-ASCII characters are escaped.
 #[must_use]
 pub fn ascii(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn our_signs_have_a_likeness_and_what_others_wrote_is_escaped() {
+    fn known_symbols_are_transliterated_others_escaped() {
         assert_eq!(
             ascii("n0 → n1 … 3 µs ×2 – ü\u{1b}[0m"),
             "n0 -> n1 ... 3 us x2 - \\u{fc}\u{1b}[0m"

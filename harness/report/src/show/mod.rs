@@ -1,11 +1,11 @@
-//! Terminal views of a stored run: its summary ([`run`]), its metrics ([`figures`]) and the path
-//! of one value ([`following`]).
+//! Terminal views of a stored run: its summary ([`run`]), its metrics ([`metrics`]) and the path
+//! of one value ([`follow`]).
 //!
-//! Text that a node controls is escaped, and colour is never the only carrier of information.
+//! Text that a node controls is escaped, and color is never the only carrier of information.
 
-pub mod figures;
-pub mod following;
+pub mod follow;
 mod glyphs;
+pub mod metrics;
 mod progress;
 #[cfg(test)]
 mod tests;
@@ -17,29 +17,29 @@ use crate::summary;
 
 pub use glyphs::ascii;
 
-/// What a page is shown on.
+/// The capabilities of the output terminal.
 #[derive(Clone, Copy, Debug)]
-pub struct Screen {
-    /// Columns.
+pub struct Terminal {
+    /// Width in columns.
     pub width: usize,
-    /// Whether it takes colours.
+    /// `true` if the terminal supports ANSI colors.
     pub color: bool,
-    /// Whether it takes nothing but ASCII.
+    /// `true` if the output must be limited to ASCII.
     pub ascii: bool,
 }
 
-impl Screen {
-    /// The finished page: a screen that takes ASCII only gets no more.
-    pub(crate) fn finish(&self, page: crate::summary::SummaryWriter) -> String {
-        let text = page.text();
+impl Terminal {
+    /// Returns the text of `writer`, converted to ASCII if the terminal requires it.
+    pub(crate) fn finish(&self, writer: crate::summary::SummaryWriter) -> String {
+        let text = writer.into_text();
         if self.ascii { ascii(&text) } else { text }
     }
 }
 
 /// Renders the summary of a run, followed by its progress if it is unfinished. `all` includes
-/// all evidence and faults.
+/// all anomalies, violations and faults.
 #[must_use]
-pub fn run(archive: &Archive, screen: &Screen, all: bool) -> String {
+pub fn run(archive: &Archive, terminal: &Terminal, all: bool) -> String {
     // The recorded directory is stale if the run was moved, or made in another working directory.
     let mut report = archive.report.clone();
     let recorded = report
@@ -54,15 +54,15 @@ pub fn run(archive: &Archive, screen: &Screen, all: bool) -> String {
             .report
             .map(|_| archive.directory.join(crate::render::REPORT));
     }
-    let mut text = summary::on_screen(&report, screen.color, screen.width, all);
-    if screen.ascii {
+    let mut text = summary::wrapped_summary(&report, terminal.color, terminal.width, all);
+    if terminal.ascii {
         text = ascii(&text);
     }
-    if report.is_over() {
+    if report.is_finished() {
         return text;
     }
     // The summary is useful even if the history or journal is unreadable.
-    let progress = progress::render(archive, screen, all).unwrap_or_else(|error| {
+    let progress = progress::render(archive, terminal, all).unwrap_or_else(|error| {
         let directory = archive.directory.display();
         format!("cannot read the progress of {directory}: {error}\n")
     });

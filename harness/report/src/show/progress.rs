@@ -7,38 +7,38 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::grouped;
 use swelkie_store::archive::{Archive, Completion, Window};
 
-use super::Screen;
+use super::Terminal;
 use crate::summary::{SummaryWriter, safe};
 
 /// The number of most recent faults that are listed by default.
 const LISTED_FAULTS: usize = 8;
 
 /// Renders what the run has recorded so far. `all` lists every fault.
-pub(super) fn render(archive: &Archive, screen: &Screen, all: bool) -> io::Result<String> {
+pub(super) fn render(archive: &Archive, terminal: &Terminal, all: bool) -> io::Result<String> {
     let operations = archive.operations()?;
     let messages = archive.messages(&Window::ALL)?;
     let faults = archive.faults()?;
 
-    let mut page = SummaryWriter::new(screen.color).of_width(screen.width);
+    let mut out = SummaryWriter::new(terminal.color).with_width(terminal.width);
     let end = Time(archive.end(&operations, &messages));
-    page.fact("recorded", &format!("up to {end}"));
+    out.fact("recorded", &format!("up to {end}"));
     let ok = (operations.all.iter())
         .filter(|operation| operation.completion == Completion::Ok)
         .count();
     let (invoked, ok) = (grouped(operations.all.len() as u64), grouped(ok as u64));
-    page.fact("operations", &format!("{invoked} invoked, {ok} ok"));
-    page.fact("messages", &grouped(messages.rows.len() as u64));
-    page.fact("faults", &grouped(faults.len() as u64));
+    out.fact("operations", &format!("{invoked} invoked, {ok} ok"));
+    out.fact("messages", &grouped(messages.rows.len() as u64));
+    out.fact("faults", &grouped(faults.len() as u64));
 
     let listed = if all { faults.len() } else { LISTED_FAULTS };
     for fault in &faults[faults.len().saturating_sub(listed)..] {
-        let period = match (fault.began, fault.ended) {
-            (Some(began), Some(ended)) => format!("{began} to {ended}"),
-            (Some(began), None) => format!("since {began}"),
+        let period = match (fault.start, fault.end) {
+            (Some(start), Some(stop)) => format!("{start} to {stop}"),
+            (Some(start), None) => format!("since {start}"),
             (None, _) => continue,
         };
         let (name, summary) = (safe(&fault.name), safe(&fault.summary));
-        page.fact("", &format!("{name}: {summary}, {period}"));
+        out.fact("", &format!("{name}: {summary}, {period}"));
     }
-    Ok(screen.finish(page))
+    Ok(terminal.finish(out))
 }

@@ -1,38 +1,38 @@
-//! Which element a person means.
+//! Resolves a command-line argument to a value of the run.
 
 use serde::Deserialize;
 use serde_json::Value;
-use swelkie_checkers::{Element, History};
+use swelkie_checkers::{History, ValueId};
 use swelkie_protocol::text::excerpt;
 
-use super::following::Error;
+use super::follow::Error;
 
-/// So many elements are offered where none is meant.
-const OFFERED: usize = 3;
+/// Number of similar values to suggest if there is no match.
+const MAX_SUGGESTIONS: usize = 3;
 
-/// The element that a text names: as JSON, as a plain word (a string), or, among elements
-/// that are objects, by what their `id` is.
+/// Finds the value that `text` names. Tries `text` as JSON, then as a bare string, then as the `id`
+/// field of an object value.
 ///
 /// # Errors
-/// Returns [`Error::NoValues`] or [`Error::UnknownValue`] if no element matches.
-pub(super) fn find(text: &str, history: &History) -> Result<Element, Error> {
-    let count = history.elements.len();
+/// Returns [`Error::NoValues`] or [`Error::UnknownValue`] if no value matches.
+pub(super) fn find(text: &str, history: &History) -> Result<ValueId, Error> {
+    let count = history.values.len();
     if count == 0 {
         return Err(Error::NoValues);
     }
     let wanted = serde_json::from_str::<Value>(text).ok();
-    let word = Value::String(text.to_owned());
-    let mut elements = history.elements.clone();
-    let mut known = |json: &str| {
-        let element = elements.intern(json).ok()?;
-        ((element as usize) < count).then_some(element)
+    let as_string = Value::String(text.to_owned());
+    let mut values = history.values.clone();
+    let mut lookup = |json: &str| {
+        let id = values.intern(json).ok()?;
+        ((id as usize) < count).then_some(id)
     };
-    let exact = wanted.as_ref().and_then(|_| known(text));
-    if let Some(element) = exact.or_else(|| known(&word.to_string())) {
-        return Ok(element);
+    let exact = wanted.as_ref().and_then(|_| lookup(text));
+    if let Some(id) = exact.or_else(|| lookup(&as_string.to_string())) {
+        return Ok(id);
     }
-    let wanted = wanted.unwrap_or(word);
-    let all = || (0..count as Element).map(|element| history.elements.text(element));
+    let wanted = wanted.unwrap_or(as_string);
+    let all = || (0..count as ValueId).map(|id| history.values.text(id));
     let has_id = |json: &str| {
         let value = json
             .starts_with('{')
@@ -40,55 +40,57 @@ pub(super) fn find(text: &str, history: &History) -> Result<Element, Error> {
         matches!(value, Some(Ok(value)) if value.get("id") == Some(&wanted))
     };
     let mut by_id = (0..).zip(all()).filter(|(_, json)| has_id(json));
-    if let (Some((element, _)), None) = (by_id.next(), by_id.next()) {
-        return Ok(element);
+    if let (Some((id, _)), None) = (by_id.next(), by_id.next()) {
+        return Ok(id);
     }
-    let near: Vec<String> = nearest(&wanted, all())
+    let suggestions: Vec<String> = nearest(&wanted, all())
         .into_iter()
         .map(|json| excerpt(json.as_bytes(), 60))
         .collect();
     Err(Error::UnknownValue {
         value: excerpt(text, 60),
         count,
-        nearest: near,
+        nearest: suggestions,
     })
 }
 
-/// The part of an element that says for whom it is.
+/// The `audience` field of a labeled value.
 #[derive(Deserialize)]
-struct Labelled {
+struct Labeled {
     audience: Vec<String>,
 }
 
-/// The nodes that an element is for: all of them, unless it names its audience.
-pub(super) fn audience(element: &str, nodes: &[String]) -> Vec<usize> {
-    let labelled = element
+/// Returns the indices of the nodes that must receive `value`: its `audience` field if it has one,
+/// and otherwise all nodes.
+pub(super) fn audience(value: &str, nodes: &[String]) -> Vec<usize> {
+    let labeled = value
         .starts_with('{')
-        .then(|| serde_json::from_str::<Labelled>(element));
-    match labelled {
-        Some(Ok(labelled)) => {
-            let is_meant = |&node: &usize| labelled.audience.contains(&nodes[node]);
-            (0..nodes.len()).filter(is_meant).collect()
+        .then(|| serde_json::from_str::<Labeled>(value));
+    match labeled {
+        Some(Ok(labeled)) => {
+            let is_member = |&node: &usize| labeled.audience.contains(&nodes[node]);
+            (0..nodes.len()).filter(is_member).collect()
         }
         _ => (0..nodes.len()).collect(),
     }
 }
 
-/// Numbers by their distance, everything else by its spelling.
+/// Returns the values most similar to `wanted`, by numeric distance if it is a number and by edit
+/// distance otherwise.
 fn nearest<'a>(wanted: &Value, all: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let spelled = wanted.to_string();
-    let head = |text: &str| text.chars().take(64).collect::<String>();
-    let spelled = head(&spelled);
+    let wanted_text = wanted.to_string();
+    let prefix = |text: &str| text.chars().take(64).collect::<String>();
+    let wanted_text = prefix(&wanted_text);
     let distance = |json: &str| match (wanted.as_f64(), json.parse::<f64>()) {
         (Some(wanted), Ok(number)) => (wanted - number).abs(),
-        // Behind every number.
+        // Rank other values after all numbers.
         (Some(_), Err(_)) => f64::MAX,
-        _ => strsim::damerau_levenshtein(&spelled, &head(json)) as f64,
+        _ => strsim::damerau_levenshtein(&wanted_text, &prefix(json)) as f64,
     };
     let mut all: Vec<(f64, &str)> = all.map(|json| (distance(json), json)).collect();
-    all.sort_by(|one, other| one.0.total_cmp(&other.0));
+    all.sort_by(|a, b| a.0.total_cmp(&b.0));
     all.into_iter()
-        .take(OFFERED)
+        .take(MAX_SUGGESTIONS)
         .map(|(_, json)| json)
         .collect()
 }
@@ -97,18 +99,18 @@ fn nearest<'a>(wanted: &Value, all: impl Iterator<Item = &'a str>) -> Vec<&'a st
 mod tests {
     use super::*;
 
-    fn history(elements: &[&str]) -> History {
+    fn history(values: &[&str]) -> History {
         let mut history = History::default();
-        for json in elements {
-            history.elements.intern(json).expect("JSON");
+        for json in values {
+            history.values.intern(json).expect("JSON");
         }
         history
     }
 
     #[test]
-    fn an_element_is_named_as_json_as_a_word_or_by_its_id() {
-        let some = history(&["17", "\"a b\"", r#"{"id":4,"x":[1]}"#, "\"18\""]);
-        for (text, element) in [
+    fn value_is_found_by_json_string_or_id() {
+        let sample = history(&["17", "\"a b\"", r#"{"id":4,"x":[1]}"#, "\"18\""]);
+        for (text, id) in [
             ("17", 0),
             ("a b", 1),
             ("\"a b\"", 1),
@@ -116,14 +118,14 @@ mod tests {
             ("4", 2),
             ("18", 3),
         ] {
-            assert_eq!(find(text, &some).ok(), Some(element), "{text}");
+            assert_eq!(find(text, &sample).ok(), Some(id), "{text}");
         }
     }
 
     #[test]
     fn unknown_value_suggests_the_nearest_values() {
-        let suggestions = |text, elements: &[&str]| match find(text, &history(elements)) {
-            Err(Error::UnknownValue { count, nearest, .. }) if count == elements.len() => nearest,
+        let suggestions = |text, values: &[&str]| match find(text, &history(values)) {
+            Err(Error::UnknownValue { count, nearest, .. }) if count == values.len() => nearest,
             other => panic!("{other:?}"),
         };
         let numbers: Vec<String> = (0..50).map(|number| number.to_string()).collect();

@@ -1,36 +1,36 @@
-//! How the page looks: colours, columns, plurals, safe text.
+//! Terminal text formatting: colors, wrapping, tables and escaping.
 
 use anstyle::{AnsiColor, Style};
 use swelkie_protocol::text::printable;
 use swelkie_protocol::text::table::{self, GAP};
 use textwrap::{WordSeparator, WordSplitter, WrapAlgorithm};
 
-/// Valid.
+/// The style of a valid verdict.
 pub const GOOD: Style = AnsiColor::Green.on_default().bold();
-/// Invalid, failed.
+/// The style of an invalid verdict or a failure.
 pub const BAD: Style = AnsiColor::Red.on_default().bold();
-/// Unknown.
-pub const DOUBTFUL: Style = AnsiColor::Yellow.on_default().bold();
-/// What to look at.
+/// The style of an unknown verdict.
+pub const UNDECIDED: Style = AnsiColor::Yellow.on_default().bold();
+/// The style of a warning or other text that needs attention.
 pub const HINT: Style = AnsiColor::Yellow.on_default();
-/// What is read last.
+/// The style of labels and secondary text.
 pub const FAINT: Style = Style::new().dimmed();
-/// A heading.
+/// The style of a heading.
 pub const TITLE: Style = Style::new().bold();
 
-/// Width of the column of labels, the gap after it included.
-pub const LABELS: usize = 14;
+/// Width of the label column, including the gap after it.
+pub(crate) const LABEL_WIDTH: usize = 14;
 
-/// A page that is being written.
+/// A builder for terminal output.
 pub struct SummaryWriter {
     out: String,
     color: bool,
-    /// Where prose goes on below.
+    /// The column at which text is wrapped.
     width: usize,
 }
 
 impl SummaryWriter {
-    /// An empty page.
+    /// Creates an empty writer that does not wrap text. It emits ANSI styles if `color` is set.
     #[must_use]
     pub fn new(color: bool) -> SummaryWriter {
         SummaryWriter {
@@ -40,25 +40,25 @@ impl SummaryWriter {
         }
     }
 
-    /// The same, on a screen of so many columns.
+    /// Sets the width, in columns, at which text and tables are wrapped.
     #[must_use]
-    pub fn of_width(self, width: usize) -> SummaryWriter {
+    pub fn with_width(self, width: usize) -> SummaryWriter {
         SummaryWriter { width, ..self }
     }
 
-    /// Its columns.
+    /// Returns the width in columns, or `usize::MAX` if none was set.
     #[must_use]
     pub fn width(&self) -> usize {
         self.width
     }
 
-    /// What was written.
+    /// Consumes the writer and returns its text.
     #[must_use]
-    pub fn text(self) -> String {
+    pub fn into_text(self) -> String {
         self.out
     }
 
-    /// Text in a style, if the page has colours.
+    /// Returns `text` in `style`, or unchanged if color is disabled.
     #[must_use]
     pub fn paint(&self, text: &str, style: Style) -> String {
         match self.color {
@@ -67,21 +67,21 @@ impl SummaryWriter {
         }
     }
 
-    /// A line; blanks at its end are left out.
+    /// Appends one line without wrapping it. Trailing whitespace is removed.
     pub fn line(&mut self, text: &str) {
         self.out.push_str(text.trim_end());
         self.out.push('\n');
     }
 
-    /// A blank line, unless there is one.
-    pub fn gap(&mut self) {
+    /// Appends a blank line, unless the output is empty or already ends with one.
+    pub fn blank_line(&mut self) {
         if !self.out.is_empty() && !self.out.ends_with("\n\n") {
             self.out.push('\n');
         }
     }
 
     /// Appends `text`, wrapped at spaces. Continuation lines are indented by `indent` columns.
-    pub fn prose(&mut self, text: &str, indent: usize) {
+    pub fn wrapped(&mut self, text: &str, indent: usize) {
         let indent = " ".repeat(indent);
         // Paths, flags and names must stay in one piece so that they can be copied.
         let options = textwrap::Options::new(self.width)
@@ -95,51 +95,51 @@ impl SummaryWriter {
         }
     }
 
-    /// `label   text`
+    /// Appends `label` in the label column, followed by `text`, which is wrapped.
     pub fn fact(&mut self, label: &str, text: &str) {
-        self.prose(&self.labelled(label, text), LABELS);
+        self.wrapped(&self.labeled(label, text), LABEL_WIDTH);
     }
 
-    /// The same for what is copied from the page, such as a command: in one line.
-    pub fn quote(&mut self, label: &str, text: &str) {
-        self.line(&self.labelled(label, text));
+    /// Like [`fact`](Self::fact), but never wraps. Use this for commands and paths that users copy.
+    pub fn fact_unwrapped(&mut self, label: &str, text: &str) {
+        self.line(&self.labeled(label, text));
     }
 
-    fn labelled(&self, label: &str, text: &str) -> String {
-        self.paint(&format!("{label:<LABELS$}"), FAINT) + text
+    fn labeled(&self, label: &str, text: &str) -> String {
+        self.paint(&format!("{label:<LABEL_WIDTH$}"), FAINT) + text
     }
 
-    /// Rows in columns: `left` of them aligned left, the others right. The first row is the heading.
-    /// Columns that the page has no room for
-    /// stand below, beside the first one again.
+    /// Appends a table whose first row is the header. The first `left` columns are left-aligned,
+    /// and the others are right-aligned. Columns that exceed the width continue in another table
+    /// below, which repeats the first column.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
         let widths = table::widths(rows);
         let columns = widths.len();
         let mut next = 1;
         loop {
-            let (mut shown, mut room) = (vec![0], widths.first().copied().unwrap_or(0));
-            while next < columns && (shown.len() == 1 || room + GAP + widths[next] <= self.width) {
-                room += GAP + widths[next];
+            let (mut shown, mut used) = (vec![0], widths.first().copied().unwrap_or(0));
+            while next < columns && (shown.len() == 1 || used + GAP + widths[next] <= self.width) {
+                used += GAP + widths[next];
                 shown.push(next);
                 next += 1;
             }
-            self.part(left, rows, &shown);
+            self.table_columns(left, rows, &shown);
             if next >= columns {
                 return;
             }
-            self.gap();
+            self.blank_line();
         }
     }
 
-    fn part(&mut self, left: usize, rows: &[Vec<String>], shown: &[usize]) {
+    fn table_columns(&mut self, left: usize, rows: &[Vec<String>], shown: &[usize]) {
         let cells = |row: &Vec<String>| {
             shown
                 .iter()
-                .map(|&at| row.get(at).cloned().unwrap_or_default())
+                .map(|&column| row.get(column).cloned().unwrap_or_default())
                 .collect()
         };
         let rows: Vec<_> = rows.iter().map(cells).collect();
-        let lines = table::lines(&rows, &|at| shown[at] < left);
+        let lines = table::lines(&rows, &|column| shown[column] < left);
         for (index, line) in lines.into_iter().enumerate() {
             let line = match index {
                 0 => self.paint(&line, FAINT),
@@ -150,7 +150,8 @@ impl SummaryWriter {
     }
 }
 
-/// Text on one line in which nothing acts on a terminal.
+/// Escapes control characters and replaces newlines with spaces, so that untrusted text is safe to
+/// print on one terminal line.
 pub fn safe(text: &str) -> String {
     printable(text).replace('\n', " ")
 }

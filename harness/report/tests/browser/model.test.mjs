@@ -1,18 +1,17 @@
-// What the page reads of itself is what the run recorded: the columns of report.html against
-// messages.jsonl and history.jsonl, read here by JSON.parse.
+// Checks the data embedded in report.html against messages.jsonl and history.jsonl, which these
+// tests parse independently.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { linesOf as lines, load, reportOf, runOf } from "./runs.mjs";
+import { readJsonLines, load, reportPath, runDirectory } from "./runs.mjs";
 
-for (const kind of ["valid", "stormy", "guessed"]) {
-  test(`every message of a run (${kind}) is in its page as it was recorded`, async () => {
-    const run = await load(reportOf(kind));
+for (const kind of ["valid", "allFaults", "inferred"]) {
+  test(`messages match the journal (${kind})`, async () => {
+    const run = await load(reportPath(kind));
     const { messages } = run;
-    const records = lines(join(runOf(kind), "messages.jsonl"));
-    const sent = records.filter((one) => one.event === "send" || one.event === "duplicate");
+    const records = readJsonLines(join(runDirectory(kind), "messages.jsonl"));
+    const sent = records.filter((record) => record.event === "send" || record.event === "duplicate");
     assert.equal(messages.count, sent.length);
     const bodies = new Map();
     for (let row = 0; row < messages.count; row += 1) {
@@ -21,136 +20,136 @@ for (const kind of ["valid", "stormy", "guessed"]) {
       const origin = bodies.get(record.id);
       assert.equal(messages.id[row], record.id);
       assert.equal(messages.sent[row], record.time);
-      assert.equal(messages.copy[row], record.event === "duplicate" ? 1 : 0);
-      assert.equal(run.ends[messages.src[row]].name, origin.src);
-      assert.equal(run.ends[messages.dest[row]].name, origin.dest);
+      assert.equal(messages.duplicate[row], record.event === "duplicate" ? 1 : 0);
+      assert.equal(run.endpoints[messages.src[row]].name, origin.src);
+      assert.equal(run.endpoints[messages.dest[row]].name, origin.dest);
       assert.equal(run.kinds[messages.kind[row]], origin.body.type ?? "");
       assert.equal(messages.size[row], Buffer.byteLength(await run.body(row)));
       assert.deepEqual(JSON.parse(await run.body(row)), origin.body);
       const { in_reply_to: replies } = origin.body;
-      if (messages.cause[row] >= 0) {
-        const request = bodies.get(messages.id[messages.cause[row]]);
+      if (messages.request[row] >= 0) {
+        const request = bodies.get(messages.id[messages.request[row]]);
         assert.deepEqual([request.src, request.dest, request.body.msg_id], [origin.dest, origin.src, replies]);
       }
     }
-    checkEnds(run, records);
+    checkOutcomes(run, records);
   });
 }
 
-/** Deliveries and drops, with their reasons and faults. */
-function checkEnds(run, records) {
+/** Checks the deliveries and drops, including drop reasons and faults. */
+function checkOutcomes(run, records) {
   const { messages } = run;
-  const ends = (id, time, fate, why, fault) => `${id} ${time} ${fate} ${why ?? ""} ${fault ?? ""}`;
+  const describe = (id, time, outcome, reason, fault) => `${id} ${time} ${outcome} ${reason ?? ""} ${fault ?? ""}`;
   const seen = [];
-  let under = 0;
+  let inFlight = 0;
   for (let row = 0; row < messages.count; row += 1) {
-    if (messages.fate[row] === 1) {
-      assert.ok(Number.isNaN(messages.ended[row]));
-      under += 1;
+    if (messages.outcome[row] === 1) {
+      assert.ok(Number.isNaN(messages.endTime[row]));
+      inFlight += 1;
       continue;
     }
-    const why = messages.why[row] === 255 ? null : run.reasons[messages.why[row]];
+    const reason = messages.reason[row] === 255 ? null : run.reasons[messages.reason[row]];
     const fault = messages.fault[row] === 65535 ? null : run.faults[messages.fault[row]];
-    seen.push(ends(messages.id[row], messages.ended[row], messages.fate[row] === 0 ? "deliver" : "drop", why, fault));
+    seen.push(describe(messages.id[row], messages.endTime[row], messages.outcome[row] === 0 ? "deliver" : "drop", reason, fault));
   }
-  const recorded = records.filter((one) => one.event === "deliver" || one.event === "drop");
-  assert.equal(recorded.length + under, messages.count);
-  assert.deepEqual(seen.sort(), recorded.map((one) => ends(one.id, one.time, one.event, one.why, one.fault)).sort());
+  const recorded = records.filter((record) => record.event === "deliver" || record.event === "drop");
+  assert.equal(recorded.length + inFlight, messages.count);
+  assert.deepEqual(seen.sort(), recorded.map((record) => describe(record.id, record.time, record.event, record.reason, record.fault)).sort());
 }
 
-test("every operation is in the page as it was recorded", async () => {
-  const { operations, ends } = await load(reportOf("lost"));
-  const records = lines(join(runOf("lost"), "history.jsonl")).filter((one) => one.process !== "nemesis");
-  const invoked = records.filter((one) => one.type === "invoke");
-  const completed = new Map(records.filter((one) => one.type !== "invoke").map((one) => [one.op, one]));
+test("operations match the history", async () => {
+  const { operations, endpoints } = await load(reportPath("lost"));
+  const records = readJsonLines(join(runDirectory("lost"), "history.jsonl")).filter((record) => record.process !== "nemesis");
+  const invoked = records.filter((record) => record.type === "invoke");
+  const completed = new Map(records.filter((record) => record.type !== "invoke").map((record) => [record.op, record]));
   assert.equal(operations.count, invoked.length);
   for (let index = 0; index < operations.count; index += 1) {
-    const begin = invoked[index];
-    const end = completed.get(begin.op);
-    assert.equal(operations.process[index], begin.process);
-    assert.equal(operations.f[operations.fIndex[index]], begin.f);
-    assert.equal(ends[operations.node[index]].name, begin.node);
-    assert.equal(ends[operations.client[index]].name, begin.client);
-    assert.equal(operations.invoked[index], begin.time);
-    assert.deepEqual(JSON.parse(operations.input(index)), begin.value);
-    assert.equal(operations.recovery[index], begin.recovery ? 1 : 0);
-    assert.equal(["ok", "fail", "info", undefined][operations.outcome[index]], end?.type);
-    if (end) assert.equal(operations.completed[index], end.time);
-    if (end?.type === "ok") assert.deepEqual(JSON.parse(operations.output(index)), end.value);
-    assert.equal(operations.error(index) !== null, end?.error !== undefined);
+    const invocation = invoked[index];
+    const completion = completed.get(invocation.op);
+    assert.equal(operations.process[index], invocation.process);
+    assert.equal(operations.f[operations.fIndex[index]], invocation.f);
+    assert.equal(endpoints[operations.node[index]].name, invocation.node);
+    assert.equal(endpoints[operations.client[index]].name, invocation.client);
+    assert.equal(operations.invoked[index], invocation.time);
+    assert.deepEqual(JSON.parse(operations.input(index)), invocation.value);
+    assert.equal(operations.recovery[index], invocation.recovery ? 1 : 0);
+    assert.equal(["ok", "fail", "info", undefined][operations.outcome[index]], completion?.type);
+    if (completion) assert.equal(operations.completed[index], completion.time);
+    if (completion?.type === "ok") assert.deepEqual(JSON.parse(operations.output(index)), completion.value);
+    assert.equal(operations.error(index) !== null, completion?.error !== undefined);
   }
 });
 
-test("arrivals and drops of an element name the messages that carried it", async () => {
-  const run = await load(reportOf("lost"));
-  const { messages, spread } = run;
-  assert.ok(spread.exact && spread.drops.complete && spread.carried);
+test("arrivals and drops refer to messages with the value", async () => {
+  const run = await load(reportPath("lost"));
+  const { messages, propagation } = run;
+  assert.ok(propagation.exact && propagation.drops.complete && propagation.manifest);
   let drops = 0;
-  for (let element = 0; element < spread.elements.count; element += 1) {
-    const text = spread.elements.text(element);
-    assert.equal(spread.indexOf(text), element);
-    const carries = async (row) => {
-      const carried = spread.carried.element.subarray(spread.carried.offset[row], spread.carried.offset[row + 1]);
-      assert.ok(carried.includes(element));
+  for (let value = 0; value < propagation.values.count; value += 1) {
+    const text = propagation.values.text(value);
+    assert.equal(propagation.indexOf(text), value);
+    const assertContainsValue = async (row) => {
+      const manifest = propagation.manifest.value.subarray(propagation.manifest.offset[row], propagation.manifest.offset[row + 1]);
+      assert.ok(manifest.includes(value));
       assert.ok((await run.body(row)).includes(text));
     };
-    for (let drop = spread.drops.offset[element]; drop < spread.drops.offset[element + 1]; drop += 1) {
-      assert.equal(messages.fate[spread.drops.row[drop]], 2);
-      assert.equal(messages.dest[spread.drops.row[drop]], spread.drops.place[drop]);
-      await carries(spread.drops.row[drop]);
+    for (let drop = propagation.drops.offset[value]; drop < propagation.drops.offset[value + 1]; drop += 1) {
+      assert.equal(messages.outcome[propagation.drops.row[drop]], 2);
+      assert.equal(messages.dest[propagation.drops.row[drop]], propagation.drops.endpoint[drop]);
+      await assertContainsValue(propagation.drops.row[drop]);
       drops += 1;
     }
-    const { arrivals } = spread;
-    for (let arrival = arrivals.offset[element]; arrival < arrivals.offset[element + 1]; arrival += 1) {
+    const { arrivals } = propagation;
+    for (let arrival = arrivals.offset[value]; arrival < arrivals.offset[value + 1]; arrival += 1) {
       const row = arrivals.row[arrival];
-      assert.equal(messages.dest[row], arrivals.place[arrival]);
-      assert.equal(messages.ended[row], arrivals.at[arrival]);
+      assert.equal(messages.dest[row], arrivals.endpoint[arrival]);
+      assert.equal(messages.endTime[row], arrivals.time[arrival]);
       const parent = arrivals.parent[arrival];
-      if (parent >= 0) assert.equal(arrivals.place[parent], messages.src[row]);
-      await carries(row);
+      if (parent >= 0) assert.equal(arrivals.endpoint[parent], messages.src[row]);
+      await assertContainsValue(row);
     }
   }
   assert.ok(drops > 0);
 });
 
-test("what was lost is what final reads do not show", async () => {
-  const run = await load(reportOf("lost"));
-  const lost = run.report.anomalies.map((one, index) => ({ ...one, index })).filter((one) => one.kind === "lost" && one.element);
+test("lost values are missing from final reads", async () => {
+  const run = await load(reportPath("lost"));
+  const lost = run.report.anomalies.map((anomaly, index) => ({ ...anomaly, index })).filter((anomaly) => anomaly.kind === "lost" && anomaly.value);
   assert.ok(lost.length > 0);
-  for (const { index, element, node } of lost) {
-    const found = run.anomalyElement(index);
-    assert.equal(found, run.spread.indexOf(element));
-    assert.equal(run.spread.shown.at(found, run.endOf(node)), 0);
+  for (const { index, value, node } of lost) {
+    const found = run.anomalyValue(index);
+    assert.equal(found, run.propagation.indexOf(value));
+    assert.equal(run.propagation.finalReads.status(found, run.endpointIndex(node)), 0);
   }
 });
 
-test("a text that is looked for is found in exactly the bodies that contain it", async () => {
-  const run = await load(reportOf("large"));
-  const shares = [];
+test("search finds exactly the matching bodies", async () => {
+  const run = await load(reportPath("large"));
+  const progress = [];
   const wanted = '"message":117';
-  const rows = await run.searchBodies(wanted.toUpperCase(), (share) => shares.push(share));
+  const rows = await run.searchBodies(wanted.toUpperCase(), (fraction) => progress.push(fraction));
   const expected = [];
   for (let row = 0; row < run.messages.count; row += 1) {
     if ((await run.body(row)).includes(wanted)) expected.push(row);
   }
   assert.deepEqual([...rows], expected);
-  assert.ok(expected.length > 0 && shares.at(-1) === 1);
-  assert.equal((await run.searchBodies("no body says this")).length, 0);
-  // From the end of one body into the next: in neither.
+  assert.ok(expected.length > 0 && progress.at(-1) === 1);
+  assert.equal((await run.searchBodies("text that occurs nowhere")).length, 0);
+  // A match that spans two bodies does not count.
   assert.equal((await run.searchBodies("}{")).length, 0);
   await assert.rejects(run.searchBodies("x", undefined, AbortSignal.abort()));
 });
 
-test("lives end with kills and begin with init", async () => {
-  const run = await load(reportOf("killed"));
-  const kills = run.report.faults.filter((fault) => fault.began_ns !== null && fault.action === "kill");
+test("uptimes start at init and end at kills", async () => {
+  const run = await load(reportPath("killed"));
+  const kills = run.report.faults.filter((fault) => fault.start_ns !== null && fault.action === "kill");
   assert.ok(kills.length > 0);
-  for (const { nodes, began_ns: began } of kills) {
-    for (const node of nodes) assert.ok(run.lives[run.endOf(node)].some((life) => life.to === began), `${node} ${began}`);
+  for (const { nodes, start_ns: start } of kills) {
+    for (const node of nodes) assert.ok(run.uptimes[run.endpointIndex(node)].some((uptime) => uptime.to === start), `${node} ${start}`);
   }
   const inits = run.kinds.indexOf("init");
-  for (const [node, lives] of run.lives.entries()) {
-    const rows = [...run.messages.kind.keys()].filter((row) => run.messages.kind[row] === inits && run.messages.dest[row] === node && run.messages.fate[row] === 0);
-    assert.deepEqual(lives.map((life) => life.from), rows.map((row) => run.messages.ended[row]));
+  for (const [node, uptimes] of run.uptimes.entries()) {
+    const rows = [...run.messages.kind.keys()].filter((row) => run.messages.kind[row] === inits && run.messages.dest[row] === node && run.messages.outcome[row] === 0);
+    assert.deepEqual(uptimes.map((uptime) => uptime.from), rows.map((row) => run.messages.endTime[row]));
   }
 });

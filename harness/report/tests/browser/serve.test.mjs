@@ -1,12 +1,12 @@
-// `swelkie serve`: what changes while somebody looks.
+// Tests the live updates of `swelkie serve`.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { launch } from "./open.mjs";
+import { launch } from "./browser.mjs";
 import { scratch, swelkie } from "./runs.mjs";
 
-test("a run appears in the list, is followed as it goes, and leads to its report", { timeout: 120000 }, async () => {
+test("server lists a live run and links its report", { timeout: 120000 }, async () => {
   const directory = scratch();
   const start = (...args) => spawn(swelkie(), args, { cwd: directory, stdio: ["ignore", "pipe", "ignore"] });
   const server = start("serve");
@@ -15,16 +15,16 @@ test("a run appears in the list, is followed as it goes, and leads to its report
   page.on("pageerror", (error) => errors.push(error));
   page.on("console", (line) => line.type() === "error" && errors.push(line.text()));
   try {
-    const address = await new Promise((told) => server.stdout.once("data", (text) => told(String(text).trim())));
-    await page.goto(address);
-    await page.getByText("There are none yet").waitFor();
+    const url = await new Promise((resolve) => server.stdout.once("data", (text) => resolve(String(text).trim())));
+    await page.goto(url);
+    await page.getByText("No runs yet").waitFor();
     start("test", "-w", "broadcast", "--builtin", "flood", "--time-limit", "8", "--rate", "20", "--seed", "1", "-q");
     await page.locator("td", { hasText: "in progress" }).waitFor();
     await page.locator("td a").click();
     const live = page.locator("#live", { hasText: "messages" });
     const before = await live.innerText();
     await page.waitForFunction((text) => document.getElementById("live").innerText !== text, before);
-    await page.getByText("every promise of broadcast was kept").waitFor();
+    await page.locator(".state.valid").waitFor();
     await page.getByRole("link", { name: "Report", exact: true }).click();
     await page.locator("#diagram").waitFor();
     assert.deepEqual(errors, []);

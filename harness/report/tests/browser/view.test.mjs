@@ -1,12 +1,12 @@
-// The view that all parts share, and the texts that people read.
+// Tests the shared view state and the text formatting functions.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatBytes, formatCount, formatDuration, formatTime, visible } from "../../src/page/assets/text.js";
-import { hashOf, makeView, readHash } from "../../src/page/assets/view.js";
+import { formatBytes, formatCount, formatDuration, formatTime, escapeText } from "../../src/html/assets/text.js";
+import { formatHash, makeView, parseHash } from "../../src/html/assets/view.js";
 
-/** A view whose frames come when they are told to. */
-function framed(end) {
+/** Creates a view whose animation frames run only when the test calls `frame()`. */
+function manualView(end) {
   const frames = [];
   const view = makeView((callback) => frames.push(callback));
   view.setEnd(end);
@@ -15,28 +15,28 @@ function framed(end) {
   return { view, frame };
 }
 
-test("many changes in one frame are told once, and no change not at all", () => {
-  const { view, frame } = framed(10e9);
-  const told = [];
-  view.on("window", () => told.push("window"));
-  const stop = view.on("select", () => told.push("select"));
+test("changes are coalesced per frame", () => {
+  const { view, frame } = manualView(10e9);
+  const events = [];
+  view.on("window", () => events.push("window"));
+  const stop = view.on("select", () => events.push("select"));
   view.setWindow(1e9, 2e9);
   view.pan(0.5);
   view.select({ row: 3 });
-  view.select({ element: 4 });
-  assert.deepEqual(told, []);
+  view.select({ value: 4 });
+  assert.deepEqual(events, []);
   frame();
-  assert.deepEqual(told.sort(), ["select", "window"]);
-  assert.deepEqual([view.selection.row, view.selection.element], [3, 4]);
+  assert.deepEqual(events.sort(), ["select", "window"]);
+  assert.deepEqual([view.selection.row, view.selection.value], [3, 4]);
   stop();
   view.setWindow(1.5e9, 2.5e9);
   view.clear();
   frame();
-  assert.equal(told.length, 2);
+  assert.equal(events.length, 2);
 });
 
-test("a window stays in the run, keeps its span when it is moved, and is never empty", () => {
-  const { view } = framed(10e9);
+test("window is clamped and never empty", () => {
+  const { view } = manualView(10e9);
   view.setWindow(-5e9, 1e9);
   assert.deepEqual(view.window, { from: 0, to: 6e9 });
   view.setWindow(9e9, 12e9);
@@ -51,47 +51,47 @@ test("a window stays in the run, keeps its span when it is moved, and is never e
   assert.deepEqual(view.window, { from: 0, to: 10e9 });
 });
 
-test("zooming keeps the moment under the pointer where it is", () => {
-  const { view } = framed(10e9);
+test("zoom keeps the anchor time fixed", () => {
+  const { view } = manualView(10e9);
   view.zoom(0.5, 4e9);
   assert.deepEqual(view.window, { from: 2e9, to: 7e9 });
   view.zoom(100, 3e9);
   assert.deepEqual(view.window, { from: 0, to: 10e9 });
 });
 
-test("a part that fails when it is told takes none of the others with it", (context) => {
+test("throwing listener does not stop the others", (context) => {
   context.mock.method(console, "error", () => {});
-  const { view, frame } = framed(10e9);
-  let told = 0;
+  const { view, frame } = manualView(10e9);
+  let calls = 0;
   view.on("window", () => {
     throw new Error("broken");
   });
-  view.on("window", () => (told += 1));
+  view.on("window", () => (calls += 1));
   view.setWindow(1e9, 2e9);
   frame();
-  assert.equal(told, 1);
+  assert.equal(calls, 1);
 });
 
-test("what is looked at can be written into an address and read back", () => {
-  const { view } = framed(30e9);
+test("view round-trips through the URL fragment", () => {
+  const { view } = manualView(30e9);
   view.setWindow(5.123456789e9, 8e9);
-  view.select({ row: 17, element: 3, time: 6.3e9 });
-  const hash = hashOf(view);
-  assert.equal(hash, "t=5.123456789-8&row=17&element=3&time=6.3");
-  const { window, selection } = readHash(`#${hash}`);
+  view.select({ row: 17, value: 3, time: 6.3e9 });
+  const hash = formatHash(view);
+  assert.equal(hash, "t=5.123456789-8&row=17&value=3&time=6.3");
+  const { window, selection } = parseHash(`#${hash}`);
   assert.ok(Math.abs(window.from - 5.123456789e9) < 1 && window.to === 8e9);
-  assert.deepEqual(selection, { row: 17, element: 3, time: 6.3e9 });
-  for (const other of ["", "#", "#figures", "#t=1", "#row=x", "#row=1&x=2", "#t=1-2-3"]) assert.equal(readHash(other), null, other);
+  assert.deepEqual(selection, { row: 17, value: 3, time: 6.3e9 });
+  for (const other of ["", "#", "#metrics", "#t=1", "#row=x", "#row=1&x=2", "#t=1-2-3"]) assert.equal(parseHash(other), null, other);
 });
 
-test("what could act on a screen is escaped, and long text is cut with its length told", () => {
-  assert.equal(visible("a\u202eb\u0000\u001b[31m\ufeff\u2066\n\u200b\ud800"), "a\\u{202e}b\\u{0}\\u{1b}[31m\\u{feff}\\u{2066}\\u{a}\\u{200b}\\u{d800}");
-  assert.equal(visible("naïve → 日本"), "naïve → 日本");
-  assert.equal(visible("x".repeat(12345), 3), "xxx… (12,345 characters)");
-  assert.equal(visible(null), "null");
+test("unsafe text is escaped and truncated", () => {
+  assert.equal(escapeText("a\u202eb\u0000\u001b[31m\ufeff\u2066\n\u200b\ud800"), "a\\u{202e}b\\u{0}\\u{1b}[31m\\u{feff}\\u{2066}\\u{a}\\u{200b}\\u{d800}");
+  assert.equal(escapeText("naïve → 日本"), "naïve → 日本");
+  assert.equal(escapeText("x".repeat(12345), 3), "xxx… (12,345 characters)");
+  assert.equal(escapeText(null), "null");
 });
 
-test("numbers have their units and the digits that a person needs", () => {
+test("numbers are formatted with units", () => {
   assert.equal(formatTime(6307000000), "6.307 s");
   assert.equal(formatTime(NaN), "never");
   assert.deepEqual([0, 12, 1500, 81_200_000, 1.4e9, 125e9, -3e6, NaN].map(formatDuration), ["0 s", "12 ns", "1.50 µs", "81.2 ms", "1.40 s", "2 min 5 s", "-3 ms", "–"]);

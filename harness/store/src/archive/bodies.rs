@@ -1,4 +1,4 @@
-//! Bodies of messages, read in the order of sending.
+//! Buffered reading of message bodies.
 
 use std::fs::File;
 use std::io;
@@ -6,60 +6,61 @@ use std::os::unix::fs::FileExt as _;
 
 use super::messages::{Messages, Row};
 
-/// Reads bodies from the file, a megabyte at a time: for whoever wants (nearly) all of
-/// them, in the order of rows. Any other order works too, and is slow.
+/// A reader of message bodies that buffers 1 MiB of the journal at a time.
+///
+/// It is meant for reading most bodies in row order. Any other order works, but is slow.
 pub struct Bodies<'a> {
     file: Option<&'a File>,
-    window: Vec<u8>,
-    /// Where the window begins in the file.
-    begin: u64,
-    /// The body of a copy: it stands where its original's does, far behind the window.
-    copy: Vec<u8>,
+    buffer: Vec<u8>,
+    /// The file offset of the start of the buffer.
+    buffer_start: u64,
+    /// A separate buffer for duplicates, whose bodies are stored with the originals, far back.
+    duplicate: Vec<u8>,
 }
 
-const WINDOW: usize = 1 << 20;
+const BUFFER_SIZE: usize = 1 << 20;
 
 impl<'a> Bodies<'a> {
-    pub(super) fn of(messages: &'a Messages) -> Bodies<'a> {
+    pub(super) fn new(messages: &'a Messages) -> Bodies<'a> {
         Bodies {
             file: messages.file.as_ref(),
-            window: Vec::new(),
-            begin: 0,
-            copy: Vec::new(),
+            buffer: Vec::new(),
+            buffer_start: 0,
+            duplicate: Vec::new(),
         }
     }
 
-    /// The body of a message, JSON text; none where bodies were left out.
+    /// Returns the body of a message as JSON text, or `None` if the body was not recorded.
     ///
     /// # Errors
-    /// What reading gives, a file that has become shorter included.
+    /// Returns an error if the journal cannot be read or has been truncated.
     pub fn get(&mut self, row: &Row) -> io::Result<Option<&[u8]>> {
-        let (Some(file), Some(at)) = (self.file, row.body) else {
+        let (Some(file), Some(offset)) = (self.file, row.body_offset) else {
             return Ok(None);
         };
         let size = row.size as usize;
-        if row.copy {
-            self.copy.resize(size, 0);
-            file.read_exact_at(&mut self.copy, at)?;
-            return Ok(Some(&self.copy));
+        if row.is_duplicate {
+            self.duplicate.resize(size, 0);
+            file.read_exact_at(&mut self.duplicate, offset)?;
+            return Ok(Some(&self.duplicate));
         }
-        let end = self.begin + self.window.len() as u64;
-        if at < self.begin || at + size as u64 > end {
-            self.window.resize(WINDOW.max(size), 0);
+        let end = self.buffer_start + self.buffer.len() as u64;
+        if offset < self.buffer_start || offset + size as u64 > end {
+            self.buffer.resize(BUFFER_SIZE.max(size), 0);
             let mut filled = 0;
-            while filled < self.window.len() {
-                match file.read_at(&mut self.window[filled..], at + filled as u64) {
+            while filled < self.buffer.len() {
+                match file.read_at(&mut self.buffer[filled..], offset + filled as u64) {
                     Ok(0) => break,
-                    Ok(more) => filled += more,
+                    Ok(count) => filled += count,
                     Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                     Err(error) => return Err(error),
                 }
             }
-            self.window.truncate(filled);
-            self.begin = at;
+            self.buffer.truncate(filled);
+            self.buffer_start = offset;
         }
-        let from = (at - self.begin) as usize;
-        let body = self.window.get(from..from + size);
+        let start = (offset - self.buffer_start) as usize;
+        let body = self.buffer.get(start..start + size);
         body.map(Some)
             .ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
     }

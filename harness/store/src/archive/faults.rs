@@ -1,4 +1,4 @@
-//! The faults of a run that never ended, from `history.jsonl`.
+//! Recovers the faults of an unfinished run from `history.jsonl`.
 
 use swelkie_engine::FaultRecord;
 use swelkie_network::faults::Scope;
@@ -6,8 +6,8 @@ use swelkie_protocol::Time;
 
 use super::HistoryLine;
 
-/// What began has not ended until the history says so.
-pub(super) fn of_history(history: &[u8]) -> Vec<FaultRecord> {
+/// Returns the faults that the nemesis started. A fault without an end event is still active.
+pub(super) fn from_history(history: &[u8]) -> Vec<FaultRecord> {
     let mut faults: Vec<FaultRecord> = Vec::new();
     for line in history.split(|&byte| byte == b'\n') {
         let Some(line) = HistoryLine::parse(line) else {
@@ -18,7 +18,7 @@ pub(super) fn of_history(history: &[u8]) -> Vec<FaultRecord> {
         };
         if line.f != "begin" {
             if let Some(fault) = faults.iter_mut().rfind(|fault| fault.name == name) {
-                fault.ended = Some(Time(line.time));
+                fault.end = Some(Time(line.time));
             }
             continue;
         }
@@ -31,10 +31,10 @@ pub(super) fn of_history(history: &[u8]) -> Vec<FaultRecord> {
                 ..Scope::default()
             },
             summary,
-            began: Some(Time(line.time)),
-            ended: None,
-            touched: 0,
-            hit: Default::default(),
+            start: Some(Time(line.time)),
+            end: None,
+            affected: 0,
+            affected_nodes: Default::default(),
             on_links: false,
             notes: Vec::new(),
         });
@@ -47,25 +47,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_lasts_until_the_history_says_that_it_ended() {
+    fn fault_is_active_until_its_end_event() {
         let history = br#"{"time":5,"process":0,"type":"invoke","f":"read","value":null,"op":1,"node":"n0","client":"c1"}
 {"time":10,"process":"nemesis","type":"info","f":"begin","value":"kill n0","fault":"kill-1"}
-{"time":20,"process":"nemesis","type":"info","f":"begin","value":"cut n0 | n1","fault":"partition-1"}
+{"time":20,"process":"nemesis","type":"info","f":"begin","value":"partition n0 | n1","fault":"partition-1"}
 {"time":30,"process":"nemesis","type":"info","f":"end","value":"kill n0","fault":"kill-1"}
 {"time":40,"process":"nemesis","ty"#;
-        let faults = of_history(history);
-        let told: Vec<_> = (faults.iter())
+        let faults = from_history(history);
+        let actual: Vec<_> = (faults.iter())
             .map(|fault| {
                 (
                     &*fault.name,
                     &*fault.scope.action,
-                    fault.ended.map(|at| at.0),
+                    fault.end.map(|time| time.0),
                 )
             })
             .collect();
         assert_eq!(
-            told,
-            [("kill-1", "kill", Some(30)), ("partition-1", "cut", None)]
+            actual,
+            [
+                ("kill-1", "kill", Some(30)),
+                ("partition-1", "partition", None)
+            ]
         );
     }
 }

@@ -1,4 +1,4 @@
-//! A line of `history.jsonl`, as whoever reads one sees it.
+//! One line of `history.jsonl`.
 
 use std::borrow::Cow;
 
@@ -6,50 +6,50 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::Nanos;
 
-/// What a client or the nemesis did.
+/// A client or nemesis event, borrowed from a line of `history.jsonl`.
 #[derive(Deserialize)]
 pub struct HistoryLine<'a> {
-    /// Since the start of the run.
+    /// Nanoseconds since the start of the run.
     pub time: Nanos,
-    /// A number, or `"nemesis"`.
+    /// The client's process number, or `"nemesis"`.
     #[serde(borrow)]
     pub process: &'a RawValue,
-    /// `invoke`, `ok`, `fail` or `info`.
+    /// The event type: `invoke`, `ok`, `fail` or `info`.
     #[serde(borrow, rename = "type")]
     pub kind: Cow<'a, str>,
-    /// The operation: `broadcast`, `read`, …
+    /// The operation's name, such as `broadcast` or `read`.
     #[serde(borrow)]
     pub f: Cow<'a, str>,
-    /// Its argument, or what it returned.
+    /// The argument of an invocation, or the result of a completion.
     #[serde(borrow)]
     pub value: &'a RawValue,
-    /// The operation's number; the nemesis has none.
+    /// The operation's index. Nemesis events have none.
     pub op: Option<u64>,
-    /// The node it was meant for.
+    /// The node that the request was sent to.
     #[serde(borrow, default)]
     pub node: Cow<'a, str>,
-    /// Who asked.
+    /// The client that sent the request.
     #[serde(borrow, default)]
     pub client: Cow<'a, str>,
-    /// Why it did not end ok: a word, and the rest of the story.
+    /// The kind and description of the error, if the operation did not succeed.
     #[serde(borrow)]
     pub error: Option<(Cow<'a, str>, Cow<'a, str>)>,
-    /// Whether it is a final read.
+    /// `true` if the operation is a read of the recovery phase.
     #[serde(default)]
     pub recovery: bool,
-    /// Which fault begins or ends.
+    /// The name of the fault that a nemesis event starts or ends.
     #[serde(borrow)]
     pub fault: Option<Cow<'a, str>>,
 }
 
 impl<'a> HistoryLine<'a> {
-    /// Reads a line, with or without its end; none if it is none of ours, or torn.
+    /// Parses a line, with or without its newline. Returns `None` if it is malformed or truncated.
     #[must_use]
     pub fn parse(line: &'a [u8]) -> Option<HistoryLine<'a>> {
         serde_json::from_str(str::from_utf8(line).ok()?).ok()
     }
 
-    /// What a fault does and where, in few words.
+    /// Returns the value of a nemesis event: a short description of the fault, such as `kill n0`.
     #[must_use]
     pub fn summary(&self) -> String {
         let value = self.value.get();

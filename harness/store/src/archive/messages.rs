@@ -1,12 +1,12 @@
-//! Every message of a run as a row, from `messages.jsonl`.
+//! A table of a run's messages, read from `messages.jsonl`.
 //!
 //! ```text
 //!   send 12 ─┬─────────────────► deliver 12        one row
-//!   duplicate 12 ──────► drop 12                   one more, a copy
+//!            duplicate 12 ──────► drop 12          a second row, for the duplicate
 //! ```
 //!
-//! Rows are in the order of sending. Bodies stay in the file and are read when they are
-//! asked for, so a million messages take some 80 MB.
+//! Rows are in send order. Bodies stay in the file and are read on demand, so a million messages
+//! take about 80 MB of memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -23,29 +23,29 @@ use swelkie_protocol::Header;
 use super::bodies::Bodies;
 use crate::journal::{Event, InFlight, Line, Lines, Record, SentMessage};
 
-/// No row, no fault, no time.
+/// The sentinel for an absent index, such as that of a row or a fault.
 pub const NONE: u32 = u32::MAX;
 
-/// Which messages to read.
+/// A selection of messages by send time and count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// Messages sent at this time or later.
+    /// The earliest send time, inclusive.
     pub from: Nanos,
-    /// Messages sent before this time.
+    /// The latest send time, exclusive.
     pub to: Nanos,
-    /// At most so many of them, the first ones.
+    /// The maximum number of rows. The earliest messages are kept.
     pub limit: usize,
 }
 
 impl Window {
-    /// All messages.
+    /// The window that selects every message.
     pub const ALL: Window = Window {
         from: 0,
         to: Nanos::MAX,
         limit: usize::MAX,
     };
 
-    /// The first so many messages.
+    /// Returns a window that selects the first `limit` messages.
     #[must_use]
     pub fn first(limit: usize) -> Window {
         Window {
@@ -55,107 +55,108 @@ impl Window {
     }
 }
 
-/// The messages of a run. Numbers in rows are indices into the lists of names.
+/// The messages of a run. Rows refer to names by their index in the lists of this struct.
 #[derive(Debug, Default)]
 pub struct Messages {
-    /// Who sends and receives: the nodes as the run names them, then everybody else in
-    /// the order of appearance.
-    pub ends: Vec<String>,
-    /// What each of them is.
+    /// The names of senders and recipients: the run's nodes, then others in order of appearance.
+    pub endpoints: Vec<String>,
+    /// The role of each endpoint.
     pub roles: Vec<Role>,
-    /// The types of bodies; the empty one where a body has none or was not recorded.
+    /// The message types. The empty string is used for bodies that lack one or were not recorded.
     pub kinds: Vec<String>,
-    /// Why messages were dropped: `cut`, `loss`, `node-down`, …
+    /// The drop reasons, such as `partition`, `loss` and `node-down`.
     pub reasons: Vec<String>,
-    /// The faults that dropped or duplicated messages, by name.
+    /// The names of the faults that dropped messages.
     pub faults: Vec<String>,
-    /// A row for each message and each copy, in the order of sending.
+    /// One row per message and per duplicate, in send order.
     pub rows: Vec<Row>,
-    /// What is not in the rows.
-    pub left_out: LeftOut,
+    /// The parts of the run that the rows do not cover.
+    pub omissions: Omissions,
     pub(super) file: Option<File>,
 }
 
-/// What somebody who sends or receives is.
+/// The role of a message's sender or recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// A node of the run.
+    /// A node under test.
     Node,
-    /// One of Swelkie's services.
+    /// One of Swelkie's services, such as `lin-kv`.
     Service,
     /// A client.
     Client,
-    /// A name that nobody has: messages to it are dropped.
-    Stranger,
+    /// An id that belongs to no endpoint. Messages to it are dropped.
+    Unknown,
 }
 
-/// One message, or one copy of it.
+/// A message, or a duplicate of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Its number in the journal. A copy has the number of its original.
+    /// The message's id in the journal. A duplicate has the id of its original.
     pub id: u64,
-    /// When it was sent.
+    /// The send time.
     pub sent: Nanos,
-    /// When it was delivered or dropped; none if that was not seen.
-    pub ended: Option<Nanos>,
-    /// Who wrote it, whatever sender it names.
+    /// The time of the delivery or drop, if one was recorded.
+    pub completed: Option<Nanos>,
+    /// The actual sender, regardless of the `src` it claims, as an index into the endpoints.
     pub src: u32,
-    /// Whom it is for.
+    /// The recipient, as an index into the endpoints.
     pub dest: u32,
-    /// The type of its body.
+    /// The message type, as an index into [`Messages::kinds`].
     pub kind: u32,
-    /// What became of it.
-    pub fate: MessageOutcome,
-    /// The row of the message that it replies to (`in_reply_to`); [`NONE`] if there is none.
-    pub cause: u32,
-    /// Bytes of its body.
+    /// The outcome of the transmission.
+    pub outcome: MessageOutcome,
+    /// The row of the request that `in_reply_to` refers to, or [`NONE`].
+    pub request: u32,
+    /// The size of the body in bytes, or 0 if the body was not recorded.
     pub size: u32,
-    /// Whether a fault made it out of another.
-    pub copy: bool,
-    /// Where its body stands in the file; none where bodies were left out.
-    pub(super) body: Option<u64>,
+    /// `true` if a fault created this message by duplicating another.
+    pub is_duplicate: bool,
+    /// The file offset of the body, or `None` if the body was not recorded.
+    pub(super) body_offset: Option<u64>,
 }
 
 impl Row {
-    /// Whether its body was recorded.
+    /// Returns `true` if the body was recorded.
     #[must_use]
     pub fn has_body(&self) -> bool {
-        self.body.is_some()
+        self.body_offset.is_some()
     }
 }
 
-/// What became of a message.
+/// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageOutcome {
-    /// It was on its way when the recording ended.
+    /// The message was still in flight when the recording ended.
     InFlight,
-    /// It was delivered.
+    /// The message was delivered.
     Delivered,
-    /// It was dropped.
+    /// The message was dropped.
     Dropped {
-        /// The reason.
-        why: u32,
-        /// The fault that did it, or [`NONE`].
+        /// An index into [`Messages::reasons`].
+        reason: u32,
+        /// An index into [`Messages::faults`], or [`NONE`] if no fault dropped the message.
         fault: u32,
     },
 }
 
-/// What is missing from the rows.
+/// The data that is missing from a [`Messages`] table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LeftOut {
-    /// Messages sent from this moment on were not read, for the window's limit.
+pub struct Omissions {
+    /// The send time of the first message that was skipped because of [`Window::limit`].
     pub since: Option<Nanos>,
-    /// Messages without a body: the journal was full.
+    /// The number of messages that were recorded without a body because the journal was full.
     pub bodies: u64,
-    /// Since when fewer messages are in the journal, or none.
+    /// The time from which the journal omits some or all messages, and what it omits.
     pub messages: Option<(Nanos, Omitted)>,
-    /// Lines that are none of ours, a torn last one included.
+    /// The number of malformed lines, including a truncated last line.
     pub lines: u64,
 }
 
 impl Messages {
-    /// Who is whose neighbour, as the first `topology` request says: pairs of nodes. All nodes
-    /// are told the same.
+    /// Returns the topology as `(node, neighbor)` pairs of node indices.
+    ///
+    /// All nodes receive the same topology, so this reads the first `topology` request. Returns
+    /// `None` if there is no such request or its body cannot be read.
     #[must_use]
     pub fn topology(&self) -> Option<BTreeSet<(usize, usize)>> {
         #[derive(Deserialize)]
@@ -163,32 +164,32 @@ impl Messages {
             topology: BTreeMap<String, Option<Vec<String>>>,
         }
         let kind = self.kinds.iter().position(|kind| kind == "topology")?;
-        let of_client = |row: &&Row| self.roles[row.src as usize] == Role::Client;
+        let is_from_client = |row: &&Row| self.roles[row.src as usize] == Role::Client;
         let mut requests = self.rows.iter().filter(|row| row.kind as usize == kind);
-        let body = self.body(requests.find(of_client)?).ok()??;
+        let body = self.body(requests.find(is_from_client)?).ok()??;
         let request: Request = serde_json::from_str(&body).ok()?;
-        let ends = self.ends.iter().map(String::as_str).zip(0..);
-        let nodes: FxHashMap<&str, usize> = ends
-            .filter(|(_, end)| self.roles[*end] == Role::Node)
+        let endpoints = self.endpoints.iter().map(String::as_str).zip(0..);
+        let nodes: FxHashMap<&str, usize> = endpoints
+            .filter(|(_, endpoint)| self.roles[*endpoint] == Role::Node)
             .collect();
         let node = |name: &str| nodes.get(name).copied();
         let mut links = BTreeSet::new();
-        for (one, neighbours) in &request.topology {
-            let others = neighbours.iter().flatten().filter_map(|other| node(other));
-            links.extend(others.filter_map(|other| Some((node(one)?, other))));
+        for (name, neighbors) in &request.topology {
+            let others = neighbors.iter().flatten().filter_map(|other| node(other));
+            links.extend(others.filter_map(|other| Some((node(name)?, other))));
         }
         Some(links)
     }
 
-    /// Those of a run that recorded none.
-    pub(super) fn none(nodes: &[String]) -> Messages {
+    /// Returns the empty table of a run that recorded no messages.
+    pub(super) fn empty(nodes: &[String]) -> Messages {
         MessageReader::new(nodes, Window::ALL).messages
     }
 
-    /// Reads a journal.
+    /// Reads the messages within `window` from a journal file.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the file cannot be read.
     pub fn read(file: File, nodes: &[String], window: &Window) -> io::Result<Messages> {
         let mut reader = MessageReader::new(nodes, *window);
         let source = BufReader::with_capacity(1 << 18, file.try_clone()?);
@@ -197,53 +198,56 @@ impl Messages {
             && let Some(line) = lines.read()?
         {
             match line.record() {
-                Some(record) => reader.take(&record, &line),
-                None => reader.messages.left_out.lines += 1,
+                Some(record) => reader.handle_record(&record, &line),
+                None => reader.messages.omissions.lines += 1,
             }
         }
         reader.messages.file = Some(file);
         Ok(reader.messages)
     }
 
-    /// The body of a message, JSON text; none where bodies were left out.
+    /// Returns the body of a message as JSON text, or `None` if the body was not recorded.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the journal cannot be read.
     pub fn body(&self, row: &Row) -> io::Result<Option<String>> {
-        let (Some(file), Some(at)) = (&self.file, row.body) else {
+        let (Some(file), Some(offset)) = (&self.file, row.body_offset) else {
             return Ok(None);
         };
         let mut body = vec![0; row.size as usize];
-        file.read_exact_at(&mut body, at)?;
+        file.read_exact_at(&mut body, offset)?;
         Ok(Some(String::from_utf8_lossy(&body).into_owned()))
     }
 
-    /// Reads bodies one after the other, for whoever wants all of them.
+    /// Returns a buffered reader, which is faster than [`Messages::body`] for reading many bodies.
     #[must_use]
     pub fn bodies(&self) -> Bodies<'_> {
-        Bodies::of(self)
+        Bodies::new(self)
     }
 
-    /// The name of an endpoint.
+    /// Returns the name of an endpoint.
+    ///
+    /// # Panics
+    /// Panics if the index is out of bounds.
     #[must_use]
-    pub fn end(&self, end: u32) -> &str {
-        &self.ends[end as usize]
+    pub fn endpoint_name(&self, endpoint_name: u32) -> &str {
+        &self.endpoints[endpoint_name as usize]
     }
 }
 
-/// Numbers for names, in the order of appearance.
+/// A string interner that assigns indices in order of appearance.
 #[derive(Default)]
 struct NameTable(FxHashMap<String, u32>);
 
 impl NameTable {
-    fn number(&mut self, name: &str, list: &mut Vec<String>) -> u32 {
-        if let Some(&number) = self.0.get(name) {
-            return number;
+    fn intern(&mut self, name: &str, list: &mut Vec<String>) -> u32 {
+        if let Some(&index) = self.0.get(name) {
+            return index;
         }
-        let number = list.len() as u32;
+        let index = list.len() as u32;
         list.push(name.to_owned());
-        self.0.insert(name.to_owned(), number);
-        number
+        self.0.insert(name.to_owned(), index);
+        index
     }
 }
 
@@ -251,13 +255,13 @@ struct MessageReader {
     messages: Messages,
     window: Window,
     done: bool,
-    ends: NameTable,
+    endpoints: NameTable,
     kinds: NameTable,
     reasons: NameTable,
     faults: NameTable,
-    /// The rows that are on their way, the original first.
+    /// The rows of each message in flight, with the original before its duplicates.
     in_flight: InFlight<Vec<u32>>,
-    /// By sender, receiver and `msg_id`: the row.
+    /// The row of each request, keyed by sender, recipient and `msg_id`.
     requests: FxHashMap<(u32, u32, u64), u32>,
 }
 
@@ -267,7 +271,7 @@ impl MessageReader {
             messages: Messages::default(),
             window,
             done: false,
-            ends: NameTable::default(),
+            endpoints: NameTable::default(),
             kinds: NameTable::default(),
             reasons: NameTable::default(),
             faults: NameTable::default(),
@@ -275,111 +279,118 @@ impl MessageReader {
             requests: FxHashMap::default(),
         };
         for node in nodes {
-            reader.ends.number(node, &mut reader.messages.ends);
+            reader
+                .endpoints
+                .intern(node, &mut reader.messages.endpoints);
             reader.messages.roles.push(Role::Node);
         }
         reader
     }
 
-    fn take(&mut self, record: &Record, line: &Line) {
+    fn handle_record(&mut self, record: &Record, line: &Line) {
         match &record.event {
             Event::Send(message) => {
                 let Window { from, to, limit } = self.window;
-                if record.at < from || self.messages.left_out.since.is_some() {
+                if record.time < from || self.messages.omissions.since.is_some() {
                     return;
                 }
-                if record.at >= to || self.messages.rows.len() >= limit {
-                    if record.at < to {
-                        self.messages.left_out.since = Some(record.at);
+                if record.time >= to || self.messages.rows.len() >= limit {
+                    if record.time < to {
+                        self.messages.omissions.since = Some(record.time);
                     }
                     self.window.to = 0;
                     self.done = self.in_flight.is_empty();
                     return;
                 }
-                self.sent(record, message, line);
+                self.on_send(record, message, line);
             }
-            Event::Duplicate => self.duplicated(record),
-            Event::Deliver(_) => self.ended(record, MessageOutcome::Delivered),
+            Event::Duplicate => self.on_duplicate(record),
+            Event::Deliver(_) => self.on_completion(record, MessageOutcome::Delivered),
             Event::Omit(Omitted::Bodies) => {}
-            Event::Omit(what) => self.messages.left_out.messages = Some((record.at, *what)),
-            Event::Drop { why, fault } => {
-                let why = self.reasons.number(why, &mut self.messages.reasons);
+            Event::Omit(omitted) => {
+                self.messages.omissions.messages = Some((record.time, *omitted))
+            }
+            Event::Drop { reason, fault } => {
+                let reason = self.reasons.intern(reason, &mut self.messages.reasons);
                 let fault = fault.as_ref().map_or(NONE, |fault| {
-                    self.faults.number(fault, &mut self.messages.faults)
+                    self.faults.intern(fault, &mut self.messages.faults)
                 });
-                self.ended(record, MessageOutcome::Dropped { why, fault });
+                self.on_completion(record, MessageOutcome::Dropped { reason, fault });
             }
         }
     }
 
-    fn sent(&mut self, record: &Record, message: &SentMessage, line: &Line) {
+    fn on_send(&mut self, record: &Record, message: &SentMessage, line: &Line) {
         let row = self.messages.rows.len() as u32;
-        let (src, dest) = (self.end(&message.src), self.end(&message.dest));
+        let (src, dest) = (
+            self.intern_endpoint(&message.src),
+            self.intern_endpoint(&message.dest),
+        );
         let body = message.body;
         let header: Option<Header> =
             body.and_then(|body| serde_json::from_str(str::from_utf8(body).ok()?).ok());
         let kind = header.as_ref().map_or("", |header| &header.kind);
-        let kind = self.kinds.number(kind, &mut self.messages.kinds);
+        let kind = self.kinds.intern(kind, &mut self.messages.kinds);
         let header = header.as_ref();
-        let replies_to = header.and_then(|header| header.in_reply_to());
-        let cause = replies_to.and_then(|id| self.requests.get(&(dest, src, id)));
-        let cause = cause.copied().unwrap_or(NONE);
-        if let Some(id) = header.and_then(|header| number(header.msg_id)) {
+        let in_reply_to = header.and_then(|header| header.in_reply_to());
+        let request = in_reply_to.and_then(|id| self.requests.get(&(dest, src, id)));
+        let request = request.copied().unwrap_or(NONE);
+        if let Some(id) = header.and_then(|header| parse_id(header.msg_id)) {
             self.requests.insert((src, dest, id), row);
         }
-        self.messages.left_out.bodies += u64::from(body.is_none());
+        self.messages.omissions.bodies += u64::from(body.is_none());
         self.messages.rows.push(Row {
             id: record.id,
-            sent: record.at,
-            ended: None,
+            sent: record.time,
+            completed: None,
             src,
             dest,
             kind,
-            fate: MessageOutcome::InFlight,
-            cause,
+            outcome: MessageOutcome::InFlight,
+            request,
             size: body.map_or(0, |body| body.len() as u32),
-            copy: false,
-            body: body.map(|body| {
-                line.begin + (body.as_ptr() as usize - line.text.as_ptr() as usize) as u64
+            is_duplicate: false,
+            body_offset: body.map(|body| {
+                line.offset + (body.as_ptr() as usize - line.text.as_ptr() as usize) as u64
             }),
         });
         self.in_flight.send(record.id, vec![row]);
     }
 
-    fn duplicated(&mut self, record: &Record) {
-        let Some(rows) = self.in_flight.follow(record) else {
+    fn on_duplicate(&mut self, record: &Record) {
+        let Some(rows) = self.in_flight.update(record) else {
             return;
         };
         let row = self.messages.rows.len() as u32;
         let original = self.messages.rows[rows[0] as usize];
         rows.push(row);
         self.messages.rows.push(Row {
-            sent: record.at,
-            copy: true,
+            sent: record.time,
+            is_duplicate: true,
             ..original
         });
     }
 
-    fn ended(&mut self, record: &Record, fate: MessageOutcome) {
-        let Some(rows) = self.in_flight.follow(record) else {
+    fn on_completion(&mut self, record: &Record, outcome: MessageOutcome) {
+        let Some(rows) = self.in_flight.update(record) else {
             return;
         };
         let row = &mut self.messages.rows[rows.remove(0) as usize];
-        row.ended = Some(record.at);
-        row.fate = fate;
+        row.completed = Some(record.time);
+        row.outcome = outcome;
         self.done = self.window.to == 0 && self.in_flight.is_empty();
     }
 
-    fn end(&mut self, name: &str) -> u32 {
-        let number = self.ends.number(name, &mut self.messages.ends);
-        if self.messages.roles.len() < self.messages.ends.len() {
+    fn intern_endpoint(&mut self, name: &str) -> u32 {
+        let index = self.endpoints.intern(name, &mut self.messages.endpoints);
+        if self.messages.roles.len() < self.messages.endpoints.len() {
             self.messages.roles.push(role(name));
         }
-        number
+        index
     }
 }
 
-/// What a name that is no node's belongs to.
+/// Returns the role of an endpoint that is not a node.
 fn role(name: &str) -> Role {
     let digits = name.strip_prefix('c').filter(|rest| !rest.is_empty());
     if digits.is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_digit())) {
@@ -387,10 +398,10 @@ fn role(name: &str) -> Role {
     } else if services::all().iter().any(|service| service.name() == name) {
         Role::Service
     } else {
-        Role::Stranger
+        Role::Unknown
     }
 }
 
-fn number(raw: Option<&RawValue>) -> Option<u64> {
+fn parse_id(raw: Option<&RawValue>) -> Option<u64> {
     raw.and_then(|raw| raw.get().parse().ok())
 }

@@ -1,15 +1,14 @@
-//! A run read back from its directory: what pages, exports and the terminal show.
+//! Read-only access to the directory of a stored run, for reports, exports and `swelkie show`.
 //!
 //! ```text
-//!   results.json   ─► Archive::report       the verdict, its evidence, the figures
-//!   history.jsonl  ─► Archive::operations   what clients did
-//!   messages.jsonl ─► Archive::messages     every message, a row each
-//!                     Archive::propagation  which way elements went
+//!   results.json   ─► Archive::report       the verdict, anomalies and metrics
+//!   history.jsonl  ─► Archive::operations   client operations
+//!   messages.jsonl ─► Archive::messages     one row per message
+//!                     Archive::propagation  the paths that values took
 //! ```
 //!
-//! A run that is in progress, or was killed, is read as far as it got: a torn last line is
-//! passed over, and the report says how the run stands.
-//! Nothing here changes what it reads.
+//! A run that is in progress or was killed can be read too. A truncated last line is skipped, and
+//! [`Archive::state`] shows that the run is unfinished.
 
 mod bodies;
 mod faults;
@@ -21,6 +20,7 @@ mod runs;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustix::fs::FlockOperation;
 use swelkie_checkers::{History, Nanos, NodeRecord, Validity, logs};
@@ -28,23 +28,23 @@ use swelkie_engine::{FaultRecord, services};
 use swelkie_workloads::registry;
 
 use crate::histories;
-use crate::propagation::{Follow, Propagation, Question};
-use crate::report::Report;
+use crate::propagation::{Propagation, Query, Selection};
+use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
 pub use line::HistoryLine;
-pub use messages::{LeftOut, MessageOutcome, Messages, NONE, Role, Row, Window};
+pub use messages::{MessageOutcome, Messages, NONE, Omissions, Role, Row, Window};
 pub use operations::{Completion, Operations, StoredOperation};
 pub use runs::{RunState, StoredRun, names};
 
-/// The directory of a run.
+/// A stored run.
 #[derive(Clone, Debug)]
 pub struct Archive {
-    /// Where it is.
+    /// The run's directory.
     pub directory: PathBuf,
-    /// What came of the run.
+    /// The contents of `results.json`.
     pub report: Report,
-    /// How it stood when it was opened.
+    /// The state of the run when it was opened.
     pub state: RunState,
 }
 
@@ -54,47 +54,60 @@ pub struct Archive {
 pub struct Error {
     /// The path of the run's `results.json`.
     pub path: PathBuf,
-    /// What is wrong and what was expected.
-    pub reason: String,
+    /// The reason why the run cannot be opened.
+    pub reason: ErrorKind,
+}
+
+/// The reason why a run cannot be opened.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ErrorKind {
+    /// `results.json` cannot be read.
+    #[error(
+        "{0}; expected a run directory, such as store/latest (`swelkie show --list` lists runs)"
+    )]
+    Read(Arc<io::Error>),
+    /// `results.json` is malformed or has an unsupported version.
+    #[error("invalid results file: {0}")]
+    Parse(Arc<ParseError>),
+    /// The path of the directory cannot be resolved.
+    #[error(transparent)]
+    Resolve(Arc<io::Error>),
 }
 
 impl Archive {
-    /// Opens the directory of a run; `store/latest` will do.
+    /// Opens a run directory, or a symbolic link to one such as `store/latest`.
     ///
     /// # Errors
-    /// If there is no run in it, or one of a newer version.
+    /// Returns an error if `results.json` is missing, malformed or of another format version.
     pub fn open(directory: &Path) -> Result<Archive, Error> {
         let path = directory.join("results.json");
         let fail = |reason| Error {
             path: path.clone(),
             reason,
         };
-        let json = fs::read(&path).map_err(|error| {
-            fail(format!(
-                "{error}; expected the directory of a run, such as store/latest (`swelkie show --list` lists them)"
-            ))
-        })?;
-        let report = Report::from_json(&json)
-            .map_err(|error| fail(format!("this is no report of a run: {error}")))?;
-        // Links are resolved now: the run stays the same when `latest` moves on.
-        let directory = fs::canonicalize(directory).map_err(|error| fail(error.to_string()))?;
+        let json = fs::read(&path).map_err(|error| fail(ErrorKind::Read(error.into())))?;
+        let report =
+            Report::from_json(&json).map_err(|error| fail(ErrorKind::Parse(error.into())))?;
+        // Resolve links now, so that the archive is unaffected when `latest` changes.
+        let directory =
+            fs::canonicalize(directory).map_err(|error| fail(ErrorKind::Resolve(error.into())))?;
         Ok(Archive::new(directory, report))
     }
 
-    /// A run whose report was read.
+    /// Creates an archive from a report that is already in memory.
     #[must_use]
     pub fn new(directory: PathBuf, mut report: Report) -> Archive {
         let state = match (report.exit_status, report.validity) {
-            _ if !report.is_over() && is_locked(&directory) => RunState::InProgress,
-            _ if !report.is_over() => RunState::Killed,
+            _ if !report.is_finished() && is_locked(&directory) => RunState::InProgress,
+            _ if !report.is_finished() => RunState::Killed,
             (254, _) => RunState::NotRun,
             (_, Validity::Valid) => RunState::Valid,
             (_, Validity::Invalid) => RunState::Invalid,
             (_, Validity::Unknown) => RunState::Unknown,
         };
         let headline = match state {
-            RunState::InProgress => "the run is not over yet",
-            RunState::Killed => "Swelkie was killed before the run was over",
+            RunState::InProgress => "the run is still in progress",
+            RunState::Killed => "Swelkie was killed before the run finished",
             _ => &report.headline,
         };
         report.headline = headline.to_owned();
@@ -105,34 +118,37 @@ impl Archive {
         }
     }
 
-    /// Its faults. Of a run that never ended, what its history tells: no places.
+    /// Returns the run's faults. For an unfinished run they are recovered from the history, and
+    /// lack the nodes and links that they affected.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the history cannot be read.
     pub fn faults(&self) -> io::Result<Vec<FaultRecord>> {
-        if self.report.is_over() {
+        if self.report.is_finished() {
             return Ok(self.report.faults.clone());
         }
         match fs::read(self.directory.join("history.jsonl")) {
-            Ok(history) => Ok(faults::of_history(&history)),
+            Ok(history) => Ok(faults::from_history(&history)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             Err(error) => Err(error),
         }
     }
 
-    /// Of a run with logs the [lag](logs::lags) of each send; none of others, or if its history is torn.
+    /// Returns the [lag](logs::lags) of each send of a `kafka` run.
+    ///
+    /// Returns `None` for other workloads, or if the history is unreadable or truncated.
     #[must_use]
     pub fn lags(&self) -> Option<Vec<(usize, Option<Nanos>)>> {
-        self.report.figures.get("kafka.sent")?;
+        self.report.metrics.get("kafka.sent")?;
         let workload = registry::build(&self.report.plan.workload, &Default::default()).ok()?;
         let text = fs::read(self.directory.join("history.jsonl")).ok()?;
         Some(logs::lags(&histories::read(&mut &*text, &*workload).ok()?))
     }
 
-    /// What clients did. Empty for a run that kept no history.
+    /// Reads the client operations. The result is empty if the run kept no history.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the history cannot be read.
     pub fn operations(&self) -> io::Result<Operations> {
         match fs::read(self.directory.join("history.jsonl")) {
             Ok(text) => Ok(Operations::read(text)),
@@ -141,76 +157,78 @@ impl Archive {
         }
     }
 
-    /// The messages of a part of the run. None for a run that kept none.
+    /// Reads the messages within `window`. The result is empty if the run kept no journal.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the journal cannot be read.
     pub fn messages(&self, window: &Window) -> io::Result<Messages> {
         let nodes = &self.report.plan.nodes;
         match File::open(self.directory.join("messages.jsonl")) {
             Ok(file) => Messages::read(file, nodes, window),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::none(nodes)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::empty(nodes)),
             Err(error) => Err(error),
         }
     }
 
-    /// When the run ended, or the last that was seen of one that did not come to its end.
+    /// Returns the time at which the run ended, or that of the last event of an unfinished run.
     #[must_use]
     pub fn end(&self, operations: &Operations, messages: &Messages) -> Nanos {
         let operations = operations.all.iter();
-        let operations = operations.map(|one| one.completed.unwrap_or(one.invoked));
+        let operations =
+            operations.map(|operation| operation.completed.unwrap_or(operation.invoked));
         let messages = messages.rows.iter();
-        let messages = messages.map(|row| row.ended.unwrap_or(row.sent));
-        let over = self.report.milestones.end.nanos();
-        operations.chain(messages).fold(over, Nanos::max)
+        let messages = messages.map(|row| row.completed.unwrap_or(row.sent));
+        let run_end = self.report.milestones.end.nanos();
+        operations.chain(messages).fold(run_end, Nanos::max)
     }
 
-    /// Which way elements went; `limit` is how many bytes of messages are read at most.
+    /// Analyzes how values propagated, reading at most `limit` bytes of the journal.
     ///
     /// # Errors
-    /// What reading gives, a run without messages included.
+    /// Returns an error if the journal is missing or cannot be read.
     pub fn propagation(
         &self,
         operations: &Operations,
-        follow: Follow,
+        selection: Selection,
         limit: u64,
     ) -> io::Result<Propagation> {
         let history = self.history(operations);
         let services = services::all();
         let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
-        let question = Question {
+        let query = Query {
             history: &history,
             services: &services,
             builtin: self.report.plan.builtin,
-            follow,
+            selection,
             limit,
         };
         let path = self.directory.join("messages.jsonl");
-        Propagation::read(&question, &|| {
+        Propagation::read(&query, &|| {
             let file = File::open(&path)?;
             Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
         })
     }
 
-    /// The history as [`Propagation`] needs it: nodes, and the elements that were added.
-    /// What reads showed is not in it, so it is none to be judged.
+    /// Returns the partial history that [`Propagation`] needs: the nodes and the added values.
+    ///
+    /// It lacks the reads, so it must not be passed to a checker.
     #[must_use]
     pub fn history(&self, operations: &Operations) -> History {
         let node = |name: &String| NodeRecord {
             name: name.clone(),
-            judged: true,
-            served: 0,
+            checked: true,
+            last_served: 0,
         };
         let mut history = History {
             nodes: self.report.plan.nodes.iter().map(node).collect(),
             ..History::default()
         };
-        operations.adds_to(&mut history);
+        operations.append_adds(&mut history);
         history
     }
 }
 
-/// Whether somebody writes the run's files: see [`store`](crate::store).
+/// Returns `true` if a process is still writing the run. See [`store`](crate::store).
 fn is_locked(directory: &Path) -> bool {
     File::open(directory.join("history.jsonl")).is_ok_and(|history| {
         let locked = rustix::fs::flock(&history, FlockOperation::NonBlockingLockShared);

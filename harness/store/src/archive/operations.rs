@@ -1,4 +1,4 @@
-//! What clients did, from `history.jsonl`.
+//! The client operations of a run, read from `history.jsonl`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -7,63 +7,64 @@ use swelkie_checkers::{self as checkers, Cause, History, Nanos, Phase, Value};
 
 use super::line::HistoryLine;
 
-/// Every operation of a run, in the order of invocation.
+/// The client operations of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Operations {
-    /// One per invocation.
+    /// The operations, in invocation order.
     pub all: Vec<StoredOperation>,
-    /// Lines that are none of ours, a torn last one included.
-    pub unread: u64,
+    /// The number of malformed lines, including a truncated last line.
+    pub malformed_lines: u64,
     text: Vec<u8>,
 }
 
-/// One invocation and its completion. Values are JSON text; [`Operations::input`] and
-/// [`Operations::output`] have it.
+/// An invocation and its completion.
+///
+/// [`Operations::input`] and [`Operations::output`] return its argument and result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredOperation {
-    /// Its number, the `op` of both lines.
+    /// The operation's index, which is the `op` field of both of its events.
     pub op: usize,
-    /// The process that invoked it.
+    /// The process that invoked the operation.
     pub process: u64,
-    /// What was asked: `broadcast`, `read`, …
+    /// The operation's name, such as `broadcast` or `read`.
     pub f: String,
-    /// The node that was asked.
+    /// The node that the request was sent to.
     pub node: String,
-    /// The client that asked.
+    /// The client that sent the request.
     pub client: String,
-    /// When it was invoked.
+    /// The invocation time.
     pub invoked: Nanos,
-    /// When it completed; none while pending.
+    /// The completion time, or `None` if the operation is pending.
     pub completed: Option<Nanos>,
-    /// How it ended.
+    /// The type of the completion.
     pub completion: Completion,
-    /// A read after the last heal.
+    /// `true` for a read of the recovery phase, which follows the last heal.
     pub recovery: bool,
-    /// Why it did not end ok: a word, and the rest of the story.
+    /// The kind and description of the error, if the operation did not succeed.
     pub error: Option<(String, String)>,
-    /// What it was asked with.
+    /// The byte range of the argument in the history.
     input: Range<usize>,
-    /// What it returned.
+    /// The byte range of the result in the history.
     output: Range<usize>,
 }
 
-/// How an operation ended.
+/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Completion {
-    /// It never completed.
+    /// The operation never completed.
     Pending,
-    /// It happened.
+    /// The operation took effect.
     Ok,
-    /// It did not happen.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Nobody knows.
+    /// The operation may or may not have taken effect.
     Info,
 }
 
 impl Completion {
-    /// `pending`, `ok`, `fail` or `info`.
+    /// Returns `pending`, `ok`, `fail` or `info`.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Completion::Pending => "pending",
             Completion::Ok => "ok",
@@ -74,20 +75,20 @@ impl Completion {
 }
 
 impl Operations {
-    /// Reads a history.
+    /// Parses the contents of `history.jsonl`. Malformed lines are counted and skipped.
     #[must_use]
     pub fn read(text: Vec<u8>) -> Operations {
         let mut operations = Operations::default();
         let mut index: BTreeMap<usize, usize> = BTreeMap::new();
         for line in text.split_inclusive(|&byte| byte == b'\n') {
             let Some(line) = HistoryLine::parse(line) else {
-                operations.unread += 1;
+                operations.malformed_lines += 1;
                 continue;
             };
-            // The nemesis has no operation numbers.
+            // Nemesis events have no operation index.
             let Some(op) = line.op else { continue };
             let op = op as usize;
-            let value = within(&text, line.value.get());
+            let value = subslice_range(&text, line.value.get());
             match (&*line.kind, index.get(&op).copied()) {
                 ("invoke", None) => {
                     index.insert(op, operations.all.len());
@@ -106,32 +107,34 @@ impl Operations {
                         output: 0..0,
                     });
                 }
-                (kind, Some(known)) => {
-                    let operation = &mut operations.all[known];
+                (kind, Some(position)) => {
+                    let operation = &mut operations.all[position];
                     operation.completed = Some(line.time);
                     operation.completion = match kind {
                         "ok" => Completion::Ok,
                         "fail" => Completion::Fail,
                         _ => Completion::Info,
                     };
-                    operation.error = (line.error).map(|(kind, story)| (kind.into(), story.into()));
+                    operation.error =
+                        (line.error).map(|(kind, description)| (kind.into(), description.into()));
                     operation.output = value;
                 }
-                _ => operations.unread += 1,
+                _ => operations.malformed_lines += 1,
             }
         }
         operations.text = text;
         operations
     }
 
-    /// What an operation was asked with, JSON text.
+    /// Returns the argument of an operation as JSON text.
     #[must_use]
     pub fn input(&self, operation: &StoredOperation) -> &str {
         self.slice(&operation.input)
     }
 
-    /// What an operation returned, JSON text; for one that did not end ok what it was
-    /// asked with, empty while pending.
+    /// Returns the result of an operation as JSON text.
+    ///
+    /// For a `fail` or `info` operation this is its argument. For a pending one it is empty.
     #[must_use]
     pub fn output(&self, operation: &StoredOperation) -> &str {
         self.slice(&operation.output)
@@ -141,13 +144,13 @@ impl Operations {
         std::str::from_utf8(&self.text[range.clone()]).expect("JSON text is UTF-8")
     }
 
-    /// Puts the operations that added an element into a history.
-    pub(super) fn adds_to(&self, history: &mut History) {
+    /// Appends the `broadcast` and `add` operations to `history`.
+    pub(super) fn append_adds(&self, history: &mut History) {
         for operation in &self.all {
             if !matches!(&*operation.f, "broadcast" | "add") {
                 continue;
             }
-            let Ok(element) = history.elements.intern(self.input(operation)) else {
+            let Ok(value_id) = history.values.intern(self.input(operation)) else {
                 continue;
             };
             let node = (history.nodes.iter()).position(|node| node.name == operation.node);
@@ -162,9 +165,9 @@ impl Operations {
                 incarnation: 0,
                 phase: Phase::Main,
                 f: "add",
-                input: Value::Element(element),
+                input: Value::Interned(value_id),
                 invoked: operation.invoked,
-                after: history.completions.len(),
+                prior_completions: history.completions.len(),
                 completed: operation.completed,
                 outcome: match operation.completion {
                     Completion::Pending => checkers::Outcome::Pending,
@@ -177,7 +180,7 @@ impl Operations {
                     Box::new(Cause {
                         kind: kind.clone(),
                         text: text.clone(),
-                        touched: false,
+                        affected: false,
                     })
                 }),
             });
@@ -185,8 +188,8 @@ impl Operations {
     }
 }
 
-/// Where a slice of a text stands in it.
-fn within(text: &[u8], slice: &str) -> Range<usize> {
+/// Returns the byte range of `slice`, which must point into `text`.
+fn subslice_range(text: &[u8], slice: &str) -> Range<usize> {
     let offset = slice.as_ptr() as usize - text.as_ptr() as usize;
     offset..offset + slice.len()
 }

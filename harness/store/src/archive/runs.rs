@@ -1,4 +1,4 @@
-//! The runs of a store: one list, and how each of them stands.
+//! Listing the runs in a store directory.
 
 use std::fs;
 use std::io;
@@ -8,28 +8,28 @@ use serde::Serialize;
 
 use super::Archive;
 
-/// How a run stands.
+/// The state of a stored run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(into = "&'static str")]
 pub enum RunState {
-    /// Every promise was kept.
+    /// The run finished with a valid verdict.
     Valid,
-    /// A promise was broken.
+    /// The run finished with an invalid verdict.
     Invalid,
-    /// Undecidable.
+    /// The run finished with an unknown verdict.
     Unknown,
-    /// Found wrong before a node started.
+    /// The run failed before any node started.
     NotRun,
-    /// It is in progress at this moment, in whatever process.
+    /// The run is in progress, in this process or another.
     InProgress,
-    /// It never ended: Swelkie was killed.
+    /// Swelkie was killed before the run finished.
     Killed,
-    /// Its results cannot be read.
+    /// The run's `results.json` cannot be read.
     Unreadable,
 }
 
 impl RunState {
-    /// All of them.
+    /// Every state, in declaration order.
     pub const ALL: [RunState; 7] = [
         RunState::Valid,
         RunState::Invalid,
@@ -40,7 +40,7 @@ impl RunState {
         RunState::Unreadable,
     ];
 
-    /// Its name in JSON, arguments and addresses.
+    /// Returns the name used in JSON, command-line arguments and URLs.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -61,19 +61,19 @@ impl From<RunState> for &'static str {
     }
 }
 
-/// A directory of a store that has, or should have, a run in it.
+/// A run directory in a store, which may be unreadable.
 #[derive(Clone, Debug)]
 pub struct StoredRun {
-    /// `broadcast/2026-11-22T12-18-54-1`, below the store.
+    /// The path relative to the store, such as `broadcast/2026-11-22T12-18-54-1`.
     pub name: String,
-    /// The directory.
+    /// The run's directory.
     pub directory: PathBuf,
-    /// The run, or why it cannot be read.
+    /// The opened run, or the reason why it cannot be opened.
     pub archive: Result<Archive, super::Error>,
 }
 
 impl StoredRun {
-    /// Reads what came of a run of a store.
+    /// Opens the run called `name` in the directory `store`.
     #[must_use]
     pub fn open(store: &Path, name: &str) -> StoredRun {
         let directory = store.join(name);
@@ -84,35 +84,37 @@ impl StoredRun {
         }
     }
 
-    /// How it stands.
+    /// Returns the state of the run.
     #[must_use]
     pub fn state(&self) -> RunState {
         (self.archive.as_ref()).map_or(RunState::Unreadable, |archive| archive.state)
     }
 }
 
-/// The names of a store's runs, the newest first; nothing in them is read. Links (`latest`)
-/// and what has no `results.json` (the laboratory's results) are passed over.
+/// Returns the names of the runs in a store, newest first, without opening them.
+///
+/// Symbolic links (`latest`) and directories without a `results.json` (such as the output of
+/// `swelkie lab`) are skipped. A store that does not exist has no runs.
 ///
 /// # Errors
-/// If the store cannot be listed; one that does not exist has no runs.
+/// Returns an error if a directory cannot be listed.
 pub fn names(store: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
-    for workload in directories(store)? {
-        for run in directories(&store.join(&workload))? {
+    for workload in subdirectories(store)? {
+        for run in subdirectories(&store.join(&workload))? {
             let results = store.join(&workload).join(&run).join("results.json");
             if fs::symlink_metadata(results).is_ok_and(|file| file.is_file()) {
                 names.push(format!("{workload}/{run}"));
             }
         }
     }
-    // They begin with the time; a suffix tells runs of one second apart.
-    names.sort_by(|one, other| other.rsplit('/').next().cmp(&one.rsplit('/').next()));
+    // Run names start with a timestamp. A suffix distinguishes runs of the same second.
+    names.sort_by(|a, b| b.rsplit('/').next().cmp(&a.rsplit('/').next()));
     Ok(names)
 }
 
-/// The names of the real directories in a directory.
-fn directories(parent: &Path) -> io::Result<Vec<String>> {
+/// Returns the sorted names of the subdirectories of `parent`, excluding symbolic links.
+fn subdirectories(parent: &Path) -> io::Result<Vec<String>> {
     let entries = match fs::read_dir(parent) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

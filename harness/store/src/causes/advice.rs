@@ -9,37 +9,37 @@ impl Cause {
     pub fn advice(&self) -> Option<&'static str> {
         let reason = self.key.rsplit('/').next()?;
         Some(match reason {
-            "not-sent-again" => {
+            "not-retried" => {
                 "gossip is not retried. Resend until acknowledged, or add anti-entropy."
             }
-            "forgotten" => {
+            "lost-on-restart" => {
                 "the value is acknowledged or forwarded before it is stored. Write it to a file in \
                  the working directory first (with `fsync`, to survive power loss), and read that \
                  file at startup."
             }
-            "not-kept" => {
+            "not-stored" => {
                 "values from peers are not merged into the node's state: they replace it, are \
                  filtered out, or are mistaken for duplicates. Or two threads update the state \
                  without a lock."
             }
-            "never-sent" => "a node does not forward the values it receives, or skips a neighbour.",
+            "never-sent" => "a node does not forward the values it receives, or skips a neighbor.",
             "too-late" => {
                 "propagation takes longer than the recovery period (`--recovery`), because of a long \
                  gossip interval or many hops."
             }
-            "other-type" => {
+            "type-mismatch" => {
                 "the keys of a JSON object are always strings. Convert them back when reading."
             }
-            "begun-anew" => {
+            "state-reset" => {
                 "the state that makes IDs unique is only in memory, or was not synced before a power \
                  loss. Persist it, or add something unique to each incarnation, such as a random \
                  number."
             }
-            "clock-set-back" => {
+            "clock-rollback" => {
                 "IDs are derived from a clock, which can jump backwards. Never use a timestamp \
                  earlier than the previous one, or use a counter."
             }
-            "waits-for-ever" => {
+            "blocked-on-reply" => {
                 "a node blocks while it waits for a reply, so two nodes deadlock or a lost message \
                  stalls one. Keep handling messages while waiting, and retry after a timeout."
             }
@@ -47,11 +47,11 @@ impl Cause {
                 "read-modify-write is not atomic, so a concurrent write is lost. Use `cas` and \
                  retry, or use one key per node."
             }
-            "agreed" => {
+            "converged-wrong" => {
                 "if the sum is too low, one node's state replaces another's; merge by taking the \
                  maximum count per node. If it is too high, retransmitted updates are applied twice."
             }
-            "old-value" => {
+            "stale-read" => {
                 "`seq-kv` may return stale values. Write a new value first; later reads by the same \
                  node then see all earlier writes."
             }

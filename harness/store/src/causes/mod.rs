@@ -1,72 +1,75 @@
-//! From many anomalies to the few things behind them.
+//! Groups the anomalies of a run by root cause.
 //!
 //! ```text
-//!   verdict: lost ×126 ─┬─ messages.jsonl: cut by a partition, never sent again ─► lost/not-sent-again ×120
-//!                       └─ their node had them, was killed, came back without   ─► lost/forgotten ×6
+//!   lost ×126 ─┬─ dropped by a partition and never resent ─► lost/not-retried ×120
+//!              └─ received, then the node restarted       ─► lost/lost-on-restart ×6
 //! ```
 //!
-//! A [`Cause`] says what the records prove. Its key has no node, time or seed in it: runs that
-//! fail for the same reason share it. What cannot be proved is grouped by its kind alone, and its
-//! cases speak for themselves. [`Cause::advice`] names the likely bug.
+//! A [`Cause`] states only what the history and the journal prove. Its key contains no node, time
+//! or seed, so runs that fail for the same reason have the same key. Anomalies without a proved
+//! cause are grouped by kind. [`Cause::advice`] suggests the likely bug.
 //!
-//! Pure. Every anomaly belongs to exactly one cause.
+//! Every anomaly belongs to exactly one cause. This module performs no I/O.
 
 mod advice;
-mod conduct;
+mod counter;
+mod duplicate_ids;
 mod missing;
-mod repeats;
 pub mod requests;
-mod sums;
-mod types;
+mod type_mismatch;
+mod violations;
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::{Anomaly, Element, Figure, Figures, History, Missing, Verdict};
+use swelkie_checkers::{Anomaly, History, Metric, Metrics, MissingValue, ValueId, Verdict};
 use swelkie_engine::FaultRecord;
 
 use crate::propagation::Propagation;
-use requests::Requests;
+use requests::RequestAnalysis;
 
-/// What is behind some of a run's anomalies.
+/// A group of anomalies that have the same root cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
-    /// The kind of the anomalies, then what the records prove to be behind them, if they do:
-    /// `lost/not-sent-again`, `lost`; the latter alone if it may lead to several kinds:
-    /// `overwritten`. The same for the same defect in any run.
+    /// An identifier that is the same for the same defect in every run.
+    ///
+    /// It is the anomaly kind followed by the proved reason, if any: `lost/not-retried` or `lost`.
+    /// A reason that can produce several kinds of anomaly appears alone: `overwritten`.
     pub key: String,
-    /// How many cases there are, by kind of anomaly; all of them, told or not.
+    /// The number of anomalies of each kind, including those that the report does not list.
     pub cases: BTreeMap<String, u64>,
-    /// What happened, in a few sentences; empty if only the cases tell.
+    /// An explanation of a few sentences. Empty if the anomalies are only grouped by kind.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
-    /// The faults that had a hand in it.
+    /// The names of the faults that contributed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
-    /// The cases that are told, as indices into the report's anomalies.
+    /// The listed anomalies, as indices into the report's anomalies.
     pub anomalies: Vec<usize>,
 }
 
 impl Cause {
-    /// `lost ×126`, `lost ×20, phantom ×20`
+    /// Formats the anomaly counts, most frequent first: `lost ×20, unexpected ×20`.
     #[must_use]
-    pub fn tally(&self) -> String {
+    pub fn format_counts(&self) -> String {
         let mut cases: Vec<(&String, &u64)> = self.cases.iter().collect();
         cases.sort_by_key(|&(_, &count)| std::cmp::Reverse(count));
-        let told = cases.iter().map(|&(kind, &count)| how_often(kind, count));
-        told.collect::<Vec<_>>().join(", ")
+        let parts = cases
+            .iter()
+            .map(|&(kind, &count)| format_count(kind, count));
+        parts.collect::<Vec<_>>().join(", ")
     }
 
-    /// Whether it has this key, or proves more of the same: `lost/forgotten` is `lost`, too.
+    /// Returns `true` if `key` is this cause's key or its anomaly kind, such as `lost`.
     #[must_use]
-    pub fn is(&self, key: &str) -> bool {
+    pub fn matches(&self, key: &str) -> bool {
         self.key == key || self.key.split('/').next() == Some(key)
     }
 
-    /// It, or else its first case, in words.
+    /// Returns the explanation or, if there is none, the description of the first anomaly.
     #[must_use]
-    pub fn story<'a>(&'a self, anomalies: &'a [Anomaly]) -> &'a str {
+    pub fn description<'a>(&'a self, anomalies: &'a [Anomaly]) -> &'a str {
         let first = self
             .anomalies
             .first()
@@ -78,89 +81,94 @@ impl Cause {
     }
 }
 
-/// `lost ×27`
-pub(crate) fn how_often(kind: &str, count: u64) -> String {
+/// Formats an anomaly count as `lost ×27`, or as `lost` if the count is 1.
+pub(crate) fn format_count(kind: &str, count: u64) -> String {
     match count {
         1 => kind.to_owned(),
         count => format!("{kind} ×{count}"),
     }
 }
 
-/// What is known of a run when its causes are looked for.
-pub struct Records<'a> {
-    /// What clients saw.
+/// The records of a run that are searched for causes.
+pub(crate) struct Records<'a> {
+    /// The client history.
     pub history: &'a History,
-    /// What became of each fault.
+    /// The faults and their effects.
     pub faults: &'a [FaultRecord],
-    /// Where messages went, if the journal was read.
+    /// The paths of values, if the journal was analyzed.
     pub propagation: Option<&'a Propagation>,
-    /// What nodes asked each other and the services.
-    pub requests: &'a Requests,
+    /// The analysis of requests between nodes and to services.
+    pub requests: &'a RequestAnalysis,
 }
 
-/// A proved reason of some missing elements.
+/// A proved reason why some values are missing.
 struct ProvedCause {
     reason: &'static str,
     text: String,
     faults: Vec<String>,
-    /// The kind of each case, and what it is about.
-    cases: Vec<(&'static str, Element)>,
+    /// The anomaly kind and the value of each case.
+    cases: Vec<(&'static str, ValueId)>,
 }
 
-/// Groups what a verdict says, in its order.
+/// Groups the anomalies of `verdict` by cause. Causes are ordered by their first anomaly.
 #[must_use]
-pub fn causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
-    let mut left: Vec<&Missing> = verdict.missing.iter().collect();
-    let mut found: Vec<ProvedCause> = types::find(&mut left, verdict, records.history);
+pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
+    let mut unexplained: Vec<&MissingValue> = verdict.missing.iter().collect();
+    let mut found: Vec<ProvedCause> =
+        type_mismatch::find(&mut unexplained, verdict, records.history);
     if let Some(propagation) = records.propagation {
-        found.extend(missing::find(&left, propagation, records));
+        found.extend(missing::find(&unexplained, propagation, records));
     }
     let proved = found
         .into_iter()
-        .map(|found| proved(found, verdict, records.history));
+        .map(|found| to_cause(found, verdict, records.history));
     let mut causes: Vec<Cause> = proved.collect();
-    causes.extend(conduct::find(&verdict.anomalies, records.history));
-    causes.extend(repeats::find(verdict, records));
-    causes.extend(requests::silence(
+    causes.extend(violations::find(&verdict.anomalies, records.history));
+    causes.extend(duplicate_ids::find(verdict, records));
+    causes.extend(requests::find_blocked(
         &verdict.anomalies,
         records.requests,
         records.history,
     ));
-    let overwritten = requests::overwritten(verdict, records.requests);
-    let stale = || requests::stale(verdict, records.requests, records.history);
-    let agreed = || sums::agreed(verdict, records.history);
-    causes.extend(overwritten.or_else(stale).or_else(agreed));
+    let overwritten = requests::find_lost_updates(verdict, records.requests);
+    let stale = || requests::find_stale_reads(verdict, records.requests, records.history);
+    let converged = || counter::find_converged_wrong(verdict, records.history);
+    causes.extend(overwritten.or_else(stale).or_else(converged));
     for cause in causes.iter_mut().filter(|cause| !cause.text.is_empty()) {
         cause.text.push('.');
     }
-    by_kind(causes, &verdict.anomalies, &verdict.figures)
+    group_by_kind(causes, &verdict.anomalies, &verdict.metrics)
 }
 
-/// Adds to causes what none of them tells, by its kind.
+/// Groups the anomalies that no cause covers by kind, and adds those groups to `causes`.
 #[must_use]
-pub fn by_kind(mut causes: Vec<Cause>, anomalies: &[Anomaly], figures: &Figures) -> Vec<Cause> {
-    let told: FxHashSet<usize> = causes
+pub fn group_by_kind(
+    mut causes: Vec<Cause>,
+    anomalies: &[Anomaly],
+    metrics: &Metrics,
+) -> Vec<Cause> {
+    let covered: FxHashSet<usize> = causes
         .iter()
-        .flat_map(|one| one.anomalies.clone())
+        .flat_map(|cause| cause.anomalies.clone())
         .collect();
     let mut rest: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
-        if !told.contains(&index) {
+        if !covered.contains(&index) {
             rest.entry(&anomaly.kind).or_default().push(index);
         }
     }
     for (kind, rest) in rest {
         let proved = causes.iter().filter_map(|cause| cause.cases.get(kind));
-        let open = count(anomalies, figures, kind).saturating_sub(proved.sum());
+        let remaining = count_anomalies(anomalies, metrics, kind).saturating_sub(proved.sum());
         let proved = causes
             .iter_mut()
             .find(|cause| cause.cases.contains_key(kind));
         match proved {
-            // "And more of this kind", which have a cause.
-            Some(cause) if open == 0 => cause.anomalies.extend(rest),
+            // The rest only summarizes unlisted anomalies, and the cause already counts those.
+            Some(cause) if remaining == 0 => cause.anomalies.extend(rest),
             _ => causes.push(Cause {
                 key: kind.to_owned(),
-                cases: [(kind.to_owned(), open)].into(),
+                cases: [(kind.to_owned(), remaining)].into(),
                 text: String::new(),
                 faults: Vec::new(),
                 anomalies: rest,
@@ -171,20 +179,20 @@ pub fn by_kind(mut causes: Vec<Cause>, anomalies: &[Anomaly], figures: &Figures)
     causes
 }
 
-fn proved(found: ProvedCause, verdict: &Verdict, history: &History) -> Cause {
+fn to_cause(found: ProvedCause, verdict: &Verdict, history: &History) -> Cause {
     let mut cases = BTreeMap::new();
     for (kind, _) in &found.cases {
         *cases.entry((*kind).to_owned()).or_default() += 1;
     }
-    let about: FxHashSet<(&str, &str)> = (found.cases.iter())
-        .map(|&(kind, element)| (kind, history.elements.text(element)))
+    let subjects: FxHashSet<(&str, &str)> = (found.cases.iter())
+        .map(|&(kind, value)| (kind, history.values.text(value)))
         .collect();
-    let is_one = |anomaly: &Anomaly| {
-        let element = anomaly.element.as_deref();
-        element.is_some_and(|element| about.contains(&(&*anomaly.kind, element)))
+    let is_covered = |anomaly: &Anomaly| {
+        let value = anomaly.value.as_deref();
+        value.is_some_and(|value| subjects.contains(&(&*anomaly.kind, value)))
     };
     let anomalies = verdict.anomalies.iter().enumerate();
-    let anomalies = anomalies.filter(|(_, anomaly)| is_one(anomaly));
+    let anomalies = anomalies.filter(|(_, anomaly)| is_covered(anomaly));
     Cause {
         key: format!("{}/{}", found.cases[0].0, found.reason),
         cases,
@@ -194,16 +202,16 @@ fn proved(found: ProvedCause, verdict: &Verdict, history: &History) -> Cause {
     }
 }
 
-/// How many anomalies of a kind there are: checkers that list only the first few count all
-/// of them in a figure.
-pub(crate) fn count(anomalies: &[Anomaly], figures: &Figures, kind: &str) -> u64 {
+/// Returns the number of anomalies of `kind`. Checkers that list only the first few report the
+/// total in a metric.
+pub(crate) fn count_anomalies(anomalies: &[Anomaly], metrics: &Metrics, kind: &str) -> u64 {
     let name = format!(".anomalies.{kind}");
-    let counted = (figures.0.iter()).find(|(figure, _)| figure.ends_with(&name));
+    let counted = (metrics.0.iter()).find(|(metric, _)| metric.ends_with(&name));
     match counted {
-        Some((_, Figure::Count(count))) => *count,
+        Some((_, Metric::Count(count))) => *count,
         _ => anomalies
             .iter()
-            .filter(|one| one.kind == kind)
+            .filter(|anomaly| anomaly.kind == kind)
             .map(Anomaly::count)
             .sum(),
     }

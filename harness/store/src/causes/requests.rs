@@ -1,9 +1,11 @@
-//! What nodes asked each other and the services, and what came of it: who waits for an answer
-//! for ever, who overwrote whose write, and who was given an old value.
+//! Analyzes requests between nodes and to services.
+//!
+//! The analysis finds nodes that block on a reply, lost updates, and stale reads from a service.
+//! This is a lost update, because n0 overwrites n2's 7 without having read it:
 //!
 //! ```text
-//!   n0  read ─► 5 ─────────────── write 8 ─►      seq-kv: n2's 7 is gone, and n0 had not
-//!   n2     read ─► 5 ── write 7 ─►                read it since it stood there
+//!   n0  read ─► 5 ─────────────── write 8 ─►
+//!   n2     read ─► 5 ── write 7 ─►
 //! ```
 
 use std::borrow::Cow;
@@ -15,58 +17,58 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
 use swelkie_protocol::text::{counted, list, short};
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 
-use super::{Cause, count};
+use super::{Cause, count_anomalies};
 use crate::journal::{Event, InFlight, Lines, SentMessage};
 
-/// What is said of requests, as far as it may explain a verdict.
+/// The findings of the request analysis.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Requests {
-    /// By node: the first request without an answer since which it has answered no client.
-    pub waits: BTreeMap<String, OpenRequest>,
-    /// By service and key as JSON: the first write over a value that its writer had not read,
-    /// and how many there were.
-    pub overwritten: BTreeMap<(String, String), (Overwritten, u64)>,
-    /// By node: the last value that a service gave it after another had taken its place.
-    pub stale: BTreeMap<String, Stale>,
+pub struct RequestAnalysis {
+    /// For each node, its earliest unanswered request since its last reply to a client.
+    pub blocked: BTreeMap<String, PendingRequest>,
+    /// For each service and JSON key, the first lost update and the number of lost updates.
+    pub lost_updates: BTreeMap<(String, String), (LostUpdate, u64)>,
+    /// For each node, the last stale value that a service returned to it.
+    pub stale_reads: BTreeMap<String, StaleRead>,
 }
 
-/// A request that was never answered, after which its sender answered no client.
+/// An unanswered request, after which the sender never replied to a client again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OpenRequest {
-    /// Who was asked.
-    pub asked: String,
-    /// What kind of request it was.
+pub struct PendingRequest {
+    /// The recipient.
+    pub recipient: String,
+    /// The message type.
     pub kind: String,
-    /// When it was sent.
-    pub at: Nanos,
-    /// If it, or the answer, was dropped: by which fault, if by one.
+    /// The send time.
+    pub sent: Nanos,
+    /// `Some` if the request or its reply was dropped. Contains the fault's name, if there is one.
     pub dropped: Option<Option<String>>,
 }
 
-/// An old value that a service gave. Key and values are JSON.
+/// A read from a service that returned an overwritten value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stale {
-    /// Who gave it.
+pub struct StaleRead {
+    /// The name of the service.
     pub service: String,
-    /// What was read.
+    /// The key, as JSON text.
     pub key: String,
-    /// The old value, and the new one.
+    /// The stale value and the current value, as JSON text.
     pub values: [String; 2],
-    /// When the new one was written, and when the old one was given.
+    /// The time at which the current value was written, and the time of the stale reply.
     pub times: [Nanos; 2],
 }
 
-/// A write to a service over what somebody had written since the writer read it: who wrote
-/// what (JSON) and when, first what was lost, then what replaced it.
-pub type Overwritten = [(String, String, Nanos); 2];
+/// A lost update: the overwritten write, then the write that replaced it without reading it.
+///
+/// Each write is a tuple of the writer, the value as JSON text, and the time.
+pub(crate) type LostUpdate = [(String, String, Nanos); 2];
 
-/// Anomalies that one of these may explain.
-const SILENCE: [&str; 2] = ["silent", "no-final-read"];
-/// What may come of a lost write where writes depend on reads: not so in `lin-kv`, whose
-/// clients overwrite what they like.
-const LOSSES: [&str; 4] = [
+/// The kinds of anomaly that a blocked node can explain.
+const BLOCKED_KINDS: [&str; 2] = ["unresponsive", "no-final-read"];
+/// The kinds of anomaly that a lost update can explain. Those of `lin-kv` are excluded, because
+/// its clients overwrite values on purpose.
+const LOST_UPDATE_KINDS: [&str; 4] = [
     "wrong-sum",
     "incompatible-order",
     "lost-write",
@@ -87,7 +89,7 @@ struct RequestFields<'a> {
     to: Option<&'a RawValue>,
 }
 
-/// A message on its way that matters.
+/// A request or reply in flight.
 struct RequestInFlight {
     src: String,
     dest: String,
@@ -98,49 +100,57 @@ struct RequestInFlight {
     value: Option<String>,
 }
 
-/// What stands under a key of a service.
+/// The current value of one key of a service.
 struct StoredValue {
     value: String,
     writer: String,
-    at: Nanos,
-    /// Who has read it since.
-    seen: FxHashSet<String>,
+    written_at: Nanos,
+    /// The nodes that have seen this value.
+    seen_by: FxHashSet<String>,
 }
 
 #[derive(Default)]
 struct RequestReader {
-    found: Requests,
+    analysis: RequestAnalysis,
     in_flight: InFlight<RequestInFlight>,
-    /// By sender and number: requests without an answer so far, since their sender answered
-    /// a client last.
-    open: BTreeMap<String, BTreeMap<i64, OpenRequest>>,
+    /// Unanswered requests by sender and `msg_id`. Cleared when the sender replies to a client.
+    pending: BTreeMap<String, BTreeMap<i64, PendingRequest>>,
     /// Message types that were still unanswered when their sender served a client.
     not_awaited: FxHashSet<String>,
     /// Message types that were answered before their sender served another client.
     awaited: FxHashSet<String>,
-    /// By service and key.
-    cells: FxHashMap<(String, String), StoredValue>,
-    /// By sender and number: the key that is read; the key and value that would be set.
+    /// The current values, by service and key.
+    stored: FxHashMap<(String, String), StoredValue>,
+    /// The key of each pending read, by sender and `msg_id`.
     reads: FxHashMap<(String, i64), String>,
-    changes: FxHashMap<(String, i64), (String, String)>,
-    /// By node, service and key: how many more reads than writes there were.
-    balance: FxHashMap<(String, String, String), i64>,
+    /// The key and new value of each pending `write` or `cas`, by sender and `msg_id`.
+    writes: FxHashMap<(String, i64), (String, String)>,
+    /// The number of reads minus the number of writes, by node, service and key.
+    read_balance: FxHashMap<(String, String, String), i64>,
 }
 
-impl Requests {
-    /// Reads a journal, if anything in a verdict may be explained by it.
+impl RequestAnalysis {
+    /// Analyzes the journal that `open` returns.
+    ///
+    /// The result is empty if the journal is incomplete, or if `verdict` has no anomaly that the
+    /// analysis could explain. In the latter case the journal is not opened.
     ///
     /// # Errors
-    /// What opening and reading give.
+    /// Returns an error if the journal cannot be opened or read.
     pub fn read<'a>(
         verdict: &Verdict,
         is_node: &dyn Fn(&str) -> bool,
         is_service: &dyn Fn(&str) -> bool,
         open: impl FnOnce() -> io::Result<Box<dyn BufRead + 'a>>,
-    ) -> io::Result<Requests> {
-        let asks = |kind: &str| SILENCE.contains(&kind) || LOSSES.contains(&kind);
-        if !verdict.anomalies.iter().any(|one| asks(&one.kind)) {
-            return Ok(Requests::default());
+    ) -> io::Result<RequestAnalysis> {
+        let is_explainable =
+            |kind: &str| BLOCKED_KINDS.contains(&kind) || LOST_UPDATE_KINDS.contains(&kind);
+        if !verdict
+            .anomalies
+            .iter()
+            .any(|anomaly| is_explainable(&anomaly.kind))
+        {
+            return Ok(RequestAnalysis::default());
         }
         let mut reader = RequestReader::default();
         let mut lines = Lines::new(open()?);
@@ -152,26 +162,26 @@ impl Requests {
                 Event::Send(message) => {
                     let is_known = |name| is_node(name) || is_service(name);
                     match (is_known(&message.src), is_known(&message.dest)) {
-                        (true, true) => reader.sent(record.at, record.id, message),
-                        // Who answers clients does not wait for anything.
+                        (true, true) => reader.on_send(record.time, record.id, message),
+                        // A node that replies to a client is not blocked.
                         (true, false) => {
-                            let open = reader.open.remove(&*message.src).unwrap_or_default();
+                            let pending = reader.pending.remove(&*message.src).unwrap_or_default();
                             reader
                                 .not_awaited
-                                .extend(open.into_values().map(|request| request.kind));
+                                .extend(pending.into_values().map(|request| request.kind));
                         }
                         (false, _) => {}
                     }
                 }
-                // What is not recorded any more proves nothing.
-                Event::Omit(_) => return Ok(Requests::default()),
+                // An incomplete journal proves nothing.
+                Event::Omit(_) => return Ok(RequestAnalysis::default()),
                 Event::Deliver(_) => {
-                    if let Some(flight) = reader.in_flight.follow(&record) {
-                        let flight = std::mem::replace(flight, RequestInFlight::none());
-                        reader.delivered(record.at, flight, is_service);
+                    if let Some(message) = reader.in_flight.update(&record) {
+                        let message = std::mem::replace(message, RequestInFlight::empty());
+                        reader.on_deliver(record.time, message, is_service);
                     }
                 }
-                Event::Drop { fault, .. } => reader.dropped(&record, fault.as_deref()),
+                Event::Drop { fault, .. } => reader.on_drop(&record, fault.as_deref()),
                 Event::Duplicate => {}
             }
         }
@@ -180,7 +190,7 @@ impl Requests {
 }
 
 impl RequestInFlight {
-    fn none() -> RequestInFlight {
+    fn empty() -> RequestInFlight {
         RequestInFlight {
             src: String::new(),
             dest: String::new(),
@@ -194,7 +204,7 @@ impl RequestInFlight {
 }
 
 impl RequestReader {
-    fn sent(&mut self, at: Nanos, id: u64, message: &SentMessage) {
+    fn on_send(&mut self, time: Nanos, id: u64, message: &SentMessage) {
         let text = message.body.and_then(|body| str::from_utf8(body).ok());
         let Some(Ok(body)) = text.map(serde_json::from_str::<RequestFields>) else {
             return;
@@ -203,32 +213,32 @@ impl RequestReader {
             return;
         }
         let (src, dest) = (message.src.to_string(), message.dest.to_string());
-        if let (Some(number), None) = (body.msg_id, body.in_reply_to) {
-            let wait = OpenRequest {
-                asked: dest.clone(),
+        if let (Some(msg_id), None) = (body.msg_id, body.in_reply_to) {
+            let request = PendingRequest {
+                recipient: dest.clone(),
                 kind: body.kind.to_string(),
-                at,
+                sent: time,
                 dropped: None,
             };
-            self.open
+            self.pending
                 .entry(src.clone())
                 .or_default()
-                .insert(number, wait);
+                .insert(msg_id, request);
         }
-        let answers = body.in_reply_to.map(|number| (dest.clone(), number));
+        let in_reply_to = body.in_reply_to.map(|msg_id| (dest.clone(), msg_id));
         let text = |json: &RawValue| json.get().to_owned();
-        if let Some(asked) = answers {
+        if let Some(request_id) = in_reply_to {
             match (&*body.kind, body.value) {
                 ("cas_ok", _) => {
-                    if let Some((key, value)) = self.changes.get(&asked).cloned() {
-                        self.put(at, asked.0, (src.clone(), key), value);
+                    if let Some((key, value)) = self.writes.get(&request_id).cloned() {
+                        self.put(time, request_id.0, (src.clone(), key), value);
                     }
                 }
-                ("read_ok", Some(value)) => self.read(at, asked, &src, text(value)),
+                ("read_ok", Some(value)) => self.on_read_reply(time, request_id, &src, text(value)),
                 _ => {}
             }
         }
-        let flight = RequestInFlight {
+        let message = RequestInFlight {
             src,
             dest,
             kind: body.kind.into_owned(),
@@ -237,227 +247,253 @@ impl RequestReader {
             key: body.key.map(text),
             value: body.to.or(body.value).map(text),
         };
-        self.in_flight.send(id, flight);
+        self.in_flight.send(id, message);
     }
 
-    /// A service gives a value to who asked for it.
-    fn read(&mut self, at: Nanos, asked: (String, i64), service: &str, value: String) {
-        if let Some(key) = self.reads.get(&asked)
-            && let Some(cell) = self.cells.get(&(service.to_owned(), key.clone()))
-            && cell.value != value
+    /// Records a stale read if a service replies with a value other than the current one.
+    fn on_read_reply(
+        &mut self,
+        time: Nanos,
+        request_id: (String, i64),
+        service: &str,
+        value: String,
+    ) {
+        if let Some(key) = self.reads.get(&request_id)
+            && let Some(current) = self.stored.get(&(service.to_owned(), key.clone()))
+            && current.value != value
         {
-            let stale = Stale {
+            let stale = StaleRead {
                 service: service.to_owned(),
                 key: key.clone(),
-                values: [value, cell.value.clone()],
-                times: [cell.at, at],
+                values: [value, current.value.clone()],
+                times: [current.written_at, time],
             };
-            self.found.stale.insert(asked.0, stale);
+            self.analysis.stale_reads.insert(request_id.0, stale);
         }
     }
 
-    fn dropped(&mut self, record: &crate::journal::Record, fault: Option<&str>) {
-        let Some(flight) = self.in_flight.follow(record) else {
+    fn on_drop(&mut self, record: &crate::journal::Record, fault: Option<&str>) {
+        let Some(message) = self.in_flight.update(record) else {
             return;
         };
-        let asked = match (flight.in_reply_to, flight.msg_id) {
-            (Some(number), _) => (flight.dest.clone(), number),
-            (None, Some(number)) => (flight.src.clone(), number),
+        let request_id = match (message.in_reply_to, message.msg_id) {
+            (Some(msg_id), _) => (message.dest.clone(), msg_id),
+            (None, Some(msg_id)) => (message.src.clone(), msg_id),
             (None, None) => return,
         };
-        let of_node = self.open.get_mut(&asked.0);
-        if let Some(wait) = of_node.and_then(|waits| waits.get_mut(&asked.1)) {
-            wait.dropped = Some(fault.map(str::to_owned));
+        let by_id = self.pending.get_mut(&request_id.0);
+        if let Some(request) = by_id.and_then(|requests| requests.get_mut(&request_id.1)) {
+            request.dropped = Some(fault.map(str::to_owned));
         }
     }
 
-    fn delivered(&mut self, at: Nanos, flight: RequestInFlight, is_service: &dyn Fn(&str) -> bool) {
-        if let Some(number) = flight.in_reply_to {
-            let asked = (flight.dest, number);
-            if let Some(waits) = self.open.get_mut(&asked.0) {
+    fn on_deliver(
+        &mut self,
+        time: Nanos,
+        message: RequestInFlight,
+        is_service: &dyn Fn(&str) -> bool,
+    ) {
+        if let Some(msg_id) = message.in_reply_to {
+            let request_id = (message.dest, msg_id);
+            if let Some(requests) = self.pending.get_mut(&request_id.0) {
                 self.awaited
-                    .extend(waits.remove(&number).map(|request| request.kind));
+                    .extend(requests.remove(&msg_id).map(|request| request.kind));
             }
-            if let Some((key, value)) = self.changes.remove(&asked)
-                && let Some(cell) = self.cells.get_mut(&(flight.src.clone(), key))
-                && cell.value == value
+            if let Some((key, value)) = self.writes.remove(&request_id)
+                && let Some(current) = self.stored.get_mut(&(message.src.clone(), key))
+                && current.value == value
             {
-                // It knows what it has written.
-                cell.seen.insert(asked.0);
+                // A writer has seen its own write.
+                current.seen_by.insert(request_id.0);
                 return;
             }
-            let Some(key) = self.reads.remove(&asked) else {
+            let Some(key) = self.reads.remove(&request_id) else {
                 return;
             };
-            let node = asked.0;
+            let node = request_id.0;
             *self
-                .balance
-                .entry((node.clone(), flight.src.clone(), key.clone()))
+                .read_balance
+                .entry((node.clone(), message.src.clone(), key.clone()))
                 .or_default() += 1;
-            if let Some(cell) = self.cells.get_mut(&(flight.src, key))
-                && flight.kind == "read_ok"
-                && flight.value.as_ref() == Some(&cell.value)
+            if let Some(current) = self.stored.get_mut(&(message.src, key))
+                && message.kind == "read_ok"
+                && message.value.as_ref() == Some(&current.value)
             {
-                cell.seen.insert(node);
+                current.seen_by.insert(node);
             }
             return;
         }
-        let (Some(key), Some(number)) = (flight.key, flight.msg_id) else {
+        let (Some(key), Some(msg_id)) = (message.key, message.msg_id) else {
             return;
         };
-        match (&*flight.kind, flight.value) {
-            _ if !is_service(&flight.dest) => {}
+        match (&*message.kind, message.value) {
+            _ if !is_service(&message.dest) => {}
             ("read", _) => {
-                self.reads.insert((flight.src, number), key);
+                self.reads.insert((message.src, msg_id), key);
             }
             ("cas", Some(value)) => {
-                self.changes.insert((flight.src, number), (key, value));
+                self.writes.insert((message.src, msg_id), (key, value));
             }
             ("write", Some(value)) => {
                 let change = (key.clone(), value.clone());
-                self.changes.insert((flight.src.clone(), number), change);
-                self.written(at, flight.src, (flight.dest, key), value);
+                self.writes.insert((message.src.clone(), msg_id), change);
+                self.on_write(time, message.src, (message.dest, key), value);
             }
             _ => {}
         }
     }
 
-    fn written(&mut self, at: Nanos, writer: String, place: (String, String), value: String) {
-        let balance = (writer.clone(), place.0.clone(), place.1.clone());
-        let balance = self.balance.entry(balance).or_default();
-        // Who reads before each write means to keep what is there, also what it wrote itself.
-        let reads_first = *balance > 0;
-        *balance -= 1;
-        if let Some(cell) = self.cells.get(&place)
-            && !cell.seen.contains(&writer)
+    fn on_write(&mut self, time: Nanos, writer: String, location: (String, String), value: String) {
+        let read_balance = (writer.clone(), location.0.clone(), location.1.clone());
+        let read_balance = self.read_balance.entry(read_balance).or_default();
+        // A node that reads before each write means to preserve the value, even if it wrote it.
+        let reads_first = *read_balance > 0;
+        *read_balance -= 1;
+        if let Some(current) = self.stored.get(&location)
+            && !current.seen_by.contains(&writer)
             && reads_first
-            && cell.value != value
+            && current.value != value
         {
-            let lost = (cell.writer.clone(), cell.value.clone(), cell.at);
-            let first = || ([lost, (writer.clone(), value.clone(), at)], 0);
-            let found = self.found.overwritten.entry(place.clone());
+            let lost = (
+                current.writer.clone(),
+                current.value.clone(),
+                current.written_at,
+            );
+            let first = || ([lost, (writer.clone(), value.clone(), time)], 0);
+            let found = self.analysis.lost_updates.entry(location.clone());
             found.or_insert_with(first).1 += 1;
         }
-        self.put(at, writer, place, value);
+        self.put(time, writer, location, value);
     }
 
-    fn put(&mut self, at: Nanos, writer: String, place: (String, String), value: String) {
-        let seen = FxHashSet::default();
-        let cell = StoredValue {
+    fn put(&mut self, time: Nanos, writer: String, location: (String, String), value: String) {
+        let seen_by = FxHashSet::default();
+        let current = StoredValue {
             value,
             writer,
-            at,
-            seen,
+            written_at: time,
+            seen_by,
         };
-        self.cells.insert(place, cell);
+        self.stored.insert(location, current);
     }
 
-    fn finish(mut self) -> Requests {
+    fn finish(mut self) -> RequestAnalysis {
         // A `msg_id` alone does not prove that the sender waits for a reply.
-        let may_block = |request: &OpenRequest| {
+        let may_block = |request: &PendingRequest| {
             self.awaited.contains(&request.kind) || !self.not_awaited.contains(&request.kind)
         };
-        let first = |(node, waits): (String, BTreeMap<i64, OpenRequest>)| {
+        let first = |(node, requests): (String, BTreeMap<i64, PendingRequest>)| {
             Some((
                 node,
-                waits
+                requests
                     .into_values()
                     .filter(may_block)
-                    .min_by_key(|wait| wait.at)?,
+                    .min_by_key(|request| request.sent)?,
             ))
         };
-        self.found.waits = self.open.into_iter().filter_map(first).collect();
-        self.found
+        self.analysis.blocked = self.pending.into_iter().filter_map(first).collect();
+        self.analysis
     }
 }
 
-/// Nodes that wait for ever: already when clients asked them last, not since they asked the
-/// same once more just before the end.
-pub(super) fn silence(anomalies: &[Anomaly], requests: &Requests, history: &History) -> Vec<Cause> {
-    let waits = |node: &str| {
-        let asked = (history.operations.iter())
+/// Finds unresponsive nodes that are blocked on a reply.
+///
+/// The request must be no later than the node's last client request. Otherwise it may be a retry
+/// that was sent just before the run ended.
+pub(super) fn find_blocked(
+    anomalies: &[Anomaly],
+    requests: &RequestAnalysis,
+    history: &History,
+) -> Vec<Cause> {
+    let blocking_request = |node: &str| {
+        let invocations = (history.operations.iter())
             .filter(|operation| history.nodes[operation.node].name == node)
             .map(|operation| operation.invoked);
-        let wait = requests.waits.get(node)?;
-        (asked.max()? >= wait.at).then_some(wait)
+        let request = requests.blocked.get(node)?;
+        (invocations.max()? >= request.sent).then_some(request)
     };
-    let mut waiting: BTreeMap<&str, Vec<(usize, &str, &OpenRequest)>> = BTreeMap::new();
+    let mut blocked: BTreeMap<&str, Vec<(usize, &str, &PendingRequest)>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
         let node = anomaly.node_name.as_deref();
-        let node = node.filter(|_| SILENCE.contains(&&*anomaly.kind));
-        if let Some((node, wait)) = node.and_then(|node| Some((node, waits(node)?))) {
-            let of_kind = waiting.entry(&anomaly.kind).or_default();
-            of_kind.push((index, node, wait));
+        let node = node.filter(|_| BLOCKED_KINDS.contains(&&*anomaly.kind));
+        if let Some((node, request)) = node.and_then(|node| Some((node, blocking_request(node)?))) {
+            let of_kind = blocked.entry(&anomaly.kind).or_default();
+            of_kind.push((index, node, request));
         }
     }
-    let causes = waiting.into_iter().map(|(kind, waiting)| {
-        let names: Vec<&str> = waiting.iter().map(|&(_, node, _)| node).collect();
-        // What was dropped is why the others wait, too.
-        let first = waiting
+    let causes = blocked.into_iter().map(|(kind, blocked)| {
+        let names: Vec<&str> = blocked.iter().map(|&(_, node, _)| node).collect();
+        // Prefer a dropped request as the example, because it also explains why others wait.
+        let first = blocked
             .iter()
-            .min_by_key(|(_, _, wait)| (wait.dropped.is_none(), wait.at));
-        let (_, node, wait) = first.expect("there is one");
-        let (verb, them) = match names.len() {
-            1 => ("waits for an answer that", "has"),
-            _ => ("wait for answers that", "have"),
+            .min_by_key(|(_, _, request)| (request.dropped.is_none(), request.sent));
+        let (_, node, request) = first.expect("a group is never empty");
+        let (verb, auxiliary) = match names.len() {
+            1 => ("is waiting for a reply that", "has"),
+            _ => ("are waiting for replies that", "have"),
         };
-        let fate = match &wait.dropped {
-            Some(Some(fault)) => format!("that, or the answer, was dropped by {}", short(fault)),
-            Some(None) => "that, or the answer, was dropped".to_owned(),
-            None => format!("{} never answered", short(&wait.asked)),
+        let outcome = match &request.dropped {
+            Some(Some(fault)) => format!("the request or its reply was dropped by {}", short(fault)),
+            Some(None) => "the request or its reply was dropped".to_owned(),
+            None => format!("{} never replied", short(&request.recipient)),
         };
         let text = format!(
-            "{} {verb} never came, and {them} answered no client since. {node} asked {} (`{}`) at {}: {fate}",
+            "{} {verb} never arrived, and {auxiliary} not replied to a client since. {node} sent `{}` \
+             to {} at {}: {outcome}",
             list(&names, 5),
-            short(&wait.asked),
-            short(&wait.kind),
-            moment(wait.at),
+            short(&request.kind),
+            short(&request.recipient),
+            timestamp(request.sent),
         );
         Cause {
-            key: format!("{kind}/waits-for-ever"),
-            cases: [(kind.to_owned(), waiting.len() as u64)].into(),
+            key: format!("{kind}/blocked-on-reply"),
+            cases: [(kind.to_owned(), blocked.len() as u64)].into(),
             text,
-            faults: wait.dropped.clone().flatten().into_iter().collect(),
-            anomalies: waiting.iter().map(|&(index, _, _)| index).collect(),
+            faults: request.dropped.clone().flatten().into_iter().collect(),
+            anomalies: blocked.iter().map(|&(index, _, _)| index).collect(),
         }
     });
     causes.collect()
 }
 
-/// Sums that are wrong because writes were lost.
-pub(super) fn overwritten(verdict: &Verdict, requests: &Requests) -> Option<Cause> {
-    // Of a log and a mark in it the log is what matters.
-    let most = |(_, (first, times)): &(_, &(Overwritten, u64))| (first[0].1.len(), *times);
-    let ((service, key), (first, times)) = requests.overwritten.iter().max_by_key(most)?;
+/// Attributes wrong sums and lost writes to lost updates in a service, if there were any.
+pub(super) fn find_lost_updates(verdict: &Verdict, requests: &RequestAnalysis) -> Option<Cause> {
+    // Prefer the key with the longest value, so that a log is chosen over an offset into it.
+    let rank = |(_, (first, count)): &(_, &(LostUpdate, u64))| (first[0].1.len(), *count);
+    let ((service, key), (first, updates)) = requests.lost_updates.iter().max_by_key(rank)?;
     let wrong = verdict.anomalies.iter().enumerate();
-    let wrong = wrong.filter(|(_, anomaly)| LOSSES.contains(&&*anomaly.kind));
+    let wrong = wrong.filter(|(_, anomaly)| LOST_UPDATE_KINDS.contains(&&*anomaly.kind));
     let anomalies: Vec<usize> = wrong.map(|(index, _)| index).collect();
-    let shown = &verdict.anomalies.get(*anomalies.first()?)?.text;
-    let shown = shown.lines().next().unwrap_or_default();
-    let [(one, lost, then), (other, value, now)] = first;
-    let whose = match one == other {
+    let symptom = &verdict.anomalies.get(*anomalies.first()?)?.text;
+    let symptom = symptom.lines().next().unwrap_or_default();
+    let [
+        (first_writer, lost, first_time),
+        (second_writer, value, second_time),
+    ] = first;
+    let owner = match first_writer == second_writer {
         true => "its own".to_owned(),
-        false => format!("{one}'s"),
+        false => format!("{first_writer}'s"),
     };
     let text = format!(
-        "{}. In {service} {} replaced a value under {} that the writer had not read, first at {}: {other} wrote {} over {whose} {} of {}",
-        shown,
-        counted(*times, "write", "writes"),
+        "{}. In {service}, {} to key {} replaced a value that the writer had not read, first at {}: \
+         {second_writer} wrote {} over {owner} {}, written at {}",
+        symptom,
+        counted(*updates, "write", "writes"),
         short(key),
-        moment(*now),
+        timestamp(*second_time),
         short(value),
         short(lost),
-        moment(*then),
+        timestamp(*first_time),
     );
     let kinds = anomalies
         .iter()
         .map(|&index| &verdict.anomalies[index].kind);
     let cases = kinds.map(|kind| {
-        let all = count(&verdict.anomalies, &verdict.figures, kind);
-        (kind.clone().into_owned(), all)
+        let total = count_anomalies(&verdict.anomalies, &verdict.metrics, kind);
+        (kind.clone().into_owned(), total)
     });
     Some(Cause {
-        // What it leads to first is chance.
+        // The key omits the anomaly kind, which varies from run to run.
         key: "overwritten".to_owned(),
         cases: cases.collect(),
         text,
@@ -466,10 +502,14 @@ pub(super) fn overwritten(verdict: &Verdict, requests: &Requests) -> Option<Caus
     })
 }
 
-/// Sums that are wrong because the last thing a node read was an old value.
-pub(super) fn stale(verdict: &Verdict, requests: &Requests, history: &History) -> Option<Cause> {
-    let during = |anomaly: &Anomaly| {
-        let stale = requests.stale.get(anomaly.node_name.as_deref()?)?;
+/// Attributes wrong sums to stale values that a service returned during the final read.
+pub(super) fn find_stale_reads(
+    verdict: &Verdict,
+    requests: &RequestAnalysis,
+    history: &History,
+) -> Option<Cause> {
+    let stale_read_during = |anomaly: &Anomaly| {
+        let stale = requests.stale_reads.get(anomaly.node_name.as_deref()?)?;
         let read = &history.operations[*anomaly.operations.first()?];
         let until = read.completed.unwrap_or(Nanos::MAX);
         (read.invoked..=until)
@@ -479,20 +519,20 @@ pub(super) fn stale(verdict: &Verdict, requests: &Requests, history: &History) -
     let wrong = verdict.anomalies.iter().enumerate();
     let wrong = wrong.filter(|(_, anomaly)| anomaly.kind == "wrong-sum");
     let found: Vec<_> = wrong
-        .filter_map(|(index, anomaly)| Some((index, anomaly, during(anomaly)?)))
+        .filter_map(|(index, anomaly)| Some((index, anomaly, stale_read_during(anomaly)?)))
         .collect();
     let (_, anomaly, stale) = found.first()?;
     let text = format!(
-        "{}. {} gave it {} for {}, in whose place {} stood since {}",
+        "{}. {} returned the stale value {} for key {}, which had been {} since {}",
         anomaly.text,
         stale.service,
         short(&stale.values[0]),
         short(&stale.key),
         short(&stale.values[1]),
-        moment(stale.times[0]),
+        timestamp(stale.times[0]),
     );
     Some(Cause {
-        key: "wrong-sum/old-value".to_owned(),
+        key: "wrong-sum/stale-read".to_owned(),
         cases: [("wrong-sum".to_owned(), found.len() as u64)].into(),
         text,
         faults: Vec::new(),

@@ -41,7 +41,7 @@ pub(super) struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     /// Skips blanks and discarded forms (`#_`), and returns the next character.
-    pub fn peek(&mut self, depth: usize) -> Result<Option<char>, Error> {
+    pub(super) fn peek(&mut self, depth: usize) -> Result<Option<char>, Error> {
         loop {
             self.rest = skip_blanks(self.rest);
             if !self.eat("#_") {
@@ -52,7 +52,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Consumes one form and appends it to `json`.
-    pub fn form(&mut self, json: &mut String, depth: usize) -> Result<(), Error> {
+    pub(super) fn form(&mut self, json: &mut String, depth: usize) -> Result<(), Error> {
         if depth > MAX_DEPTH {
             return Err(Error::TooDeep);
         }

@@ -40,12 +40,12 @@ pub(super) struct Event<'a> {
 
 impl<'a> Event<'a> {
     /// Parses the JSON object at the start of `text`, and returns it with its length.
-    pub fn parse(text: &'a str) -> serde_json::Result<(Event<'a>, usize)> {
+    pub(super) fn parse(text: &'a str) -> serde_json::Result<(Event<'a>, usize)> {
         Event::parse_compact(text).map_or_else(|| Event::parse_any(text), Ok)
     }
 
     /// Passes the canonical value and key of an operation `f` to `decoder`.
-    pub fn decode<T>(
+    pub(super) fn decode<T>(
         &self,
         f: &'static str,
         decoder: impl FnOnce(Fields) -> Result<T, DecodeError>,
@@ -66,7 +66,7 @@ impl<'a> Event<'a> {
     }
 
     /// Returns the cause in `error`: a string, or a list that starts with one.
-    pub fn cause(&self) -> Cause {
+    pub(super) fn cause(&self) -> Cause {
         let json = self.error.unwrap_or("null");
         let parts: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
         let part = |index: usize| parts.get(index).map(|part| part.get());
@@ -78,11 +78,11 @@ impl<'a> Event<'a> {
             kind,
             text: name(text).unwrap_or_default().into_owned(),
             // A history cannot rule out a fault, so no node is blamed for being unresponsive.
-            touched: true,
+            affected: true,
         }
     }
 
-    /// Stores a field, unless it is unknown. Returns false if the field already has another value.
+    /// Stores a field if it is known. Returns `false` if the field already has another value.
     fn set(&mut self, name: &[u8], json: &'a str) -> bool {
         let field = match name {
             b"process" => &mut self.process,
@@ -113,16 +113,17 @@ impl<'a> Event<'a> {
     }
 
     fn parse_compact(text: &'a str) -> Option<(Event<'a>, usize)> {
-        let (mut event, bytes, mut at) = (Event::default(), text.as_bytes(), 0);
-        while *bytes.get(at)? == if at == 0 { b'{' } else { b',' } {
-            let colon = end_of_text(bytes, at + 1).filter(|&end| bytes.get(end) == Some(&b':'))?;
-            let name = &bytes[at + 2..colon - 1];
-            at = end_of_value(bytes, colon + 1, DEPTH)?;
-            if !event.set(name, &text[colon + 1..at]) {
+        let (mut event, bytes, mut position) = (Event::default(), text.as_bytes(), 0);
+        while *bytes.get(position)? == if position == 0 { b'{' } else { b',' } {
+            let colon =
+                end_of_string(bytes, position + 1).filter(|&end| bytes.get(end) == Some(&b':'))?;
+            let name = &bytes[position + 2..colon - 1];
+            position = end_of_value(bytes, colon + 1, DEPTH)?;
+            if !event.set(name, &text[colon + 1..position]) {
                 return None;
             }
         }
-        (at > 0 && bytes[at] == b'}').then_some((event, at + 1))
+        (position > 0 && bytes[position] == b'}').then_some((event, position + 1))
     }
 }
 
@@ -170,29 +171,31 @@ pub(super) fn flag(field: &'static str, json: Option<&str>) -> Result<bool, Even
     }
 }
 
-fn end_of_text(bytes: &[u8], at: usize) -> Option<usize> {
-    let [b'"', inside @ ..] = &bytes[at..] else {
+fn end_of_string(bytes: &[u8], position: usize) -> Option<usize> {
+    let [b'"', inside @ ..] = &bytes[position..] else {
         return None;
     };
     let length = inside
         .iter()
         .position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))?;
-    (inside[length] == b'"').then_some(at + length + 2)
+    (inside[length] == b'"').then_some(position + length + 2)
 }
 
-fn end_of_value(bytes: &[u8], mut at: usize, depth: u8) -> Option<usize> {
-    match &bytes[at..] {
-        [b'0', ..] => Some(at + 1),
-        rest @ [b'1'..=b'9', ..] => Some(at + rest.iter().position(|byte| !byte.is_ascii_digit())?),
-        [b'n', b'u', b'l', b'l', ..] => Some(at + 4),
-        [b'[', b']', ..] => Some(at + 2),
+fn end_of_value(bytes: &[u8], mut position: usize, depth: u8) -> Option<usize> {
+    match &bytes[position..] {
+        [b'0', ..] => Some(position + 1),
+        rest @ [b'1'..=b'9', ..] => {
+            Some(position + rest.iter().position(|byte| !byte.is_ascii_digit())?)
+        }
+        [b'n', b'u', b'l', b'l', ..] => Some(position + 4),
+        [b'[', b']', ..] => Some(position + 2),
         [b'[', ..] => loop {
-            at = end_of_value(bytes, at + 1, depth.checked_sub(1)?)?;
-            if *bytes.get(at)? != b',' {
-                break (bytes[at] == b']').then_some(at + 1);
+            position = end_of_value(bytes, position + 1, depth.checked_sub(1)?)?;
+            if *bytes.get(position)? != b',' {
+                break (bytes[position] == b']').then_some(position + 1);
             }
         },
-        _ => end_of_text(bytes, at),
+        _ => end_of_string(bytes, position),
     }
 }
 
@@ -204,10 +207,10 @@ mod tests {
     fn fast_path_matches_json_parser() {
         let line = r#"{"time":10,"process":0,"type":"ok","f":"txn","g":1,"value":[["r",17,null],[]],"node":"n0","error":"x"}"#;
         assert!(Event::parse_compact(line).is_some());
-        for at in 0..line.len() {
+        for position in 0..line.len() {
             for new in "{}[],:\"\\ \t01-.fné".split("") {
-                for end in [at, at + 1, line.len()] {
-                    let line = [&line[..at], new, &line[end..]].concat();
+                for end in [position, position + 1, line.len()] {
+                    let line = [&line[..position], new, &line[end..]].concat();
                     assert_eq!(
                         Event::parse(&line).ok(),
                         Event::parse_any(&line).ok(),

@@ -20,7 +20,7 @@ pub(super) struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    pub fn new(bytes: &'a [u8]) -> Result<Source<'a>, Error> {
+    pub(super) fn new(bytes: &'a [u8]) -> Result<Source<'a>, Error> {
         let text = str::from_utf8(bytes).map_err(|error| Error::Malformed {
             line: line_at(bytes, error.valid_up_to()),
             message: "invalid UTF-8; expected uncompressed JSON or EDN".to_owned(),
@@ -41,12 +41,12 @@ impl<'a> Source<'a> {
     }
 
     /// Returns the line on which the current event starts.
-    pub fn line(&self) -> usize {
+    pub(super) fn line(&self) -> usize {
         line_at(self.text.as_bytes(), self.start)
     }
 
     /// Returns an error about the current event.
-    pub fn error(&self, message: impl Into<String>) -> Error {
+    pub(super) fn error(&self, message: impl Into<String>) -> Error {
         Error::Malformed {
             line: self.line(),
             message: message.into(),
@@ -54,7 +54,7 @@ impl<'a> Source<'a> {
     }
 
     /// Returns the next event, or `None` at the end of the history.
-    pub fn next_event(&mut self) -> Result<Option<Event<'_>>, Error> {
+    pub(crate) fn next_event(&mut self) -> Result<Option<Event<'_>>, Error> {
         let mut parser = edn::Parser { rest: self.rest };
         let first = parser
             .peek(0)

@@ -15,6 +15,7 @@ use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
 
 use super::{Error, InitialValue, Reader};
+use crate::check::headline::{self, FinalReads};
 
 /// Reads and checks a history of `workload`.
 ///
@@ -56,13 +57,19 @@ pub fn check_from(
             "`time` decreases in places; events were checked in the order of the file",
         );
     }
-    verdict.figures.0.extend(stats::figures(&reader.history).0);
+    verdict.metrics.0.extend(stats::metrics(&reader.history).0);
+    headline::describe_valid(
+        workload,
+        &reader.history,
+        reader.final_reads(),
+        &mut verdict,
+    );
     Ok(verdict)
 }
 
 fn unknown(kind: &'static str, text: impl Into<String>) -> Verdict {
     let mut verdict = Verdict::valid();
-    verdict.blame(Validity::Unknown, Anomaly::new(kind, text));
+    verdict.add_anomaly(Validity::Unknown, Anomaly::new(kind, text));
     verdict
 }
 
@@ -71,17 +78,33 @@ fn is_ok(operation: &Operation) -> bool {
 }
 
 impl Reader<'_> {
+    /// Returns the reads on which the final state was checked.
+    fn final_reads(&self) -> FinalReads {
+        let nodes = &self.history.nodes;
+        if self.pooled {
+            FinalReads::LastRead
+        } else if self.placeholders.values().any(|&node| nodes[node].checked) {
+            let operations = self.history.operations.iter();
+            let reads = operations.filter(|read| read.phase == Phase::Final && is_ok(read));
+            FinalReads::Anonymous(reads.count())
+        } else {
+            let read = nodes.iter().filter(|node| node.checked).count();
+            let unread = self.nodes.len() - read;
+            FinalReads::NamedNodes { read, unread }
+        }
+    }
+
     /// Returns UNKNOWN if no operation is `ok`, or writes were attempted and none is `ok`.
     fn coverage(&self) -> Verdict {
         let schema = self.workload.schema();
         let all = self.history.operations.iter();
-        let mut requests = all.filter(|operation| !self.workload.ends_client(operation.f));
+        let mut requests = all.filter(|operation| !self.workload.resets_client(operation.f));
         let mut writes = requests
             .clone()
             .filter(|operation| schema.is_write(operation))
             .peekable();
         if self.history.operations.is_empty() {
-            unknown("nothing-tried", "the history has no client operations")
+            unknown("no-operations", "the history has no client operations")
         } else if !requests.any(is_ok) {
             unknown("never-succeeded", "no operation in the history is ok")
         } else if writes.peek().is_some() && !writes.any(is_ok) {
@@ -94,16 +117,17 @@ impl Reader<'_> {
     fn check_set(&mut self, rules: &Rules) -> Verdict {
         self.assign_incarnations();
         let audiences = self.audiences();
-        if audiences.are_limited() && self.nodes.is_empty() {
+        if audiences.any_restricted() && self.nodes.is_empty() {
             return unknown(
                 "no-nodes",
-                "elements have an `audience`, but no event names its `node`",
+                "values have an `audience`, but no event names its `node`",
             );
         }
         let mut verdict = Verdict::valid();
         if self.select_final_reads(&mut verdict) {
-            return verdict.merge(set::check_meant(&self.history, rules, &audiences));
+            return verdict.merge(set::check_with_audiences(&self.history, rules, &audiences));
         }
+        self.pooled = true;
         verdict.warn(
             "pooled-reads",
             "the history marks no final reads, so Maelstrom's pooled rule was applied: only the \
@@ -122,7 +146,8 @@ impl Reader<'_> {
                 return unknown("no-final-read", "no successful read follows the last add");
             };
             last.phase = Phase::Final;
-            self.history.nodes[last.node].judged = true;
+            self.pooled = true;
+            self.history.nodes[last.node].checked = true;
             verdict.warn(
                 "pooled-reads",
                 "the history marks no final reads, so reads were pooled, as Maelstrom does for \
@@ -142,11 +167,12 @@ impl Reader<'_> {
         let acknowledged = |&index: &usize| writes(&operations[index]) && is_ok(&operations[index]);
         let last_invoked = operations.iter().rposition(writes);
         let last_completed = self.history.completions.iter().rposition(acknowledged);
-        let first = operations.partition_point(|operation| Some(operation.after) <= last_completed);
+        let first = operations
+            .partition_point(|operation| Some(operation.prior_completions) <= last_completed);
         first.max(last_invoked.map_or(0, |index| index + 1))
     }
 
-    /// Decides which marked reads are final and which nodes must have one. Returns whether there
+    /// Decides which marked reads are final and which nodes must have one. Returns `true` if there
     /// are any final reads.
     fn select_final_reads(&mut self, verdict: &mut Verdict) -> bool {
         // A run reads in rounds until the nodes converge. Only the last round counts.
@@ -164,7 +190,7 @@ impl Reader<'_> {
                 operation.phase = Phase::Main;
                 early = true;
             }
-            self.history.nodes[operation.node].judged |= operation.phase == Phase::Final;
+            self.history.nodes[operation.node].checked |= operation.phase == Phase::Final;
         }
         if early {
             verdict.warn(
@@ -172,7 +198,7 @@ impl Reader<'_> {
                 "final-read markers before the end of the last write were ignored",
             );
         }
-        if !self.history.nodes.iter().any(|node| node.judged) {
+        if !self.history.nodes.iter().any(|node| node.checked) {
             return false;
         }
         if self.nodes.is_empty() {
@@ -189,9 +215,9 @@ impl Reader<'_> {
             .iter_mut()
             .filter(|node| self.nodes.contains_key(&node.name))
         {
-            // Only a fault can have removed a node for good.
-            node.judged |= self.first_fault.is_none();
-            if !node.judged {
+            // Only a fault can have removed a node permanently.
+            node.checked |= self.first_fault.is_none();
+            if !node.checked {
                 unread.push(node.name.as_str());
             }
         }
@@ -209,22 +235,22 @@ impl Reader<'_> {
     fn assign_incarnations(&mut self) {
         for (rank, &index) in self.history.completions.iter().enumerate() {
             let operation = &mut self.history.operations[index];
-            let named = self.stand_ins.get(&operation.process) != Some(&operation.node);
+            let named = self.placeholders.get(&operation.process) != Some(&operation.node);
             let fault_free = self.first_fault.is_none_or(|first| rank < first);
             let known = self.incarnations[index].or(fault_free.then_some(0));
             operation.incarnation = known.filter(|_| named).unwrap_or(u32::MAX - rank as u32);
         }
     }
 
-    /// Returns the audiences that labelled elements name.
+    /// Returns the audiences that labeled values specify.
     fn audiences(&self) -> Audiences {
         let mut audiences = Audiences::default();
         for operation in &self.history.operations {
-            if let Value::Element(element) = operation.input
-                && let Some(names) = labels::audience_of(self.history.elements.text(element))
+            if let Value::Interned(value) = operation.input
+                && let Some(names) = labels::audience_of(self.history.values.text(value))
             {
-                audiences.limit(
-                    element,
+                audiences.restrict(
+                    value,
                     names
                         .iter()
                         .filter_map(|name| self.nodes.get(name).copied()),

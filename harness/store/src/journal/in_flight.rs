@@ -1,4 +1,4 @@
-//! Messages in flight, and what their reader remembers of them.
+//! Tracking of in-flight messages while a journal is read.
 
 use std::collections::hash_map::Entry;
 
@@ -6,17 +6,18 @@ use rustc_hash::FxHashMap;
 
 use super::{Event, Record};
 
-/// Messages in flight, by number. A message leaves when all of its copies were delivered or
-/// dropped.
+/// A map from the id of each in-flight message to caller-defined state.
+///
+/// An entry is removed once the message and all of its duplicates are delivered or dropped.
 pub struct InFlight<T> {
-    messages: FxHashMap<u64, Copies<T>>,
-    /// The last one that left.
-    left: Option<T>,
+    messages: FxHashMap<u64, Tracked<T>>,
+    /// The most recently removed entry, kept so that `update` can return a reference to it.
+    last_removed: Option<T>,
 }
 
-struct Copies<T> {
+struct Tracked<T> {
     message: T,
-    /// One, and one more for each duplicate.
+    /// The number of copies in flight, counting the original.
     count: u32,
 }
 
@@ -24,36 +25,37 @@ impl<T> Default for InFlight<T> {
     fn default() -> Self {
         InFlight {
             messages: FxHashMap::default(),
-            left: None,
+            last_removed: None,
         }
     }
 }
 
 impl<T> InFlight<T> {
-    /// A message was sent: what is to be remembered of it.
+    /// Starts tracking the message `id` with the given state.
     pub fn send(&mut self, id: u64, message: T) {
-        self.messages.insert(id, Copies { message, count: 1 });
+        self.messages.insert(id, Tracked { message, count: 1 });
     }
 
-    /// What was remembered of the message that a record is about; none if that was nothing.
-    /// Every delivery, drop and duplicate is to be followed once.
-    pub fn follow(&mut self, record: &Record) -> Option<&mut T> {
-        let Entry::Occupied(mut copies) = self.messages.entry(record.id) else {
+    /// Applies `record` and returns the state of its message, or `None` if that is not tracked.
+    ///
+    /// Call this exactly once for every delivery, drop and duplicate.
+    pub fn update(&mut self, record: &Record) -> Option<&mut T> {
+        let Entry::Occupied(mut entry) = self.messages.entry(record.id) else {
             return None;
         };
         match record.event {
             Event::Send(_) => {}
-            Event::Duplicate => copies.get_mut().count += 1,
-            Event::Deliver(_) | Event::Drop { .. } => copies.get_mut().count -= 1,
+            Event::Duplicate => entry.get_mut().count += 1,
+            Event::Deliver(_) | Event::Drop { .. } => entry.get_mut().count -= 1,
             Event::Omit(_) => return None,
         }
-        if copies.get().count > 0 {
-            return Some(&mut copies.into_mut().message);
+        if entry.get().count > 0 {
+            return Some(&mut entry.into_mut().message);
         }
-        Some(self.left.insert(copies.remove().message))
+        Some(self.last_removed.insert(entry.remove().message))
     }
 
-    /// Whether nothing is in flight.
+    /// Returns `true` if no tracked message is in flight.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.messages.is_empty()
@@ -65,19 +67,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_known_until_its_last_copy_was_delivered_or_dropped() {
+    fn tracks_message_until_last_copy_completes() {
         let mut in_flight = InFlight::default();
         in_flight.send(7, "hello");
-        let mut follow = |event: &str| {
+        let mut update = |event: &str| {
             let line = format!(r#"{{"time":1,"event":{event}}}"#);
             let record = Record::parse(line.as_bytes()).expect("a record");
-            in_flight.follow(&record).copied()
+            in_flight.update(&record).copied()
         };
-        assert_eq!(follow(r#""duplicate","id":7"#), Some("hello"));
-        assert_eq!(follow(r#""deliver","id":8"#), None);
-        assert_eq!(follow(r#""drop","id":7,"why":"cut""#), Some("hello"));
-        assert_eq!(follow(r#""deliver","id":7"#), Some("hello"));
-        assert_eq!(follow(r#""deliver","id":7"#), None);
+        assert_eq!(update(r#""duplicate","id":7"#), Some("hello"));
+        assert_eq!(update(r#""deliver","id":8"#), None);
+        assert_eq!(
+            update(r#""drop","id":7,"reason":"partition""#),
+            Some("hello")
+        );
+        assert_eq!(update(r#""deliver","id":7"#), Some("hello"));
+        assert_eq!(update(r#""deliver","id":7"#), None);
         assert!(in_flight.is_empty());
     }
 }

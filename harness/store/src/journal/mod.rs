@@ -1,42 +1,43 @@
-//! `messages.jsonl`, read back: its one reader, and what is in flight.
+//! A streaming parser for the message journal, `messages.jsonl`.
 //!
 //! ```text
-//!   {"event":"send","id":12,"src":"n0","dest":"n1","body":{…}}  ─► InFlight::send(12, what you remember)
-//!   {"event":"deliver","id":12}                                 ─► InFlight::follow ─► what you remembered
+//!   {"event":"send","id":12,"src":"n0","dest":"n1","body":{…}}  ─► InFlight::send(12, state)
+//!   {"event":"deliver","id":12}                                 ─► InFlight::update ─► state
 //! ```
 //!
-//! Only a send says who and what; deliveries, drops and duplicates refer to it by number.
-//! Whoever reads remembers of a send what it needs, and memory goes with the messages in
-//! flight, not with the file. A last line may be torn: it has no record.
+//! A `send` record contains the endpoints and the body. Deliveries, drops and duplicates refer to
+//! it by id. Callers keep the state that they need in an [`InFlight`] map, so memory use depends
+//! on the number of messages in flight and not on the size of the file. The last line may be
+//! truncated, in which case it has no record.
 
 mod in_flight;
-mod orders;
+mod orderings;
 mod record;
 
 use std::io::{self, BufRead};
 
 pub use in_flight::InFlight;
-pub use orders::Orders;
+pub use orderings::EventOrderings;
 pub use record::{Event, Record, SentMessage};
 
-/// The lines of a journal, in order.
+/// A reader that yields the lines of a journal.
 pub struct Lines<R> {
     source: R,
     text: Vec<u8>,
     end: u64,
 }
 
-/// One of them.
+/// One line of a journal.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
-    /// Where it begins, in bytes from where reading began.
-    pub begin: u64,
-    /// Its bytes; the newline too, unless it is torn.
+    /// The byte offset of the line, relative to where reading started.
+    pub offset: u64,
+    /// The bytes of the line, including the newline unless the line is truncated.
     pub text: &'a [u8],
 }
 
 impl<R: BufRead> Lines<R> {
-    /// Reads from where the source stands.
+    /// Creates a reader that starts at the current position of `source`.
     pub fn new(source: R) -> Lines<R> {
         Lines {
             source,
@@ -45,29 +46,29 @@ impl<R: BufRead> Lines<R> {
         }
     }
 
-    /// The next line; none at the end.
+    /// Returns the next line, or `None` at the end of the journal.
     ///
     /// # Errors
-    /// What reading gives.
+    /// Returns an error if the source cannot be read.
     pub fn read(&mut self) -> io::Result<Option<Line<'_>>> {
         self.text.clear();
-        let begin = self.end;
+        let offset = self.end;
         self.end += self.source.read_until(b'\n', &mut self.text)? as u64;
         let text = &self.text;
-        Ok((!text.is_empty()).then_some(Line { begin, text }))
+        Ok((!text.is_empty()).then_some(Line { offset, text }))
     }
 }
 
 impl<'a> Line<'a> {
-    /// What it says; none if it is no record.
+    /// Parses the line. Returns `None` if it is not a valid record.
     #[must_use]
     pub fn record(&self) -> Option<Record<'a>> {
         Record::parse(self.text)
     }
 
-    /// Whether it is the last one and was not written to its end.
+    /// Returns `true` if the line lacks its newline, which only the last line can.
     #[must_use]
-    pub fn is_torn(&self) -> bool {
+    pub fn is_truncated(&self) -> bool {
         !self.text.ends_with(b"\n")
     }
 }

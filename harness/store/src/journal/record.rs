@@ -8,48 +8,48 @@ use swelkie_checkers::Nanos;
 use swelkie_engine::Omitted;
 use swelkie_protocol::json::Str;
 
-/// What one line says.
+/// One event of the message journal.
 #[derive(Debug, PartialEq)]
 pub struct Record<'a> {
-    /// Since the start of the run.
-    pub at: Nanos,
-    /// The message's number.
+    /// Nanoseconds since the start of the run.
+    pub time: Nanos,
+    /// The id of the message.
     pub id: u64,
-    /// What happened to it.
+    /// The event's type and payload.
     pub event: Event<'a>,
 }
 
-/// What happened to the message.
+/// The type and payload of a [`Record`].
 #[derive(Debug, PartialEq)]
 pub enum Event<'a> {
-    /// It was written.
+    /// The message was sent.
     Send(SentMessage<'a>),
-    /// It arrived. A full journal says here what the message was, if it brought somebody
-    /// something new.
+    /// The message was delivered. Once the journal has reached its size limit, a delivery includes
+    /// the message if it contained something new for the recipient.
     Deliver(Option<SentMessage<'a>>),
-    /// A copy of it is on its way as well.
+    /// The message was duplicated, so one more copy is in flight.
     Duplicate,
-    /// It did not arrive.
+    /// The message was dropped.
     Drop {
-        /// `cut`, `lost`, …
-        why: Cow<'a, str>,
-        /// The fault that did it.
+        /// The reason, such as `partition` or `loss`.
+        reason: Cow<'a, str>,
+        /// The name of the fault that dropped the message.
         fault: Option<Cow<'a, str>>,
     },
-    /// From here on less is recorded.
+    /// The journal omits some or all data from this point on.
     Omit(Omitted),
 }
 
-/// Who, to whom, and what.
+/// The endpoints and body of a message.
 #[derive(Debug, PartialEq)]
 pub struct SentMessage<'a> {
-    /// Who wrote it.
+    /// The actual sender.
     pub src: Cow<'a, str>,
-    /// The sender that it names, if that is another one.
+    /// The message's `src` field, if it differs from the actual sender.
     pub claimed_src: Option<Cow<'a, str>>,
-    /// To whom.
+    /// The recipient.
     pub dest: Cow<'a, str>,
-    /// None where the journal left bodies out for its size bound.
+    /// The body as JSON text, or `None` if it was omitted because of the journal's size limit.
     pub body: Option<&'a [u8]>,
 }
 
@@ -72,21 +72,21 @@ impl<'a> Record<'a> {
             "deliver" => Event::Deliver(message),
             "duplicate" => Event::Duplicate,
             "drop" => Event::Drop {
-                why: line.why?,
+                reason: line.reason?,
                 fault: line.fault,
             },
-            "omit" => Event::Omit(Omitted::of(&line.what?)?),
+            "omit" => Event::Omit(Omitted::parse(&line.what?)?),
             _ => return None,
         };
         Some(Record {
-            at: line.time,
+            time: line.time,
             id: line.id,
             event,
         })
     }
 }
 
-/// The fields of all kinds of record.
+/// The union of the fields of all record types.
 #[derive(Deserialize)]
 struct RecordFields<'a> {
     time: Nanos,
@@ -102,7 +102,7 @@ struct RecordFields<'a> {
     #[serde(borrow)]
     body: Option<&'a RawValue>,
     #[serde(borrow)]
-    why: Option<Cow<'a, str>>,
+    reason: Option<Cow<'a, str>>,
     #[serde(borrow)]
     fault: Option<Cow<'a, str>>,
     #[serde(borrow)]
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn odd_names_forged_sources_and_missing_bodies_are_read() {
+    fn parses_escapes_forged_sources_and_omitted_bodies() {
         let forged = br#"{"time":5,"event":"send","id":1,"src":"n0","dest":"n\"1","claimed_src":"n2","body":{"a": "}"}}"#;
         let message = SentMessage {
             src: "n0".into(),
@@ -128,19 +128,19 @@ mod tests {
             Record::parse(bare).unwrap().event,
             Event::Send(SentMessage { body: None, .. })
         ));
-        let cut = br#"{"time":5,"event":"drop","id":1,"why":"cut","fault":"a\"b"}"#;
+        let dropped = br#"{"time":5,"event":"drop","id":1,"reason":"partition","fault":"a\"b"}"#;
         let fault = Some(Cow::Borrowed("a\"b"));
         assert_eq!(
-            Record::parse(cut).unwrap().event,
+            Record::parse(dropped).unwrap().event,
             Event::Drop {
-                why: "cut".into(),
+                reason: "partition".into(),
                 fault
             }
         );
     }
 
     #[test]
-    fn what_is_no_record_is_none() {
+    fn rejects_malformed_records() {
         for line in [
             "",
             "{}",

@@ -1,160 +1,165 @@
-//! When each element came to each node first, over how many hops, and how often again.
+//! First arrivals of values at nodes, and the propagation metrics derived from them.
 
 use std::time::Duration;
 
-use swelkie_checkers::{Element, Figure, Figures, History, Nanos};
+use swelkie_checkers::{History, Metric, Metrics, Nanos, ValueId};
 
-use super::elements::AddedElements;
+use super::values::AddedValues;
 
-/// First arrivals by element and place: the nodes, then the services.
+/// A matrix of first arrivals, by value and endpoint (nodes, then services).
 pub(super) struct Arrivals {
-    places: usize,
-    /// (time + 1) << 12 | hops; 0 for never. Untouched pages of it cost no memory.
+    endpoints: usize,
+    /// `(time + 1) << 12 | hops`, or 0 if the value never arrived. Untouched pages use no memory.
     cells: Vec<u64>,
-    /// Of the same, how long messages had it under way till then, in microseconds.
-    under_way: Vec<u32>,
-    /// By element: deliveries from nodes and services to a node that had it already. Empty
-    /// if that is not known.
-    copies: Vec<u32>,
+    /// For each cell, the total time that the value spent in flight, in microseconds.
+    in_flight_micros: Vec<u32>,
+    /// For each value, the deliveries from nodes and services to a node that already had it. Empty
+    /// if the journal is incomplete.
+    redundant: Vec<u32>,
     nodes: usize,
 }
 
 const HOP_BITS: u32 = 12;
 const MAX_HOPS: u64 = (1 << HOP_BITS) - 1;
 
-/// One gibibyte of first arrivals.
+/// The maximum size of the matrix: 1 GiB of cells.
 pub(super) const MAX_CELLS: usize = 1 << 27;
 
 impl Arrivals {
-    pub fn new(nodes: usize, places: usize, elements: usize) -> Arrivals {
+    pub(super) fn new(nodes: usize, endpoints: usize, values: usize) -> Arrivals {
         Arrivals {
-            places,
-            cells: vec![0; places * elements],
-            under_way: vec![0; places * elements],
-            copies: vec![0; elements],
+            endpoints,
+            cells: vec![0; endpoints * values],
+            in_flight_micros: vec![0; endpoints * values],
+            redundant: vec![0; values],
             nodes,
         }
     }
 
-    /// An element was carried to a place; `src` is none for a client. Says whether it was new
-    /// there.
-    pub fn carried(
+    /// Records the delivery of a value to `dest`. `src` is `None` for a client. Returns `true` if
+    /// this is the value's first arrival there.
+    pub(super) fn record(
         &mut self,
-        [sent, at]: [Nanos; 2],
+        [sent, delivered]: [Nanos; 2],
         src: Option<u32>,
         dest: u32,
-        element: Element,
+        value: ValueId,
     ) -> bool {
-        let row = element as usize * self.places;
+        let row = value as usize * self.endpoints;
         let cell = row + dest as usize;
         if self.cells[cell] != 0 {
             let between_nodes = src.is_some() && (dest as usize) < self.nodes;
-            self.copies[element as usize] += u32::from(between_nodes);
+            self.redundant[value as usize] += u32::from(between_nodes);
             return false;
         }
-        // A sender that never got it (it made it up) counts as its origin.
+        // A sender that never received the value (it invented it) counts as its origin.
         let hops = src.map_or(0, |src| (self.cells[row + src as usize] & MAX_HOPS) + 1);
-        self.cells[cell] = (at + 1) << HOP_BITS | hops.min(MAX_HOPS);
-        let before = src.map_or(0, |src| self.under_way[row + src as usize]);
-        let last = u32::try_from((at - sent) / 1_000).unwrap_or(u32::MAX);
-        self.under_way[cell] = before.saturating_add(last);
+        self.cells[cell] = (delivered + 1) << HOP_BITS | hops.min(MAX_HOPS);
+        let before = src.map_or(0, |src| self.in_flight_micros[row + src as usize]);
+        let last = u32::try_from((delivered - sent) / 1_000).unwrap_or(u32::MAX);
+        self.in_flight_micros[cell] = before.saturating_add(last);
         true
     }
 
-    /// Not every delivery was seen.
-    pub fn forget_copies(&mut self) {
-        self.copies.clear();
+    /// Discards the redundant-delivery counts, for when the journal omits some deliveries.
+    pub(crate) fn discard_redundant_counts(&mut self) {
+        self.redundant.clear();
     }
 
-    /// When the element came to a place first.
-    pub fn first(&self, element: Element, place: usize) -> Option<Nanos> {
-        let cell = self.cells[element as usize * self.places + place];
+    /// Returns the time at which the value first arrived at the endpoint.
+    pub(super) fn first_arrival(&self, value: ValueId, endpoint: usize) -> Option<Nanos> {
+        let cell = self.cells[value as usize * self.endpoints + endpoint];
         (cell != 0).then(|| (cell >> HOP_BITS) - 1)
     }
 
-    /// How many messages between nodes and services brought it to a place.
-    pub fn hops(&self, element: Element, place: usize) -> u64 {
-        self.cells[element as usize * self.places + place] & MAX_HOPS
+    /// Returns the number of messages between nodes and services on the value's path.
+    pub(super) fn hops(&self, value: ValueId, endpoint: usize) -> u64 {
+        self.cells[value as usize * self.endpoints + endpoint] & MAX_HOPS
     }
 
-    /// How long these and the client's were under way, together.
-    pub fn under_way(&self, element: Element, place: usize) -> Duration {
-        let micros = self.under_way[element as usize * self.places + place];
+    /// Returns the total time in flight along the value's path, including the client's request.
+    pub(crate) fn time_in_flight(&self, value: ValueId, endpoint: usize) -> Duration {
+        let micros = self.in_flight_micros[value as usize * self.endpoints + endpoint];
         Duration::from_micros(micros.into())
     }
 
-    /// Sets the figures that [`names`] lists.
-    pub fn figures(
+    /// Sets the metrics that [`metric_names`] lists.
+    pub(crate) fn set_metrics(
         &self,
         history: &History,
-        known: &AddedElements,
+        added: &AddedValues,
         prefix: &str,
-        figures: &mut Figures,
+        metrics: &mut Metrics,
     ) {
-        let judged: Vec<usize> = (0..self.nodes)
-            .filter(|&node| history.nodes[node].judged)
+        let checked: Vec<usize> = (0..self.nodes)
+            .filter(|&node| history.nodes[node].checked)
             .collect();
-        let most = (judged.len() * 9).div_ceil(10);
-        let (mut to_node, mut to_all, mut to_most) = (Vec::new(), Vec::new(), Vec::new());
+        let ninety_percent = (checked.len() * 9).div_ceil(10);
+        let (mut to_node, mut to_all, mut to_ninety_percent) = (Vec::new(), Vec::new(), Vec::new());
         let mut hops = Vec::new();
-        let (mut copies, mut carried) = (0, 0_u64);
-        let mut times = Vec::with_capacity(judged.len());
-        for element in 0..known.bound() as Element {
-            let Some(asked) = known.asked(element).filter(|asked| !asked.failed) else {
+        let (mut redundant, mut delivered) = (0, 0_u64);
+        let mut times = Vec::with_capacity(checked.len());
+        for value in 0..added.id_bound() as ValueId {
+            let Some(add) = added.add_times(value).filter(|add| !add.failed) else {
                 continue;
             };
             times.clear();
-            for &node in &judged {
-                if let Some(at) = self.first(element, node) {
-                    times.push(at.saturating_sub(asked.invoked));
-                    hops.push(self.hops(element, node));
+            for &node in &checked {
+                if let Some(time) = self.first_arrival(value, node) {
+                    times.push(time.saturating_sub(add.invoked));
+                    hops.push(self.hops(value, node));
                 }
             }
             if times.is_empty() {
                 continue;
             }
-            carried += 1;
-            copies += u64::from(self.copies.get(element as usize).copied().unwrap_or(0));
+            delivered += 1;
+            redundant += u64::from(self.redundant.get(value as usize).copied().unwrap_or(0));
             to_node.extend_from_slice(&times);
-            if times.len() >= most {
-                to_most.push(*times.select_nth_unstable(most - 1).1);
+            if times.len() >= ninety_percent {
+                to_ninety_percent.push(*times.select_nth_unstable(ninety_percent - 1).1);
             }
-            if times.len() == judged.len() {
+            if times.len() == checked.len() {
                 to_all.extend(times.iter().max());
             }
         }
-        let prefix = format!("{prefix}.carried");
-        figures.count(format!("{prefix}.everywhere"), to_all.len());
-        figures.quantiles(&format!("{prefix}.time-to-node"), to_node);
-        figures.quantiles(&format!("{prefix}.time-to-90%"), to_most);
-        figures.quantiles(&format!("{prefix}.time-to-all"), to_all);
-        if carried > 0 {
-            if !self.copies.is_empty() {
-                let mean = copies as f64 / carried as f64;
-                figures.set(format!("{prefix}.copies"), Figure::Number(mean));
+        let prefix = format!("{prefix}.propagation");
+        metrics.count(format!("{prefix}.reached-all"), to_all.len());
+        metrics.quantiles(&format!("{prefix}.time-to-node"), to_node);
+        metrics.quantiles(&format!("{prefix}.time-to-90%"), to_ninety_percent);
+        metrics.quantiles(&format!("{prefix}.time-to-all"), to_all);
+        if delivered > 0 {
+            if !self.redundant.is_empty() {
+                let mean = redundant as f64 / delivered as f64;
+                metrics.set(
+                    format!("{prefix}.redundant-deliveries"),
+                    Metric::Number(mean),
+                );
             }
             hops.sort_unstable();
-            let at = |rank: usize| Figure::Count(hops[rank]);
-            figures.set(format!("{prefix}.hops.p50"), at(hops.len().div_ceil(2) - 1));
-            figures.set(format!("{prefix}.hops.max"), at(hops.len() - 1));
+            let at_rank = |rank: usize| Metric::Count(hops[rank]);
+            metrics.set(
+                format!("{prefix}.hops.p50"),
+                at_rank(hops.len().div_ceil(2) - 1),
+            );
+            metrics.set(format!("{prefix}.hops.max"), at_rank(hops.len() - 1));
         }
     }
 }
 
-/// The names of all figures, each with a zero of what it measures: a catalogue of
-/// figures needs to know which are times.
+/// Returns the name of every propagation metric, with a zero value that indicates its unit.
 #[must_use]
-pub fn names(prefix: &str) -> Vec<(String, Figure)> {
+pub fn metric_names(prefix: &str) -> Vec<(String, Metric)> {
     let mut names = Vec::new();
     for time in ["time-to-node", "time-to-90%", "time-to-all"] {
         for quantile in ["min", "p50", "p95", "p99", "max", "mean"] {
-            names.push((format!("{time}.{quantile}"), Figure::Duration(0)));
+            names.push((format!("{time}.{quantile}"), Metric::Duration(0)));
         }
     }
-    for count in ["everywhere", "hops.p50", "hops.max"] {
-        names.push((count.to_owned(), Figure::Count(0)));
+    for count in ["reached-all", "hops.p50", "hops.max"] {
+        names.push((count.to_owned(), Metric::Count(0)));
     }
-    names.push(("copies".to_owned(), Figure::Number(0.0)));
-    let named = |(name, figure)| (format!("{prefix}.carried.{name}"), figure);
+    names.push(("redundant-deliveries".to_owned(), Metric::Number(0.0)));
+    let named = |(name, metric)| (format!("{prefix}.propagation.{name}"), metric);
     names.into_iter().map(named).collect()
 }

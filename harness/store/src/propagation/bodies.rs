@@ -1,38 +1,38 @@
-//! Which elements a body carries, where that is certain.
+//! Extracts values from messages whose format is known.
 //!
-//! | from | type | field | |
+//! | sender | type | field | contents |
 //! |---|---|---|---|
-//! | client | `broadcast` | `message` | the request of the broadcast workload |
-//! | client | `add` | `element` | the request of the g-set workload |
-//! | built-in node | any | `message`, `rumor` | one element |
-//! | built-in node | any | `messages`, `rumors` | a list of them |
-//! | built-in node | `…_ok` | | none |
+//! | client | `broadcast` | `message` | one value of the broadcast workload |
+//! | client | `add` | `element` | one value of the g-set workload |
+//! | built-in node | any | `message`, `rumor` | one value |
+//! | built-in node | any | `messages`, `rumors` | a list of values |
+//! | built-in node | `…_ok` | | no values |
 //!
-//! A `gossip_ok` names elements and carries none: it says that its writer has
-//! them, and nobody learns an element from it.
+//! An acknowledgment such as `gossip_ok` may list values, but its recipient does not learn them
+//! from it.
 
 use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use swelkie_checkers::Element;
+use swelkie_checkers::ValueId;
 use swelkie_protocol::json::present;
 
-use super::elements::AddedElements;
+use super::values::AddedValues;
 
-/// What a client's request means here.
+/// The kinds of client request that the analysis distinguishes.
 #[derive(Debug)]
 pub(super) enum RequestKind<'a> {
-    /// A node starts a life.
+    /// `init`, which starts an incarnation of a node.
     Init,
-    /// Who is whose neighbour.
+    /// `topology`, with its map from nodes to neighbors.
     Topology(&'a RawValue),
-    /// It may carry an element.
+    /// Any other request, which may contain a value.
     Other,
 }
 
 #[derive(Deserialize)]
-struct ElementFields<'a> {
+struct ValueFields<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     #[serde(borrow, default, deserialize_with = "present")]
@@ -49,14 +49,13 @@ struct ElementFields<'a> {
     topology: Option<&'a RawValue>,
 }
 
-/// Reads what a client wrote to a node and adds the elements it carries. None if it cannot be read.
-pub(super) fn request<'a>(
+/// Parses a client request and appends its values to `found`. Returns `None` if it is malformed.
+pub(super) fn parse_request<'a>(
     body: &'a [u8],
-    known: &AddedElements,
-    found: &mut Vec<Element>,
+    added: &AddedValues,
+    found: &mut Vec<ValueId>,
 ) -> Option<RequestKind<'a>> {
-    let body: ElementFields =
-        serde_json::from_str(str::from_utf8(body).unwrap_or_default()).ok()?;
+    let body: ValueFields = serde_json::from_str(str::from_utf8(body).unwrap_or_default()).ok()?;
     let value = match &*body.kind {
         "init" => return Some(RequestKind::Init),
         "topology" => return body.topology.map(RequestKind::Topology),
@@ -64,21 +63,21 @@ pub(super) fn request<'a>(
         "add" => body.element,
         _ => None,
     };
-    found.extend(value.and_then(|value| known.find(value.get())));
+    found.extend(value.and_then(|value| added.find(value.get())));
     Some(RequestKind::Other)
 }
 
-/// Adds the elements that a built-in node's message carries. False if it cannot be read.
-pub(super) fn builtin(body: &[u8], known: &AddedElements, found: &mut Vec<Element>) -> bool {
-    let Ok(body) = serde_json::from_str::<ElementFields>(str::from_utf8(body).unwrap_or_default())
+/// Appends the values in a built-in node's message to `found`. Returns `false` if it is malformed.
+pub(super) fn parse_builtin(body: &[u8], added: &AddedValues, found: &mut Vec<ValueId>) -> bool {
+    let Ok(body) = serde_json::from_str::<ValueFields>(str::from_utf8(body).unwrap_or_default())
     else {
         return false;
     };
     if body.kind.ends_with("_ok") {
         return true;
     }
-    let one = body.message.or(body.rumor);
-    found.extend(one.and_then(|value| known.find(value.get())));
+    let single = body.message.or(body.rumor);
+    found.extend(single.and_then(|value| added.find(value.get())));
     let list = body.messages.or(body.rumors);
-    list.is_none_or(|list| known.find_all(list.get(), found))
+    list.is_none_or(|list| added.find_all(list.get(), found))
 }

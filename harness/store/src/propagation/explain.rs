@@ -1,26 +1,28 @@
-//! Why an element is not where it should be, in words: its path, what was dropped on the
-//! way, who could have told, which faults acted.
+//! Explains why a value is missing on a node: its path, the dropped messages, the neighbors that
+//! had it, and the faults involved.
 
 use swelkie_checkers::{Anomaly, Nanos};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::{excerpt, list, short};
-use swelkie_protocol::units::moment;
+use swelkie_protocol::units::timestamp;
 use swelkie_protocol::{NodeId, Time};
 
-use super::path::{Arrival, Path, Presence};
-use super::trace::Dropped;
-use super::{Propagation, is_about_spread};
+use super::path::{Arrival, EndpointState, Path};
+use super::trace::DropGroup;
+use super::{Propagation, is_missing_value};
 
-/// Steps shown at either end of a long path.
-const ENDS: usize = 4;
-/// Names, moments and faults shown in a list, and other places where it was stopped.
-const NAMES: usize = 4;
-const FEW: usize = 3;
+/// The number of hops shown at each end of a long path.
+const HOPS_PER_END: usize = 4;
+/// The maximum number of nodes in a list.
+const MAX_NAMES: usize = 4;
+/// The maximum number of times, faults or unreached endpoints in a list.
+const MAX_ITEMS: usize = 3;
 
 impl Propagation {
-    /// What messages and faults say about an anomaly of the kinds lost, partial and
-    /// vanished, in a few lines; `healed` is when the last fault ended. None if the element was
-    /// not followed.
+    /// Explains a `lost`, `partial` or `vanished` anomaly from the journal and the faults.
+    ///
+    /// `healed` is the time at which the last fault ended. Returns `None` for other anomalies, or
+    /// if the value was not traced.
     #[must_use]
     pub fn explain(
         &self,
@@ -29,230 +31,265 @@ impl Propagation {
         healed: Option<Time>,
     ) -> Option<String> {
         let text = anomaly
-            .element
+            .value
             .as_deref()
-            .filter(|_| is_about_spread(anomaly))?;
-        let element = self.known.find(text)?;
-        let (path, node) = (self.path(element)?, anomaly.node?);
-        let asked = self.known.asked(element)?;
-        let place = path.places.get(node).filter(|place| !place.service)?;
+            .filter(|_| is_missing_value(anomaly))?;
+        let value = self.added.find(text)?;
+        let (path, node) = (self.path(value)?, anomaly.node?);
+        let add = self.added.add_times(value)?;
+        let endpoint = path
+            .endpoints
+            .get(node)
+            .filter(|endpoint| !endpoint.service)?;
         let text = self.describe(&path, node);
-        if place.has_it() {
-            return Some(format!("{text}. The network did its part."));
+        if endpoint.has_value() {
+            return Some(format!("{text}. The network delivered the value."));
         }
-        let concerned: Vec<&FaultRecord> = (faults.iter())
-            .filter(|fault| is_concerned(fault, &path, place))
+        let responsible: Vec<&FaultRecord> = (faults.iter())
+            .filter(|fault| is_responsible(fault, &path, endpoint))
             .collect();
-        let since = asked.acked.unwrap_or(asked.invoked);
+        let since = add.acked.unwrap_or(add.invoked);
         let until = healed.map_or(Nanos::MAX, Time::nanos);
-        let acted = |fault: &&FaultRecord| fault.touched > 0 && lasted(fault, since, until);
-        let behind = match concerned.as_slice() {
-            [] => match faults.iter().filter(acted).collect::<Vec<_>>().as_slice() {
-                [] => "No fault acted after that".to_owned(),
-                acted => format!("Faults that acted after that: {}", tell(acted)),
+        let active = |fault: &&FaultRecord| fault.affected > 0 && overlaps(fault, since, until);
+        let attribution = match responsible.as_slice() {
+            [] => match faults.iter().filter(active).collect::<Vec<_>>().as_slice() {
+                [] => "No fault had any effect after that".to_owned(),
+                active => format!("Faults in effect after that: {}", format_faults(active)),
             },
-            concerned => format!("Behind it: {}", tell(concerned)),
+            responsible => format!("Caused by: {}", format_faults(responsible)),
         };
-        Some(format!("{text}. {behind}."))
+        Some(format!("{text}. {attribution}."))
     }
 
-    /// Who could have told a node, its neighbours in the topology and whoever sent it any
-    /// message, and when the element came to them.
+    /// Returns the peers that could have sent the value to `node`, with the time at which each
+    /// first received it.
+    ///
+    /// The peers are the node's neighbors in the topology and everything that sent it a message.
     #[must_use]
-    pub fn tellers(&self, path: &Path, node: usize) -> Vec<(NodeId, Option<Nanos>)> {
-        let tellers = self.map.tellers(node as u32).map(|teller| {
-            let first = path.first(teller as usize);
-            let had_it = first.map(|arrival| path.arrivals[arrival].at_ns);
-            (self.map.names[teller as usize].clone(), had_it)
+    pub fn upstream_peers(&self, path: &Path, node: usize) -> Vec<(NodeId, Option<Nanos>)> {
+        let peers = self.endpoints.upstream(node as u32).map(|peer| {
+            let first = path.first_arrival(peer as usize);
+            let received = first.map(|arrival| path.arrivals[arrival].at_ns);
+            (self.endpoints.names[peer as usize].clone(), received)
         });
-        tellers.collect()
+        peers.collect()
     }
 
-    /// How far an element got towards a node, in a line or two.
+    /// Describes how far a value propagated toward `node`.
     #[must_use]
     pub fn describe(&self, path: &Path, node: usize) -> String {
-        let element = short(&path.element);
-        let Some(last) = self.nearest(path, node) else {
-            let stopped: Vec<String> = stopped(path).map(towards).collect();
-            let none = "no request with it was sent".to_owned();
-            let stopped = if stopped.is_empty() {
-                none
+        let value = short(&path.value);
+        let Some(last) = self.nearest_arrival(path, node) else {
+            let attempts: Vec<String> = unreached(path).map(describe_inbound).collect();
+            let no_request = "no request containing it was sent".to_owned();
+            let attempts = if attempts.is_empty() {
+                no_request
             } else {
-                stopped.join("; ")
+                attempts.join("; ")
             };
-            return format!("{element} came to no node; {stopped}");
+            return format!("{value} reached no node; {attempts}");
         };
-        let place = &path.places[node];
-        let mut text = format!("{element}: {}", chain(&path.chain(last)));
-        if place.latest.is_none() {
-            text += &format!("; {}{}", towards(place), self.neighbours(path, node));
-            if !place.is_under_way() {
-                for place in stopped(path).take(FEW) {
-                    text += &format!("; {}", towards(place));
+        let endpoint = &path.endpoints[node];
+        let mut text = format!("{value}: {}", format_path(&path.chain(last)));
+        if endpoint.latest.is_none() {
+            text += &format!(
+                "; {}{}",
+                describe_inbound(endpoint),
+                self.describe_neighbors(path, node)
+            );
+            if !endpoint.has_undelivered() {
+                for endpoint in unreached(path).take(MAX_ITEMS) {
+                    text += &format!("; {}", describe_inbound(endpoint));
                 }
             }
-            let nodes = path.places.iter().filter(|place| !place.service);
-            let reached = nodes.clone().filter(|place| place.latest.is_some()).count();
-            text += &format!("; it came to {reached} of {} nodes", nodes.count());
-        } else if !place.has_it() {
-            let again: Vec<String> = place.restarts_ns.iter().copied().map(moment).collect();
-            let (name, again) = (place.name.as_str(), list(&again, FEW));
-            text += &format!("; {name} was started again at {again}; {}", towards(place));
+            let nodes = path.endpoints.iter().filter(|endpoint| !endpoint.service);
+            let reached = nodes
+                .clone()
+                .filter(|endpoint| endpoint.latest.is_some())
+                .count();
+            text += &format!("; it reached {reached} of {} nodes", nodes.count());
+        } else if !endpoint.has_value() {
+            let restarts: Vec<String> = endpoint
+                .restarts_ns
+                .iter()
+                .copied()
+                .map(timestamp)
+                .collect();
+            let (name, restarts) = (endpoint.name.as_str(), list(&restarts, MAX_ITEMS));
+            text += &format!(
+                "; {name} restarted at {restarts}; {}",
+                describe_inbound(endpoint)
+            );
         }
         if !path.exact {
-            text += " (a guess at what these messages carry)";
+            text += " (message contents are inferred)";
         }
         text
     }
 
-    /// The arrival at the node, or else the last one among those who could have told it, or any.
-    fn nearest(&self, path: &Path, node: usize) -> Option<usize> {
-        let tellers = self.map.tellers(node as u32);
-        let could = tellers.filter_map(|teller| path.first(teller as usize));
-        let all = (0..path.places.len()).filter_map(|place| path.first(place));
-        let latest = path.places[node].latest;
-        latest.or_else(|| could.max()).or_else(|| all.max())
+    /// Returns the latest arrival at the node, or else at one of its peers, or else anywhere.
+    fn nearest_arrival(&self, path: &Path, node: usize) -> Option<usize> {
+        let peers = self.endpoints.upstream(node as u32);
+        let at_peers = peers.filter_map(|peer| path.first_arrival(peer as usize));
+        let anywhere =
+            (0..path.endpoints.len()).filter_map(|endpoint| path.first_arrival(endpoint));
+        let latest = path.endpoints[node].latest;
+        latest.or_else(|| at_peers.max()).or_else(|| anywhere.max())
     }
 
-    /// `; n4's neighbours n1 and n3 had it`
-    fn neighbours(&self, path: &Path, node: usize) -> String {
-        let name = path.places[node].name.as_str();
-        let all = self.tellers(path, node);
-        let had = all.iter().filter(|(_, had_it)| had_it.is_some());
+    /// Formats which of the node's peers had the value: `; n4's neighbors n1 and n3 had it`.
+    fn describe_neighbors(&self, path: &Path, node: usize) -> String {
+        let name = path.endpoints[node].name.as_str();
+        let all = self.upstream_peers(path, node);
+        let had = all.iter().filter(|(_, received)| received.is_some());
         let names = |(name, _): &(NodeId, _)| name.as_str().to_owned();
         let had: Vec<String> = had.map(names).collect();
         let all: Vec<String> = all.iter().map(names).collect();
         match (had.len(), all.len()) {
             (_, 0) => String::new(),
-            (0, 1) => format!("; {name}'s only neighbour {} did not have it", all[0]),
-            (0, _) => format!("; of {name}'s neighbours {} none had it", list(&all, NAMES)),
-            (1, 1) => format!("; {name}'s only neighbour {} had it", had[0]),
+            (0, 1) => format!("; {name}'s only neighbor {} did not have it", all[0]),
+            (0, _) => format!(
+                "; none of {name}'s neighbors {} had it",
+                list(&all, MAX_NAMES)
+            ),
+            (1, 1) => format!("; {name}'s only neighbor {} had it", had[0]),
             (some, many) if some == many => {
-                format!("; {name}'s neighbours {} had it", list(&had, NAMES))
+                format!("; {name}'s neighbors {} had it", list(&had, MAX_NAMES))
             }
             (_, _) => format!(
-                "; of {name}'s neighbours {} only {} had it",
-                list(&all, NAMES),
-                list(&had, NAMES)
+                "; of {name}'s neighbors {}, only {} had it",
+                list(&all, MAX_NAMES),
+                list(&had, MAX_NAMES)
             ),
         }
     }
 }
 
-/// Where it was sent and never came.
-fn stopped(path: &Path) -> impl Iterator<Item = &Presence> {
-    let places = path.places.iter();
-    places.filter(|place| place.latest.is_none() && place.is_under_way())
+/// Returns the endpoints to which the value was sent but never delivered.
+fn unreached(path: &Path) -> impl Iterator<Item = &EndpointState> {
+    let endpoints = path.endpoints.iter();
+    endpoints.filter(|endpoint| endpoint.latest.is_none() && endpoint.has_undelivered())
 }
 
-fn lasted(fault: &FaultRecord, since: Nanos, until: Nanos) -> bool {
-    let began = fault.began.is_some_and(|began| began.nanos() <= until);
-    began && fault.ended.is_none_or(|ended| ended.nanos() >= since)
+fn overlaps(fault: &FaultRecord, since: Nanos, until: Nanos) -> bool {
+    let started = fault.start.is_some_and(|started| started.nanos() <= until);
+    started && fault.end.is_none_or(|end| end.nanos() >= since)
 }
 
-/// Whether a fault dropped messages with the element where it matters, or took the node down
-/// when it had it or should have got it.
-pub(crate) fn is_concerned(fault: &FaultRecord, path: &Path, place: &Presence) -> bool {
-    let is_untold = place.latest.is_none() && !place.is_under_way();
-    let elsewhere = stopped(path).take(FEW).filter(|_| is_untold);
-    let dropped = elsewhere.chain([place]).flat_map(|place| &place.dropped);
+/// Returns `true` if `fault` dropped a message on the value's way to `endpoint`, or kept the node
+/// down while it had the value or should have received it.
+pub(crate) fn is_responsible(fault: &FaultRecord, path: &Path, endpoint: &EndpointState) -> bool {
+    let was_never_sent = endpoint.latest.is_none() && !endpoint.has_undelivered();
+    let upstream = unreached(path).take(MAX_ITEMS).filter(|_| was_never_sent);
+    let dropped = upstream
+        .chain([endpoint])
+        .flat_map(|endpoint| &endpoint.dropped);
     if dropped
         .into_iter()
         .any(|drops| drops.fault.as_ref() == Some(&fault.name))
     {
         return true;
     }
-    let down = place
+    let down = endpoint
         .dropped
         .iter()
-        .filter(|drops| drops.why == "node-down");
+        .filter(|drops| drops.reason == "node-down");
     let down = down.map(|drops| (drops.times_ns[0], drops.last_ns));
-    let had_it = place.latest.map(|arrival| path.arrivals[arrival].at_ns);
-    let forgotten = had_it.zip(place.restarts_ns.last().copied());
-    fault.scope.ends(place.name.as_str())
+    let received = endpoint.latest.map(|arrival| path.arrivals[arrival].at_ns);
+    let before_restart = received.zip(endpoint.restarts_ns.last().copied());
+    fault.scope.terminates(endpoint.name.as_str())
         && down
-            .chain(forgotten)
-            .any(|(since, until)| lasted(fault, since, until))
+            .chain(before_restart)
+            .any(|(since, until)| overlaps(fault, since, until))
 }
 
-/// `partition-1 (cut n0 | n1 n2, 1.250 s to 3.000 s, touched 40)`, …
-pub(crate) fn tell(faults: &[&FaultRecord]) -> String {
-    let tell = |fault: &&FaultRecord| {
-        let (name, summary) = (safe(&fault.name), safe(&fault.summary));
-        let began = fault.began.map_or(0, Time::nanos);
-        let ended = fault.ended.map(Time::nanos);
-        let ended = ended.map_or_else(|| "the end".to_owned(), moment);
-        let (began, touched) = (moment(began), fault.touched);
-        format!("{name} ({summary}, {began} to {ended}, touched {touched})")
+/// Formats faults as `partition-1 (<summary>, 1.250 s to 3.000 s, affected 40)`.
+pub(crate) fn format_faults(faults: &[&FaultRecord]) -> String {
+    let format_fault = |fault: &&FaultRecord| {
+        let (name, summary) = (escape(&fault.name), escape(&fault.summary));
+        let start = fault.start.map_or(0, Time::nanos);
+        let end = fault.end.map(Time::nanos);
+        let end = end.map_or_else(|| "the end".to_owned(), timestamp);
+        let (start, affected) = (timestamp(start), fault.affected);
+        format!("{name} ({summary}, {start} to {end}, affected {affected})")
     };
-    list(&faults.iter().map(tell).collect::<Vec<_>>(), FEW)
+    list(
+        &faults.iter().map(format_fault).collect::<Vec<_>>(),
+        MAX_ITEMS,
+    )
 }
 
-/// Text that may act on a terminal, so that it does not.
-fn safe(text: &str) -> String {
+/// Escapes and truncates untrusted text for a terminal.
+fn escape(text: &str) -> String {
     excerpt(text.as_bytes(), 80)
 }
 
-/// `c3 → n0 at 1.200 s → n1 at 1.301 s`
-fn chain(steps: &[&Arrival]) -> String {
+/// Formats a path as `c3 → n0 at 1.200 s → n1 at 1.301 s`.
+fn format_path(steps: &[&Arrival]) -> String {
     let mut text = steps[0].from.as_str().to_owned();
-    let hidden = steps.len().saturating_sub(2 * ENDS);
+    let hidden = steps.len().saturating_sub(2 * HOPS_PER_END);
     for (index, step) in steps.iter().enumerate() {
-        if hidden == 0 || !(ENDS..ENDS + hidden).contains(&index) {
-            text += &format!(" → {} at {}", step.to.as_str(), moment(step.at_ns));
-        } else if index == ENDS {
+        if hidden == 0 || !(HOPS_PER_END..HOPS_PER_END + hidden).contains(&index) {
+            text += &format!(" → {} at {}", step.to.as_str(), timestamp(step.at_ns));
+        } else if index == HOPS_PER_END {
             text += &format!(" → … {hidden} more …");
         }
     }
     text
 }
 
-/// What became of messages that carried the element to a place, since it came there last.
-fn towards(place: &Presence) -> String {
-    let (name, drops) = (place.name.as_str(), &place.dropped);
-    let (since, again) = match place.latest {
-        Some(_) => (" since it had it", " again"),
+/// Describes the messages with the value that were sent to an endpoint since its last arrival.
+fn describe_inbound(endpoint: &EndpointState) -> String {
+    let (name, drops) = (endpoint.name.as_str(), &endpoint.dropped);
+    let (since, again) = match endpoint.latest {
+        Some(_) => (" after it received the value", " again"),
         None => ("", ""),
     };
-    let reasons = drops.iter().map(|one| reason(one, name, drops.len() > 1));
+    let reasons = drops
+        .iter()
+        .map(|group| describe_drops(group, name, drops.len() > 1));
     let reasons = reasons.collect::<Vec<_>>().join("; ");
     let dropped = match drops.iter().map(|drops| drops.count).sum::<u64>() {
         0 => String::new(),
-        1 => format!("1 message that carried it was dropped ({reasons})"),
-        many => format!("{many} messages that carried it were dropped ({reasons})"),
+        1 => format!("1 message containing it was dropped ({reasons})"),
+        many => format!("{many} messages containing it were dropped ({reasons})"),
     };
-    let what = match (dropped.is_empty(), place.in_flight) {
-        (true, 0) => format!("no message that carried it was sent{again}"),
-        (true, 1) => "1 message that carried it is still in flight".to_owned(),
-        (true, flying) => format!("{flying} messages that carried it are still in flight"),
+    let outcome = match (dropped.is_empty(), endpoint.in_flight) {
+        (true, 0) => format!("no message containing it was sent{again}"),
+        (true, 1) => "1 message containing it is still in flight".to_owned(),
+        (true, in_flight) => format!("{in_flight} messages containing it are still in flight"),
         (false, 0) => dropped,
-        (false, flying) => format!("{dropped}, {flying} still in flight"),
+        (false, in_flight) => format!("{dropped}, {in_flight} still in flight"),
     };
-    format!("towards {name}{since}: {what}")
+    format!("to {name}{since}: {outcome}")
 }
 
-/// `cut by partition-1 at 1.310 s and 1.412 s`
-fn reason(drops: &Dropped, node: &str, counted: bool) -> String {
+/// Formats a group of drops as `blocked by partition-1 at 1.310 s and 1.412 s`.
+fn describe_drops(drops: &DropGroup, node: &str, show_count: bool) -> String {
     let fault = match drops.fault.as_deref() {
         Some("network") | None => "the network".to_owned(),
-        Some(name) => safe(name),
+        Some(name) => escape(name),
     };
-    let why = match drops.why.as_str() {
-        "cut" => format!("cut by {fault}"),
+    let reason = match drops.reason.as_str() {
+        "partition" => format!("blocked by {fault}"),
         "loss" => format!("lost by {fault}"),
         "node-down" => format!("{node} was down"),
-        other => safe(other),
+        other => escape(other),
     };
     let times = &drops.times_ns;
     let when = if drops.count as usize > times.len() {
-        format!("between {} and {}", moment(times[0]), moment(drops.last_ns))
+        format!(
+            "between {} and {}",
+            timestamp(times[0]),
+            timestamp(drops.last_ns)
+        )
     } else {
-        let mut times: Vec<String> = times.iter().copied().map(moment).collect();
+        let mut times: Vec<String> = times.iter().copied().map(timestamp).collect();
         times.dedup();
         format!("at {}", list(&times, times.len()))
     };
-    match counted {
-        true => format!("{}: {why} {when}", drops.count),
-        false => format!("{why} {when}"),
+    match show_count {
+        true => format!("{}: {reason} {when}", drops.count),
+        false => format!("{reason} {when}"),
     }
 }

@@ -1,19 +1,19 @@
-//! Which elements each message carried, in the order of sending.
+//! A record of the values that each message contained.
 
 use std::ops::Range;
 
-use swelkie_checkers::Element;
+use swelkie_checkers::ValueId;
 
-/// Elements of messages that are kept, in all.
-const MAX_CARRIED: usize = 6_000_000;
+/// The maximum total number of values to record.
+const MAX_VALUES: usize = 6_000_000;
 
-/// Messages, each with the elements it carried.
+/// The values that each message contained, in send order.
 #[derive(Debug, Default)]
 pub struct Manifest {
     messages: Vec<u64>,
-    /// Where the elements of each end.
+    /// For each message, the end of its range in `values`.
     ends: Vec<u32>,
-    elements: Vec<Element>,
+    values: Vec<ValueId>,
     complete: bool,
 }
 
@@ -25,32 +25,32 @@ impl Manifest {
         }
     }
 
-    /// A message carries these.
-    pub(super) fn add(&mut self, message: u64, elements: &[Element]) {
-        self.complete &= self.elements.len() + elements.len() <= MAX_CARRIED;
+    /// Records the values of a message, unless the size limit has been reached.
+    pub(super) fn add(&mut self, message: u64, values: &[ValueId]) {
+        self.complete &= self.values.len() + values.len() <= MAX_VALUES;
         if self.complete {
             self.messages.push(message);
-            self.elements.extend_from_slice(elements);
-            self.ends.push(self.elements.len() as u32);
+            self.values.extend_from_slice(values);
+            self.ends.push(self.values.len() as u32);
         }
     }
 
-    /// Whether it tells of all messages; the first ones only, otherwise.
+    /// Returns `true` if all messages were recorded, and `false` if only the earliest were.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.complete
     }
 
-    /// Messages by their number in the journal, each with the elements it carried,
-    /// ascending; none that carried nothing.
-    pub fn iter(&self) -> impl Iterator<Item = (u64, &[Element])> {
-        let begins = std::iter::once(0).chain(self.ends.iter().copied());
-        let ranges = begins.zip(&self.ends);
-        let ranges = ranges.map(|(begin, &end)| Range {
-            start: begin as usize,
+    /// Returns each message's journal id and its sorted values, in send order. Messages without
+    /// values are omitted.
+    pub fn iter(&self) -> impl Iterator<Item = (u64, &[ValueId])> {
+        let starts = std::iter::once(0).chain(self.ends.iter().copied());
+        let ranges = starts.zip(&self.ends);
+        let ranges = ranges.map(|(start, &end)| Range {
+            start: start as usize,
             end: end as usize,
         });
-        let elements = ranges.map(|range| &self.elements[range]);
-        self.messages.iter().copied().zip(elements)
+        let values = ranges.map(|range| &self.values[range]);
+        self.messages.iter().copied().zip(values)
     }
 }

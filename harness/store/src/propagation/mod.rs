@@ -1,204 +1,208 @@
-//! How elements spread, from what messages carried.
+//! Reconstructs how values propagated from the contents of messages.
 //!
-//! The source called `carried`: an element is at a node from the moment a
-//! delivered body contains it. (The other source, `seen`, goes by what reads
-//! show; it lives with the checkers.) It is read from the journal when the run is
-//! over, in one streaming pass; memory is linear in the messages in flight and in
-//! elements × nodes.
+//! A value has reached a node once a message that contains it is delivered there. The
+//! `propagation` metrics use this definition, whereas the checkers' `visibility` metrics are based
+//! on reads. The journal is streamed after the run. Memory use is linear in the number of messages
+//! in flight and in values × nodes.
 //!
 //! ```text
-//!   messages.jsonl ─► journal ─► body ─► elements ─┬─► first arrivals ─► figures
-//!   (guess: read twice,         exact: by field   └─► traces of a few ─► Path ─► explain
-//!    once to learn the fields)  guess: learned
+//!   messages.jsonl ─► bodies ─► values ─┬─► first arrivals ─► metrics
+//!                                       └─► traces of selected values ─► Path ─► explanation
 //! ```
 //!
-//! For built-in nodes it is exact. For strangers' nodes it is a guess and marked as
-//! one: which fields carry elements is learned from causality (the rule stands at
-//! the head of `guess.rs`). The sender of a message is who really wrote it,
-//! whatever `src` it gives.
+//! The result is exact for built-in nodes, whose message formats are known. For other programs, an
+//! extra pass infers from causality which fields contain values (see `inference.rs`), and the
+//! result is marked as inexact. A message is attributed to its actual sender, regardless of its
+//! `src` field.
 //!
-//! What was carried to a node need not be remembered: a node that is killed may
-//! lose it. First arrivals count once for all lives of a node; a [`Path`] tells
-//! lives apart.
+//! A node that is killed may lose the values that it received. The metrics count only the first
+//! arrival at a node across all of its incarnations, but a [`Path`] distinguishes incarnations.
 
 mod arrivals;
 mod bodies;
-mod cost;
-mod elements;
+mod breakdown;
+mod endpoints;
 mod explain;
-mod guess;
+mod inference;
 mod manifest;
-mod map;
 mod path;
 mod reader;
 #[cfg(test)]
 mod tests;
 mod trace;
+mod values;
 
 use std::io::{self, BufRead};
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::{Anomaly, Element, Figures, History, Nanos, Verdict};
+use swelkie_checkers::{Anomaly, History, Metrics, Nanos, ValueId, Verdict};
 use swelkie_protocol::NodeId;
 
 use arrivals::Arrivals;
-use cost::Usage;
-use map::Map;
+use breakdown::MessageCounts;
+use endpoints::Endpoints;
 use reader::PropagationReader;
-use trace::ElementTrace;
+use trace::ValueTrace;
 
-pub use arrivals::names;
-pub use elements::AddedElements;
-pub(crate) use explain::{is_concerned, tell};
+pub use arrivals::metric_names;
+pub(crate) use explain::{format_faults, is_responsible};
 pub use manifest::Manifest;
-pub use path::{Arrival, Path, Presence};
-pub use trace::{Dropped, Loss};
+pub use path::{Arrival, EndpointState, Path};
+pub use trace::{DropGroup, Loss};
+pub use values::AddedValues;
 
-/// What is to be found out.
+/// The parameters of a propagation analysis.
 #[derive(Clone, Copy, Debug)]
-pub struct Question<'a> {
-    /// What clients saw: which elements there are, which nodes.
+pub struct Query<'a> {
+    /// The client history, which provides the nodes and the added values.
     pub history: &'a History,
-    /// The names of the services that nodes could ask.
+    /// The names of the services that were available to nodes.
     pub services: &'a [&'a str],
-    /// Every node is a built-in one, whose messages are known.
+    /// `true` if every node is built in, so that the message formats are known.
     pub builtin: bool,
-    /// Whose path is traced.
-    pub follow: Follow<'a>,
-    /// Journals of more bytes than this are left out; [`DEFAULT_LIMIT`] for most.
+    /// The values whose paths are traced.
+    pub selection: Selection<'a>,
+    /// The maximum journal size in bytes, usually [`DEFAULT_LIMIT`]. Larger journals are skipped.
     pub limit: u64,
 }
 
-/// Whose path is traced, for [`Propagation::paths`] and [`Propagation::explain`].
+/// The values to trace for [`Propagation::paths`] and [`Propagation::explain`].
 #[derive(Clone, Copy, Debug)]
-pub enum Follow<'a> {
-    /// Elements that went astray, as many as there is room for.
-    Astray(&'a Verdict),
-    /// These elements, as JSON text.
-    Elements(&'a [&'a str]),
-    /// All of them. Memory is linear in elements × nodes, some hundred bytes each.
+pub enum Selection<'a> {
+    /// The values that the verdict reports as missing, up to a memory limit.
+    Missing(&'a Verdict),
+    /// The given values, as JSON text.
+    Values(&'a [&'a str]),
+    /// All values. This takes a few hundred bytes per value and node.
     All,
-    /// These elements, and every drop of theirs, and what each message carried
-    /// ([`Path::losses`], [`Propagation::manifest`]).
-    Closely(&'a [&'a str]),
+    /// The given values, as JSON text. Also records each of their drops ([`Path::losses`]) and the
+    /// contents of every message ([`Propagation::manifest`]).
+    Detailed(&'a [&'a str]),
 }
 
-/// A gibibyte takes two to ten seconds to read, by what is in it.
+/// The default journal size limit: 1 GiB, which takes two to ten seconds to analyze.
 pub const DEFAULT_LIMIT: u64 = 1 << 30;
 
-/// So many elements × nodes and services are traced of what went astray.
+/// The limit on values × endpoints when missing values are traced.
 const MAX_TRACES: usize = 1 << 18;
 
-/// How elements spread.
+/// The result of a propagation analysis.
 pub struct Propagation {
     exact: bool,
     carriers: Vec<String>,
     warnings: Vec<String>,
-    left_out: bool,
-    known: AddedElements,
+    skipped: bool,
+    added: AddedValues,
     arrivals: Arrivals,
-    usage: Usage,
-    traces: Vec<ElementTrace>,
-    /// By element: its trace, or [`reader::NONE`].
-    trace_of: Vec<u32>,
-    map: Map,
+    message_counts: MessageCounts,
+    traces: Vec<ValueTrace>,
+    /// For each value, its index in `traces`, or [`reader::NONE`].
+    trace_index: Vec<u32>,
+    endpoints: Endpoints,
     manifest: Option<Manifest>,
     all_losses: bool,
 }
 
-/// The fields that were read, for machines.
+/// The message fields that a propagation analysis extracted values from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Basis {
-    /// Whether it is certain that these fields carry elements, and no others.
+pub struct ValueSource {
+    /// `true` if the fields are known, and `false` if they were inferred.
     pub exact: bool,
-    /// `gossip.messages[]`: message type and path.
+    /// The message type and key path of each field, such as `gossip.messages[]`.
     pub carriers: Vec<String>,
 }
 
 impl Propagation {
-    /// Reads a journal; `open` opens it at its start, twice when carriers have to be guessed.
-    /// A torn last line is ignored, other lines that are no records are counted in a warning.
+    /// Analyzes a journal.
+    ///
+    /// `open` must return the journal from its start. It is called twice if fields are inferred.
+    /// A truncated last line is ignored, and other malformed lines produce a warning.
     ///
     /// # Errors
-    /// What opening and reading give.
+    /// Returns an error if the journal cannot be opened or read.
     pub fn read<'a>(
-        question: &Question,
+        query: &Query,
         open: &dyn Fn() -> io::Result<Box<dyn BufRead + 'a>>,
     ) -> io::Result<Propagation> {
-        let mut reader = PropagationReader::new(question);
+        let mut reader = PropagationReader::new(query);
         if reader.is_too_large() {
-            return Ok(reader.leave_out("there are too many elements for so many nodes"));
+            return Ok(reader.skip("the run has too many values for its number of nodes"));
         }
-        if !question.builtin {
-            reader.learn(open()?)?;
+        if !query.builtin {
+            reader.infer_carriers(open()?)?;
         }
-        reader.follow(open()?)?;
+        reader.trace_values(open()?)?;
         Ok(reader.finish())
     }
 
-    /// Where this comes from.
+    /// Returns the message fields that values were extracted from.
     #[must_use]
-    pub fn basis(&self) -> Basis {
-        Basis {
+    pub fn source(&self) -> ValueSource {
+        ValueSource {
             exact: self.exact,
             carriers: self.carriers.clone(),
         }
     }
 
-    /// Whether the journal could not be used; a warning says why. There are no
-    /// figures and no paths then.
+    /// Returns `true` if the journal could not be analyzed, in which case there are no metrics or
+    /// paths. [`Propagation::warnings`] gives the reason.
     #[must_use]
-    pub fn is_left_out(&self) -> bool {
-        self.left_out
+    pub fn is_skipped(&self) -> bool {
+        self.skipped
     }
 
-    /// What the reader of the figures should know.
+    /// Returns caveats about the analysis.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings
     }
 
-    /// Sets the figures, `<prefix>.carried.…`; [`names`] lists them. Elements whose
-    /// add definitely failed and nodes that are not judged do not count.
+    /// Sets the `<prefix>.propagation.*` metrics, which [`metric_names`] lists.
     ///
-    /// `time-to-node`, `time-to-90%` (of the nodes) and `time-to-all` are measured
-    /// from the invocation of the add. `everywhere` counts the elements that came to
-    /// every node, `copies` is the mean number of deliveries per element to a node
-    /// that had it already, `hops` is the length of the way to a node: 0 where a
-    /// client brought it.
-    pub fn figures(&self, history: &History, prefix: &str, figures: &mut Figures) {
-        if !self.left_out {
-            self.arrivals.figures(history, &self.known, prefix, figures);
+    /// - `time-to-node`, `time-to-90%` (of the nodes) and `time-to-all` are measured from the
+    ///   invocation of the add.
+    /// - `reached-all` is the number of values that reached every node.
+    /// - `redundant-deliveries` is the mean number of deliveries per value to a node that already
+    ///   had it.
+    /// - `hops` is the length of the path to a node, which is 0 if a client sent the value there.
+    ///
+    /// Values whose add definitely failed and nodes that are not checked are excluded.
+    pub(crate) fn set_metrics(&self, history: &History, prefix: &str, metrics: &mut Metrics) {
+        if !self.skipped {
+            self.arrivals
+                .set_metrics(history, &self.added, prefix, metrics);
         }
     }
 
-    /// Whether every drop of an element that was followed closely is among its losses.
+    /// Returns `true` unless [`Path::losses`] was truncated because there were too many drops.
     #[must_use]
     pub fn has_all_losses(&self) -> bool {
         self.all_losses
     }
 
-    /// What each message carried, if elements were followed closely.
+    /// Returns the contents of each message, if [`Selection::Detailed`] was requested.
     #[must_use]
     pub fn manifest(&self) -> Option<&Manifest> {
-        self.manifest.as_ref().filter(|_| !self.left_out)
+        self.manifest.as_ref().filter(|_| !self.skipped)
     }
 
-    /// The nodes, then the services: the places of every path.
+    /// Returns the nodes followed by the services. [`Path::endpoints`] has the same order.
     #[must_use]
-    pub fn places(&self) -> &[NodeId] {
-        &self.map.names
+    pub fn endpoints(&self) -> &[NodeId] {
+        &self.endpoints.names
     }
 
-    /// When an element came to a node first.
+    /// Returns the time at which a value first reached a node, if it did.
     #[must_use]
-    pub fn first(&self, element: Element, node: usize) -> Option<Nanos> {
-        let known = !self.left_out && (element as usize) < self.known.bound();
-        known.then(|| self.arrivals.first(element, node)).flatten()
+    pub fn first_arrival(&self, value: ValueId, node: usize) -> Option<Nanos> {
+        let is_known = !self.skipped && (value as usize) < self.added.id_bound();
+        is_known
+            .then(|| self.arrivals.first_arrival(value, node))
+            .flatten()
     }
 }
 
-/// Whether an anomaly is about where an element went.
-fn is_about_spread(anomaly: &Anomaly) -> bool {
+/// Returns `true` if the anomaly reports a value that is missing on a node.
+fn is_missing_value(anomaly: &Anomaly) -> bool {
     matches!(&*anomaly.kind, "lost" | "partial" | "vanished")
 }

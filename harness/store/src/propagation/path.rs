@@ -1,91 +1,92 @@
-//! The path of an element through the cluster, in names: for evidence, pages and exports.
+//! The path of a value through the cluster, for explanations, HTML reports and exports.
 
 use serde::Serialize;
-use swelkie_checkers::{Element, Nanos};
+use swelkie_checkers::{Nanos, ValueId};
 use swelkie_protocol::NodeId;
 
 use super::Propagation;
-use super::trace::{Dropped, ElementTrace, Loss};
+use super::trace::{DropGroup, Loss, ValueTrace};
 
-/// Where an element came, and for each node and service what became of the messages that
-/// should have brought it there.
+/// The arrivals of one value, and its final state at each node and service.
 #[derive(Clone, Debug, Serialize)]
 pub struct Path {
-    /// The element, JSON text.
-    pub element: String,
-    /// Its number in the history.
+    /// The value, as JSON text.
+    pub value: String,
+    /// The value's id in the history.
     #[serde(skip)]
-    pub number: Element,
-    /// False if what messages carried is a guess.
+    pub value_id: ValueId,
+    /// `false` if the contents of messages were inferred.
     pub exact: bool,
-    /// In the order of time.
+    /// The arrivals, in chronological order.
     pub arrivals: Vec<Arrival>,
-    /// The nodes, then the services.
-    pub places: Vec<Presence>,
-    /// Every message that carried it and was dropped, if that was asked for.
+    /// The final state at each node, followed by that at each service.
+    pub endpoints: Vec<EndpointState>,
+    /// Every dropped message that contained the value. Empty unless details were requested.
     #[serde(skip)]
     pub losses: Vec<Loss>,
 }
 
-/// The element came to a life of a place that did not have it.
+/// The first delivery of a value to one incarnation of a node or service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Arrival {
-    /// Who wrote the message, whatever sender it named.
+    /// The actual sender, regardless of the `src` it claims.
     pub from: NodeId,
-    /// Who got it.
+    /// The recipient.
     pub to: NodeId,
-    /// Which of the path's places that is.
-    pub place: usize,
-    /// When.
+    /// The recipient's index in [`Path::endpoints`].
+    pub endpoint: usize,
+    /// The delivery time, in nanoseconds since the start of the run.
     pub at_ns: Nanos,
-    /// The message's number in the journal.
+    /// The message's id in the journal.
     pub message: u64,
-    /// Which life of the place, counted from 1; 0 for one whose start was not seen.
-    pub life: usize,
-    /// How many nodes and services it had come by: 0 where a client brought it.
+    /// The recipient's incarnation, starting at 1, or 0 if the journal has no `init` for it.
+    pub incarnation: usize,
+    /// The number of nodes and services that forwarded the value: 0 if a client sent it.
     pub hops: usize,
-    /// The arrival that the sender had it from; none where a client brought it.
+    /// The index of the arrival that gave the sender the value, or `None` if there is none.
     pub parent: Option<usize>,
-    /// Messages with it to this place that were dropped since it had come there before,
-    /// if ever.
-    pub dropped_before: Vec<Dropped>,
+    /// The messages with the value to this recipient that were dropped since the last delivery.
+    pub dropped_before: Vec<DropGroup>,
 }
 
-/// How the element stands at a node or a service.
+/// The final state of a value at a node or service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Presence {
-    /// Its name.
+pub struct EndpointState {
+    /// The name of the node or service.
     pub name: NodeId,
-    /// Whether it is a service.
+    /// `true` for a service.
     pub service: bool,
-    /// The latest arrival there.
+    /// The index of the latest arrival here, or `None` if the value never arrived.
     pub latest: Option<usize>,
-    /// When it was started again since.
+    /// The times at which the node restarted after that arrival.
     pub restarts_ns: Vec<Nanos>,
-    /// Deliveries to a life that had it already.
-    pub copies: u64,
-    /// Messages with it to this place that were dropped since it came there last.
-    pub dropped: Vec<Dropped>,
-    /// Messages with it on their way to this place when the recording ended.
+    /// The number of deliveries to an incarnation that already had the value.
+    pub redundant_deliveries: u64,
+    /// The messages with the value to this endpoint that were dropped since the last delivery.
+    pub dropped: Vec<DropGroup>,
+    /// The number of messages with the value that were in flight to here when recording ended.
     pub in_flight: u64,
 }
 
-impl Presence {
-    /// Whether the last life has it.
+impl EndpointState {
+    /// Returns `true` if the last incarnation received the value.
     #[must_use]
-    pub fn has_it(&self) -> bool {
+    pub fn has_value(&self) -> bool {
         self.latest.is_some() && self.restarts_ns.is_empty()
     }
 
-    /// Whether messages with it are on their way there, or were dropped.
+    /// Returns `true` if messages with the value are in flight to this endpoint or were dropped.
     #[must_use]
-    pub fn is_under_way(&self) -> bool {
+    pub fn has_undelivered(&self) -> bool {
         self.in_flight > 0 || !self.dropped.is_empty()
     }
 }
 
 impl Path {
-    /// An arrival and those that it descends from, the first one first.
+    /// Returns the chain of arrivals from the origin to the arrival with index `last`.
+    ///
+    /// # Panics
+    /// Panics if `last` is out of bounds.
     #[must_use]
     pub fn chain(&self, last: usize) -> Vec<&Arrival> {
         let parents = |&arrival: &usize| self.arrivals[arrival].parent;
@@ -95,67 +96,68 @@ impl Path {
         chain
     }
 
-    /// The first arrival at a place.
+    /// Returns the index of the first arrival at an endpoint.
     #[must_use]
-    pub fn first(&self, place: usize) -> Option<usize> {
+    pub fn first_arrival(&self, endpoint: usize) -> Option<usize> {
         let mut arrivals = self.arrivals.iter();
-        arrivals.position(|arrival| arrival.place == place)
+        arrivals.position(|arrival| arrival.endpoint == endpoint)
     }
 }
 
 impl Propagation {
-    /// The paths of the elements that were followed, in the order of the question. None if
-    /// the journal could not be used.
+    /// Returns the paths of the traced values in query order, or none if the analysis was skipped.
     pub fn paths(&self) -> impl Iterator<Item = Path> {
-        let traces = self.traces.iter().filter(|_| !self.left_out);
-        traces.map(|trace| self.path_of(trace))
+        let traces = self.traces.iter().filter(|_| !self.skipped);
+        traces.map(|trace| self.build_path(trace))
     }
 
-    /// The path of an element, if it was followed.
+    /// Returns the path of a value, or `None` if it was not traced.
     #[must_use]
-    pub fn path(&self, element: Element) -> Option<Path> {
-        let &trace = self.trace_of.get(element as usize)?;
+    pub fn path(&self, value: ValueId) -> Option<Path> {
+        let &trace = self.trace_index.get(value as usize)?;
         let trace = self.traces.get(trace as usize)?;
-        (!self.left_out).then(|| self.path_of(trace))
+        (!self.skipped).then(|| self.build_path(trace))
     }
 
-    fn path_of(&self, trace: &ElementTrace) -> Path {
-        let map = &self.map;
+    fn build_path(&self, trace: &ValueTrace) -> Path {
+        let endpoint_table = &self.endpoints;
         let mut arrivals: Vec<Arrival> = Vec::with_capacity(trace.arrivals.len());
         for arrival in &trace.arrivals {
-            let before = arrival.parent.map_or(0, |parent| arrivals[parent].hops);
-            // A sender that never got it counts as its origin.
-            let is_client = map.place(arrival.from.as_str()).is_none();
+            let parent_hops = arrival.parent.map_or(0, |parent| arrivals[parent].hops);
+            // A sender that never received the value counts as its origin.
+            let is_client = endpoint_table.index_of(arrival.from.as_str()).is_none();
             arrivals.push(Arrival {
                 from: arrival.from.clone(),
-                to: map.names[arrival.place as usize].clone(),
-                place: arrival.place as usize,
-                at_ns: arrival.at,
+                to: endpoint_table.names[arrival.endpoint as usize].clone(),
+                endpoint: arrival.endpoint as usize,
+                at_ns: arrival.time,
                 message: arrival.message,
-                life: arrival.life as usize,
-                hops: if is_client { 0 } else { before + 1 },
+                incarnation: arrival.incarnation as usize,
+                hops: if is_client { 0 } else { parent_hops + 1 },
                 parent: arrival.parent,
-                dropped_before: arrival.before.clone(),
+                dropped_before: arrival.dropped_before.clone(),
             });
         }
-        let places = trace.towards.iter().enumerate().map(|(place, towards)| {
-            let latest = trace.latest[place];
-            let life = latest.map(|arrival| trace.arrivals[arrival].life as usize);
-            Presence {
-                name: map.names[place].clone(),
-                service: place >= map.nodes,
+        let endpoints = trace.inbound.iter().enumerate().map(|(endpoint, inbound)| {
+            let latest = trace.latest[endpoint];
+            let incarnation = latest.map(|arrival| trace.arrivals[arrival].incarnation as usize);
+            EndpointState {
+                name: endpoint_table.names[endpoint].clone(),
+                service: endpoint >= endpoint_table.nodes,
                 latest,
-                restarts_ns: life.map_or_else(Vec::new, |life| map.lives[place][life..].to_vec()),
-                copies: towards.copies,
-                dropped: towards.drops.clone(),
-                in_flight: towards.in_flight,
+                restarts_ns: incarnation.map_or_else(Vec::new, |incarnation| {
+                    endpoint_table.incarnations[endpoint][incarnation..].to_vec()
+                }),
+                redundant_deliveries: inbound.redundant_deliveries,
+                dropped: inbound.drops.clone(),
+                in_flight: inbound.in_flight,
             }
         });
         Path {
-            element: trace.text.clone(),
-            number: trace.element,
+            value: trace.text.clone(),
+            value_id: trace.value,
             exact: self.exact,
-            places: places.collect(),
+            endpoints: endpoints.collect(),
             arrivals,
             losses: trace.losses.clone(),
         }

@@ -1,303 +1,332 @@
-//! The pass over the journal.
+//! The streaming passes over the journal.
 
 use std::io::{self, BufRead};
 
-use swelkie_checkers::{Element, Nanos};
+use swelkie_checkers::{Nanos, ValueId};
 use swelkie_engine::Omitted;
 use swelkie_protocol::NodeId;
+use swelkie_protocol::text::counted;
 
 use super::arrivals::{Arrivals, MAX_CELLS};
 use super::bodies::{self, RequestKind};
-use super::cost::Usage;
-use super::elements::AddedElements;
-use super::guess::{self, Candidates, Carriers, Fields, Learner, MayCarry};
+use super::breakdown::MessageCounts;
+use super::endpoints::Endpoints;
+use super::inference::{self, CandidateValues, Candidates, Carriers, Fields, Learner};
 use super::manifest::Manifest;
-use super::map::Map;
-use super::trace::{ElementTrace, Leg, Loss};
-use super::{Follow, MAX_TRACES, Propagation, Question, is_about_spread};
+use super::trace::{Leg, Loss, ValueTrace};
+use super::values::AddedValues;
+use super::{MAX_TRACES, Propagation, Query, Selection, is_missing_value};
 use crate::journal::{Event, InFlight, Lines, Record, SentMessage};
 
-/// A message on its way that carries something.
-struct CarrierInFlight<T> {
-    /// Who wrote it: a place, or none for a client.
+/// An in-flight message that matters to the analysis.
+struct PendingMessage<T> {
+    /// The sending endpoint, or `None` for a client.
     src: Option<u32>,
-    /// The place it is for.
+    /// The receiving endpoint.
     dest: u32,
-    cargo: T,
+    contents: T,
 }
 
-/// What a message on its way carries.
+/// The relevant contents of an in-flight message.
 enum Contents {
-    /// A node's new life.
+    /// An `init` request, which starts an incarnation.
     Init,
-    /// When it was sent, elements, and a leg for each of them that is traced.
-    Elements(Nanos, Box<[Element]>, Vec<Leg>),
+    /// The send time, the values, and one leg for each value that is traced.
+    Values(Nanos, Box<[ValueId]>, Vec<Leg>),
 }
 
-/// Drops of elements that are kept, in all.
+/// The maximum total number of individual drops to record.
 const MAX_LOSSES: usize = 2_000_000;
 
-/// The trace of an element that is not followed.
+/// The trace index of a value that is not traced.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// The elements to follow, some perhaps more than once.
-fn followed(follow: Follow, known: &AddedElements, places: usize) -> Vec<Element> {
-    match follow {
-        Follow::Astray(verdict) => {
-            let told = verdict.anomalies.iter().filter(|one| is_about_spread(one));
-            let told = told.filter_map(|anomaly| known.find(anomaly.element.as_deref()?));
-            let missing = verdict.missing.iter().map(|missing| missing.element);
-            told.chain(missing)
-                .take(MAX_TRACES / places.max(1))
+/// Returns the values to trace, possibly with duplicates.
+fn select_values(selection: Selection, added: &AddedValues, endpoints: usize) -> Vec<ValueId> {
+    match selection {
+        Selection::Missing(verdict) => {
+            let listed = verdict
+                .anomalies
+                .iter()
+                .filter(|anomaly| is_missing_value(anomaly));
+            let listed = listed.filter_map(|anomaly| added.find(anomaly.value.as_deref()?));
+            let missing = verdict.missing.iter().map(|missing| missing.value);
+            listed
+                .chain(missing)
+                .take(MAX_TRACES / endpoints.max(1))
                 .collect()
         }
-        Follow::Elements(texts) | Follow::Closely(texts) => {
-            texts.iter().filter_map(|text| known.find(text)).collect()
+        Selection::Values(texts) | Selection::Detailed(texts) => {
+            texts.iter().filter_map(|text| added.find(text)).collect()
         }
-        Follow::All => {
-            let all = 0..known.bound() as Element;
-            all.filter(|&element| known.asked(element).is_some())
+        Selection::All => {
+            let all = 0..added.id_bound() as ValueId;
+            all.filter(|&value| added.add_times(value).is_some())
                 .collect()
         }
     }
 }
 
-/// Reads a journal and collects what it says.
+/// The state of a propagation analysis while the journal is read.
 pub(super) struct PropagationReader<'a> {
-    question: Question<'a>,
-    known: AddedElements,
-    map: Map,
-    /// None for built-in nodes.
+    query: Query<'a>,
+    added: AddedValues,
+    endpoints: Endpoints,
+    /// The inferred carriers, or `None` for built-in nodes.
     carriers: Option<Carriers>,
-    in_flight: InFlight<CarrierInFlight<Contents>>,
+    in_flight: InFlight<PendingMessage<Contents>>,
     arrivals: Arrivals,
-    usage: Usage,
-    traces: Vec<ElementTrace>,
-    /// By element: its trace, or [`NONE`].
-    trace_of: Vec<u32>,
-    /// What each message carried, if elements are followed closely.
+    message_counts: MessageCounts,
+    traces: Vec<ValueTrace>,
+    /// For each value, its index in `traces`, or [`NONE`].
+    trace_index: Vec<u32>,
+    /// The contents of each message, if details were requested.
     manifest: Option<Manifest>,
-    /// How many more drops are kept.
+    /// The number of further drops that may be recorded.
     losses_left: usize,
     all_losses: bool,
-    found: Vec<Element>,
-    /// The body of a built-in node in which they were found: most go to many, one after the other.
-    found_in: Vec<u8>,
+    found: Vec<ValueId>,
+    /// The last built-in body that was parsed. Nodes often send one body to many peers in a row.
+    last_body: Vec<u8>,
     too_many_cells: bool,
     too_long: bool,
     bodies_missing: bool,
-    /// What the journal leaves out by now.
+    /// The data that the journal omits at the current position.
     omitted: Option<Omitted>,
-    unread_lines: u64,
-    unread_bodies: u64,
+    malformed_lines: u64,
+    malformed_bodies: u64,
 }
 
 impl<'a> PropagationReader<'a> {
-    pub fn new(question: &Question<'a>) -> PropagationReader<'a> {
-        let history = question.history;
-        let known = AddedElements::of(history);
-        let map = Map::new(history, question.services);
-        let places = map.names.len();
-        let too_many_cells = places.saturating_mul(known.bound()) > MAX_CELLS;
-        let rows = if too_many_cells { 0 } else { known.bound() };
-        let followed = if too_many_cells {
+    pub(super) fn new(query: &Query<'a>) -> PropagationReader<'a> {
+        let history = query.history;
+        let added = AddedValues::from_history(history);
+        let endpoint_table = Endpoints::new(history, query.services);
+        let endpoint_count = endpoint_table.names.len();
+        let too_many_cells = endpoint_count.saturating_mul(added.id_bound()) > MAX_CELLS;
+        let rows = if too_many_cells { 0 } else { added.id_bound() };
+        let selected = if too_many_cells {
             Vec::new()
         } else {
-            followed(question.follow, &known, places)
+            select_values(query.selection, &added, endpoint_count)
         };
-        let mut trace_of = vec![NONE; rows];
-        let mut traces: Vec<ElementTrace> = Vec::new();
-        for element in followed {
-            let slot = &mut trace_of[element as usize];
+        let mut trace_index = vec![NONE; rows];
+        let mut traces: Vec<ValueTrace> = Vec::new();
+        for value in selected {
+            let slot = &mut trace_index[value as usize];
             if *slot == NONE {
                 *slot = traces.len() as u32;
-                let text = history.elements.text(element);
-                traces.push(ElementTrace::new(element, text, places));
+                let text = history.values.text(value);
+                traces.push(ValueTrace::new(value, text, endpoint_count));
             }
         }
         PropagationReader {
-            question: *question,
-            arrivals: Arrivals::new(map.nodes, places, rows),
-            usage: Usage::default(),
-            map,
-            known,
+            query: *query,
+            arrivals: Arrivals::new(endpoint_table.nodes, endpoint_count, rows),
+            message_counts: MessageCounts::default(),
+            endpoints: endpoint_table,
+            added,
             carriers: None,
             in_flight: InFlight::default(),
             traces,
-            trace_of,
-            manifest: matches!(question.follow, Follow::Closely(_)).then(Manifest::new),
+            trace_index,
+            manifest: matches!(query.selection, Selection::Detailed(_)).then(Manifest::new),
             losses_left: MAX_LOSSES,
             all_losses: true,
             found: Vec::new(),
-            found_in: Vec::new(),
+            last_body: Vec::new(),
             too_many_cells,
             too_long: false,
             bodies_missing: false,
             omitted: None,
-            unread_lines: 0,
-            unread_bodies: 0,
+            malformed_lines: 0,
+            malformed_bodies: 0,
         }
     }
 
-    /// Whether the first arrivals would not fit into memory.
-    pub fn is_too_large(&self) -> bool {
+    /// Returns `true` if the matrix of first arrivals would exceed its memory limit.
+    pub(crate) fn is_too_large(&self) -> bool {
         self.too_many_cells
     }
 
-    /// First pass: which fields of strangers' messages carry elements.
-    pub fn learn(&mut self, source: impl BufRead) -> io::Result<()> {
-        let mut lessons = Learner::new(self.map.names.len(), self.known.bound());
-        let mut paths = Fields::new(self.map.names.iter().map(NodeId::as_str));
-        let mut in_flight: InFlight<CarrierInFlight<LearnedCargo>> = InFlight::default();
+    /// Runs the inference pass, which finds the message fields that contain values.
+    pub(crate) fn infer_carriers(&mut self, source: impl BufRead) -> io::Result<()> {
+        let mut learner = Learner::new(self.endpoints.names.len(), self.added.id_bound());
+        let mut paths = Fields::new(self.endpoints.names.iter().map(NodeId::as_str));
+        let mut in_flight: InFlight<PendingMessage<InferenceContents>> = InFlight::default();
         let mut found = Candidates::default();
-        let (known, map, elements) = (&self.known, &self.map, &mut self.found);
-        let tail = records(source, self.question.limit, |record| {
+        let (added, endpoints, values) = (&self.added, &self.endpoints, &mut self.found);
+        let pass = for_each_record(source, self.query.limit, |record| {
             if let Event::Send(message) = &record.event {
-                let (Some(dest), Some(body)) = (map.place(&message.dest), message.body) else {
+                let (Some(dest), Some(body)) = (endpoints.index_of(&message.dest), message.body)
+                else {
                     return;
                 };
-                let src = map.place(&message.src);
-                let cargo = if let Some(src) = src {
-                    if !guess::look(body, map.is_service(src), known, &mut paths, &mut found) {
+                let src = endpoints.index_of(&message.src);
+                let contents = if let Some(src) = src {
+                    if !inference::scan(
+                        body,
+                        endpoints.is_service(src),
+                        added,
+                        &mut paths,
+                        &mut found,
+                    ) {
                         return;
                     }
-                    LearnedCargo::Message(lessons.sent(src, &mut found))
+                    InferenceContents::Message(learner.on_send(src, &mut found))
                 } else {
-                    elements.clear();
-                    bodies::request(body, known, elements);
-                    LearnedCargo::Request(elements.as_slice().into())
+                    values.clear();
+                    bodies::parse_request(body, added, values);
+                    InferenceContents::Request(values.as_slice().into())
                 };
-                if !cargo.is_empty() {
-                    in_flight.send(record.id, CarrierInFlight { src, dest, cargo });
+                if !contents.is_empty() {
+                    in_flight.send(
+                        record.id,
+                        PendingMessage {
+                            src,
+                            dest,
+                            contents,
+                        },
+                    );
                 }
                 return;
             }
-            let flight = in_flight.follow(record);
-            let arrived = flight.filter(|_| matches!(record.event, Event::Deliver(_)));
-            match arrived.map(|flight| (flight.dest, &flight.cargo)) {
-                Some((dest, LearnedCargo::Message(message))) => lessons.arrived(dest, message),
-                Some((dest, LearnedCargo::Request(elements))) => {
-                    elements
+            let pending = in_flight.update(record);
+            let arrived = pending.filter(|_| matches!(record.event, Event::Deliver(_)));
+            match arrived.map(|pending| (pending.dest, &pending.contents)) {
+                Some((dest, InferenceContents::Message(message))) => {
+                    learner.on_deliver(dest, message)
+                }
+                Some((dest, InferenceContents::Request(values))) => {
+                    values
                         .iter()
-                        .for_each(|&element| lessons.requested(dest, element));
+                        .for_each(|&value| learner.on_request(dest, value));
                 }
                 None => {}
             }
         })?;
-        self.too_long = tail.too_long;
-        self.carriers = Some(lessons.carriers(paths));
+        self.too_long = pass.too_long;
+        self.carriers = Some(learner.carriers(paths));
         Ok(())
     }
 
-    /// Last pass: where elements went.
-    pub fn follow(&mut self, source: impl BufRead) -> io::Result<()> {
+    /// Runs the main pass, which records where values went.
+    pub(crate) fn trace_values(&mut self, source: impl BufRead) -> io::Result<()> {
         if self.too_long {
             return Ok(());
         }
-        let tail = records(source, self.question.limit, |record| self.take(record))?;
-        self.too_long = tail.too_long;
-        self.unread_lines = tail.unread;
+        let pass = for_each_record(source, self.query.limit, |record| {
+            self.handle_record(record)
+        })?;
+        self.too_long = pass.too_long;
+        self.malformed_lines = pass.malformed_lines;
         Ok(())
     }
 
-    fn take(&mut self, record: &Record) {
+    fn handle_record(&mut self, record: &Record) {
         match &record.event {
             Event::Send(message) => {
-                // What brings something new has its body where it arrives.
-                self.sent(record, message, self.omitted.is_none());
+                // A journal at its size limit records new values on delivery instead of on send.
+                self.on_send(record, message, self.omitted.is_none());
             }
-            Event::Omit(what) => self.omitted = Some(*what),
+            Event::Omit(omitted) => self.omitted = Some(*omitted),
             Event::Duplicate => {
-                if let Some(flight) = self.in_flight.follow(record)
-                    && let Contents::Elements(_, _, legs) = &flight.cargo
+                if let Some(pending) = self.in_flight.update(record)
+                    && let Contents::Values(_, _, legs) = &pending.contents
                 {
                     for leg in legs {
-                        self.traces[leg.trace].sent(flight.dest);
+                        self.traces[leg.trace].on_send(pending.dest);
                     }
                 }
             }
             Event::Deliver(message) => {
                 if let Some(message) = message {
-                    self.sent(record, message, true);
+                    self.on_send(record, message, true);
                 }
-                self.delivered(record);
+                self.on_deliver(record);
             }
-            Event::Drop { why, fault } => self.dropped(record, why, fault.as_deref()),
+            Event::Drop { reason, fault } => self.on_drop(record, reason, fault.as_deref()),
         }
     }
 
-    fn dropped(&mut self, record: &Record, why: &str, fault: Option<&str>) {
-        let Some(flight) = self.in_flight.follow(record) else {
+    fn on_drop(&mut self, record: &Record, reason: &str, fault: Option<&str>) {
+        let Some(pending) = self.in_flight.update(record) else {
             return;
         };
-        let Contents::Elements(_, _, legs) = &flight.cargo else {
+        let Contents::Values(_, _, legs) = &pending.contents else {
             return;
         };
-        let place = flight.dest;
+        let endpoint = pending.dest;
         for leg in legs {
             let trace = &mut self.traces[leg.trace];
-            trace.dropped(record.at, place, why, fault, leg);
+            trace.on_drop(record.time, endpoint, reason, fault, leg);
             if self.manifest.is_some() {
                 self.all_losses &= self.losses_left > 0;
                 if self.losses_left > 0 {
                     self.losses_left -= 1;
                     let message = record.id;
-                    trace.losses.push(Loss { message, place });
+                    trace.losses.push(Loss { message, endpoint });
                 }
             }
         }
     }
 
-    /// Reads what a message carries; `needed` says whether its body has to be there.
-    fn sent(&mut self, record: &Record, message: &SentMessage, needed: bool) {
+    /// Extracts the values of a message. If `needs_body` is set, a missing body fails the analysis.
+    fn on_send(&mut self, record: &Record, message: &SentMessage, needs_body: bool) {
         let id = record.id;
-        let Some(dest) = self.map.place(&message.dest) else {
+        let Some(dest) = self.endpoints.index_of(&message.dest) else {
             return;
         };
         let Some(body) = message.body else {
-            self.bodies_missing |= needed;
+            self.bodies_missing |= needs_body;
             return;
         };
-        let from = self.map.place(&message.src);
-        let again = from.is_some() && self.found_in == body;
-        if !again {
+        let from = self.endpoints.index_of(&message.src);
+        let is_repeat = from.is_some() && self.last_body == body;
+        if !is_repeat {
             self.found.clear();
-            self.found_in.clear();
+            self.last_body.clear();
         }
-        let read = match from {
-            None => match bodies::request(body, &self.known, &mut self.found) {
+        let parsed = match from {
+            None => match bodies::parse_request(body, &self.added, &mut self.found) {
                 Some(RequestKind::Init) => {
-                    let (src, cargo) = (None, Contents::Init);
-                    self.in_flight
-                        .send(id, CarrierInFlight { src, dest, cargo });
+                    let (src, contents) = (None, Contents::Init);
+                    self.in_flight.send(
+                        id,
+                        PendingMessage {
+                            src,
+                            dest,
+                            contents,
+                        },
+                    );
                     true
                 }
                 Some(RequestKind::Topology(topology)) => {
-                    self.map.learn_topology(topology);
+                    self.endpoints.record_topology(topology);
                     true
                 }
                 Some(RequestKind::Other) => true,
                 None => false,
             },
             Some(from) => {
-                self.map.note_link(from, dest);
+                self.endpoints.record_link(from, dest);
                 match &mut self.carriers {
-                    None if again => true,
+                    None if is_repeat => true,
                     None => {
-                        let read = bodies::builtin(body, &self.known, &mut self.found);
-                        if read {
-                            self.found_in.extend_from_slice(body);
+                        let parsed = bodies::parse_builtin(body, &self.added, &mut self.found);
+                        if parsed {
+                            self.last_body.extend_from_slice(body);
                         }
-                        read
+                        parsed
                     }
                     Some(carriers) => {
-                        let service = self.map.is_service(from);
-                        carriers.read(body, service, &self.known, &mut self.found)
+                        let service = self.endpoints.is_service(from);
+                        carriers.extract(body, service, &self.added, &mut self.found)
                     }
                 }
             }
         };
-        self.unread_bodies += u64::from(!read);
+        self.malformed_bodies += u64::from(!parsed);
         if self.found.is_empty() {
             return;
         }
@@ -311,18 +340,24 @@ impl<'a> PropagationReader<'a> {
         } else {
             self.legs(&message.src, from, dest)
         };
-        let cargo = Contents::Elements(record.at, self.found.as_slice().into(), legs);
-        self.usage.carrying += u64::from(from.is_some());
+        let contents = Contents::Values(record.time, self.found.as_slice().into(), legs);
+        self.message_counts.with_values += u64::from(from.is_some());
         let src = from;
-        self.in_flight
-            .send(id, CarrierInFlight { src, dest, cargo });
+        self.in_flight.send(
+            id,
+            PendingMessage {
+                src,
+                dest,
+                contents,
+            },
+        );
     }
 
-    /// The legs of the traced elements in a message.
+    /// Returns one leg for each traced value in the current message.
     fn legs(&mut self, src: &str, from: Option<u32>, dest: u32) -> Vec<Leg> {
         let mut legs = Vec::new();
-        for element in &self.found {
-            let trace = self.trace_of[*element as usize];
+        for value in &self.found {
+            let trace = self.trace_index[*value as usize];
             if trace == NONE {
                 continue;
             }
@@ -332,68 +367,75 @@ impl<'a> PropagationReader<'a> {
                 from: src.into(),
                 parent: from.and_then(|from| self.traces[trace].latest[from as usize]),
             };
-            self.traces[trace].sent(dest);
+            self.traces[trace].on_send(dest);
             legs.push(leg);
         }
         legs
     }
 
-    fn delivered(&mut self, record: &Record) {
-        let Some(flight) = self.in_flight.follow(record) else {
+    fn on_deliver(&mut self, record: &Record) {
+        let Some(pending) = self.in_flight.update(record) else {
             return;
         };
-        match &flight.cargo {
-            Contents::Init => self.map.lives[flight.dest as usize].push(record.at),
-            Contents::Elements(sent, elements, legs) => {
-                let mut new = false;
-                for &element in elements {
-                    let times = [*sent, record.at];
-                    new |= (self.arrivals).carried(times, flight.src, flight.dest, element);
+        match &pending.contents {
+            Contents::Init => self.endpoints.incarnations[pending.dest as usize].push(record.time),
+            Contents::Values(sent, values, legs) => {
+                let mut is_new = false;
+                for &value in values {
+                    let times = [*sent, record.time];
+                    is_new |= (self.arrivals).record(times, pending.src, pending.dest, value);
                 }
-                self.usage.new += u64::from(new && flight.src.is_some());
+                self.message_counts.with_new_values += u64::from(is_new && pending.src.is_some());
                 for leg in legs {
-                    let life = self.map.lives[flight.dest as usize].len() as u32;
+                    let incarnation =
+                        self.endpoints.incarnations[pending.dest as usize].len() as u32;
                     let trace = &mut self.traces[leg.trace];
-                    trace.arrived(record.at, record.id, (flight.dest, life), leg);
+                    trace.on_deliver(record.time, record.id, (pending.dest, incarnation), leg);
                 }
             }
         }
     }
 
-    /// What was found.
-    pub fn finish(mut self) -> Propagation {
+    /// Completes the analysis.
+    pub(super) fn finish(mut self) -> Propagation {
         if self.too_long {
-            let why = format!("the journal has more than {} bytes", self.question.limit);
-            return self.leave_out(&why);
+            let reason = format!("the journal has more than {} bytes", self.query.limit);
+            return self.skip(&reason);
         }
-        // A part of the messages does not tell a way, nor who was never told.
-        let wants_ways = !matches!(self.question.follow, Follow::Astray(_));
-        let ends = self.omitted == Some(Omitted::Everything);
-        if self.bodies_missing || ends || wants_ways && self.omitted.is_some() {
-            return self.leave_out("past its size bound the journal holds no bodies");
+        // A partial journal shows neither complete paths nor that a value was never sent.
+        let needs_paths = !matches!(self.query.selection, Selection::Missing(_));
+        let is_truncated = self.omitted == Some(Omitted::Everything);
+        if self.bodies_missing || is_truncated || needs_paths && self.omitted.is_some() {
+            return self.skip("the journal exceeded its size limit and omits message bodies");
         }
-        if self.carriers.as_ref().is_some_and(Carriers::is_blind) {
-            return self.leave_out(
-                "no field of the nodes' messages to each other behaves like a carrier of elements",
-            );
+        if self
+            .carriers
+            .as_ref()
+            .is_some_and(Carriers::inference_failed)
+        {
+            return self.skip("no field of the messages between nodes appears to contain values");
         }
         let mut warnings = Vec::new();
         if self.omitted.is_some() {
-            warnings.push("the paths of elements and the number of their copies are left out: past its size bound the journal tells first arrivals alone".to_owned());
+            warnings.push(
+                "value paths and redundant deliveries are unavailable: the journal exceeded its \
+                 size limit and records only first arrivals"
+                    .to_owned(),
+            );
             self.traces.clear();
-            self.arrivals.forget_copies();
-            self.usage = Usage::default();
+            self.arrivals.discard_redundant_counts();
+            self.message_counts = MessageCounts::default();
         }
-        if self.unread_lines > 0 {
+        if self.malformed_lines > 0 {
             warnings.push(format!(
-                "{} lines of messages.jsonl are no records and were ignored",
-                self.unread_lines
+                "ignored {} of messages.jsonl",
+                counted(self.malformed_lines, "malformed line", "malformed lines")
             ));
         }
-        if self.unread_bodies > 0 {
+        if self.malformed_bodies > 0 {
             warnings.push(format!(
-                "{} bodies could not be read for what they carried (nested too deep, or a field twice)",
-                self.unread_bodies
+                "cannot extract values from {} (nested too deeply, or a duplicate field)",
+                counted(self.malformed_bodies, "message body", "message bodies")
             ));
         }
         let labels = self
@@ -403,9 +445,9 @@ impl<'a> PropagationReader<'a> {
         self.into_propagation(labels, warnings, false)
     }
 
-    /// Nothing was found, and why.
-    pub fn leave_out(self, why: &str) -> Propagation {
-        let warning = format!("what messages carried (`carried`) is left out: {why}");
+    /// Returns an empty result with a warning that gives the reason.
+    pub(super) fn skip(self, reason: &str) -> Propagation {
+        let warning = format!("skipped the propagation analysis: {reason}");
         self.into_propagation(Vec::new(), vec![warning], true)
     }
 
@@ -413,10 +455,10 @@ impl<'a> PropagationReader<'a> {
         self,
         carriers: Vec<String>,
         warnings: Vec<String>,
-        left_out: bool,
+        skipped: bool,
     ) -> Propagation {
         let exact_carriers = ["broadcast.message", "gossip.messages[]"].map(str::to_owned);
-        let exact = self.question.builtin;
+        let exact = self.query.builtin;
         Propagation {
             exact,
             carriers: if exact {
@@ -425,59 +467,59 @@ impl<'a> PropagationReader<'a> {
                 carriers
             },
             warnings,
-            left_out,
-            known: self.known,
+            skipped,
+            added: self.added,
             arrivals: self.arrivals,
-            usage: self.usage,
+            message_counts: self.message_counts,
             traces: self.traces,
-            trace_of: self.trace_of,
-            map: self.map,
+            trace_index: self.trace_index,
+            endpoints: self.endpoints,
             manifest: self.manifest,
             all_losses: self.all_losses,
         }
     }
 }
 
-enum LearnedCargo {
-    Request(Box<[Element]>),
-    Message(MayCarry),
+enum InferenceContents {
+    Request(Box<[ValueId]>),
+    Message(CandidateValues),
 }
 
-impl LearnedCargo {
+impl InferenceContents {
     fn is_empty(&self) -> bool {
         match self {
-            LearnedCargo::Request(elements) => elements.is_empty(),
-            LearnedCargo::Message(message) => message.is_empty(),
+            InferenceContents::Request(values) => values.is_empty(),
+            InferenceContents::Message(message) => message.is_empty(),
         }
     }
 }
 
-/// How reading ended.
-struct JournalEnd {
+/// A summary of one pass over the journal.
+struct PassSummary {
     too_long: bool,
-    unread: u64,
+    malformed_lines: u64,
 }
 
-/// Hands over every record in order.
-fn records(
+/// Calls `visit` for each record in order, stopping after `limit` bytes.
+fn for_each_record(
     source: impl BufRead,
     limit: u64,
-    mut each: impl FnMut(&Record),
-) -> io::Result<JournalEnd> {
-    let mut tail = JournalEnd {
+    mut visit: impl FnMut(&Record),
+) -> io::Result<PassSummary> {
+    let mut pass = PassSummary {
         too_long: false,
-        unread: 0,
+        malformed_lines: 0,
     };
     let mut lines = Lines::new(source);
     while let Some(line) = lines.read()? {
-        if line.begin + line.text.len() as u64 > limit {
-            tail.too_long = true;
+        if line.offset + line.text.len() as u64 > limit {
+            pass.too_long = true;
             break;
         }
         match line.record() {
-            Some(record) => each(&record),
-            None => tail.unread += u64::from(!line.is_torn()),
+            Some(record) => visit(&record),
+            None => pass.malformed_lines += u64::from(!line.is_truncated()),
         }
     }
-    Ok(tail)
+    Ok(pass)
 }

@@ -1,153 +1,167 @@
-//! Everything that happened to one element on its way, as it is read.
+//! The events that concern one value, accumulated while the journal is read.
 //!
-//! A node may lose its memory: each life that an element reaches has an arrival
-//! of its own, and what a life passes on descends from what that life got (or,
-//! if it got nothing, restored: from what an earlier life got).
+//! A node can lose its state, so each incarnation that a value reaches has its own arrival. A
+//! forwarded value descends from the arrival at the sending incarnation. If that incarnation has
+//! none, it must have restored the value, and the latest earlier arrival is used.
 //!
 //! ```text
-//!   n1  life 1  ◄─ n0 ────► n2              arrivals: c3→n0, n0→n1 (life 1), n1→n2,
-//!       killed, memory lost                           n2→n1 (life 2), n1→n3
-//!       life 2  ◄─ n2 ────► n3              n3's path: c3 → n0 → n1 → n2 → n1 → n3
+//!   n1  incarnation 1  ◄─ n0 ────► n2     arrivals: c3→n0, n0→n1 (1), n1→n2, n2→n1 (2), n1→n3
+//!       killed, state lost
+//!       incarnation 2  ◄─ n2 ────► n3     path to n3: c3 → n0 → n1 → n2 → n1 → n3
 //! ```
 
 use serde::Serialize;
-use swelkie_checkers::{Element, Nanos};
+use swelkie_checkers::{Nanos, ValueId};
 use swelkie_protocol::NodeId;
 
-/// An element came to a life of a place that did not have it.
-pub(super) struct Arrived {
-    pub at: Nanos,
+/// The first delivery of a value to one incarnation of an endpoint.
+pub(super) struct TraceArrival {
+    pub time: Nanos,
     pub from: NodeId,
-    pub place: u32,
-    /// 1 for the first, 0 if the journal does not tell.
-    pub life: u32,
+    pub endpoint: u32,
+    /// The incarnation, starting at 1, or 0 if the journal has no `init` for the endpoint.
+    pub incarnation: u32,
     pub message: u64,
-    /// The arrival of this element that the sender had it from.
+    /// The index of the arrival that gave the sender the value.
     pub parent: Option<usize>,
-    /// What was dropped on the way to the place before.
-    pub before: Vec<Dropped>,
+    /// The drops on the way to this endpoint that preceded the arrival.
+    pub dropped_before: Vec<DropGroup>,
 }
 
-/// A message that carried an element was dropped.
+/// A dropped message that contained a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Loss {
-    /// Its number in the journal.
+    /// The message's id in the journal.
     pub message: u64,
-    /// Whom it was for, an index into the path's places.
-    pub place: u32,
+    /// The recipient, as an index into [`Path::endpoints`](super::Path::endpoints).
+    pub endpoint: u32,
 }
 
-/// Messages to one place that carried the element and were dropped for one reason.
+/// A group of messages with one value and one recipient that were dropped for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Dropped {
-    /// `cut`, `loss`, `node-down`.
-    pub why: String,
-    /// The fault that did it.
+pub struct DropGroup {
+    /// The drop reason, such as `partition`, `loss` or `node-down`.
+    pub reason: String,
+    /// The name of the fault that dropped the messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
-    /// How many.
+    /// The number of messages.
     pub count: u64,
-    /// When the first few were dropped.
+    /// The times of the first three drops.
     pub times_ns: Vec<Nanos>,
-    /// When the last was dropped.
+    /// The time of the last drop.
     pub last_ns: Nanos,
-    /// Who wrote the first of them.
+    /// The sender of the first message.
     pub from: NodeId,
 }
 
-/// What was under way to one place.
+/// The state of the messages that contain the value and were sent to one endpoint.
 #[derive(Clone, Default)]
 pub(super) struct Inbound {
     pub in_flight: u64,
-    /// Since the last arrival.
-    pub drops: Vec<Dropped>,
-    /// Deliveries to a life that had it already.
-    pub copies: u64,
+    /// The drops since the last delivery.
+    pub drops: Vec<DropGroup>,
+    /// The number of deliveries to an incarnation that already had the value.
+    pub redundant_deliveries: u64,
 }
 
-/// Times of drops that are kept, per reason.
-const TIMES: usize = 3;
+/// The number of drop times to keep per group.
+const MAX_DROP_TIMES: usize = 3;
 
-/// One element's way.
-pub(super) struct ElementTrace {
-    pub element: Element,
-    /// Its JSON text.
+/// The trace of one value.
+pub(super) struct ValueTrace {
+    pub value: ValueId,
+    /// The value, as JSON text.
     pub text: String,
-    pub arrivals: Vec<Arrived>,
-    /// By place: the arrival in the last life that had one.
+    pub arrivals: Vec<TraceArrival>,
+    /// For each endpoint, the index of its latest arrival.
     pub latest: Vec<Option<usize>>,
-    /// By place.
-    pub towards: Vec<Inbound>,
-    /// Every drop, if it is followed closely.
+    /// For each endpoint, the messages that were sent to it.
+    pub inbound: Vec<Inbound>,
+    /// Every drop, if details were requested.
     pub losses: Vec<Loss>,
 }
 
-/// A message on its way that carries a traced element.
+/// One traced value within an in-flight message.
 pub(super) struct Leg {
-    /// Which trace.
+    /// The index of the value's trace.
     pub trace: usize,
     pub from: NodeId,
     pub parent: Option<usize>,
 }
 
-impl ElementTrace {
-    pub fn new(element: Element, text: &str, places: usize) -> ElementTrace {
-        ElementTrace {
-            element,
+impl ValueTrace {
+    pub(super) fn new(value: ValueId, text: &str, endpoints: usize) -> ValueTrace {
+        ValueTrace {
+            value,
             text: text.to_owned(),
             arrivals: Vec::new(),
-            latest: vec![None; places],
-            towards: vec![Inbound::default(); places],
+            latest: vec![None; endpoints],
+            inbound: vec![Inbound::default(); endpoints],
             losses: Vec::new(),
         }
     }
 
-    /// A message that carries it is on its way to `dest`.
-    pub fn sent(&mut self, dest: u32) {
-        self.towards[dest as usize].in_flight += 1;
+    /// Records that a message with the value was sent to `dest`.
+    pub(super) fn on_send(&mut self, dest: u32) {
+        self.inbound[dest as usize].in_flight += 1;
     }
 
-    /// A message brought it to a life of a place.
-    pub fn arrived(&mut self, at: Nanos, message: u64, (place, life): (u32, u32), leg: &Leg) {
-        let towards = &mut self.towards[place as usize];
-        towards.in_flight -= 1;
-        let before = std::mem::take(&mut towards.drops);
-        let latest = &mut self.latest[place as usize];
-        if latest.is_some_and(|arrival| self.arrivals[arrival].life == life) {
-            towards.copies += 1;
+    /// Records the delivery of the value to an incarnation of an endpoint.
+    pub(super) fn on_deliver(
+        &mut self,
+        time: Nanos,
+        message: u64,
+        (endpoint, incarnation): (u32, u32),
+        leg: &Leg,
+    ) {
+        let inbound = &mut self.inbound[endpoint as usize];
+        inbound.in_flight -= 1;
+        let dropped_before = std::mem::take(&mut inbound.drops);
+        let latest = &mut self.latest[endpoint as usize];
+        if latest.is_some_and(|arrival| self.arrivals[arrival].incarnation == incarnation) {
+            inbound.redundant_deliveries += 1;
             return;
         }
         *latest = Some(self.arrivals.len());
-        self.arrivals.push(Arrived {
-            at,
+        self.arrivals.push(TraceArrival {
+            time,
             from: leg.from.clone(),
-            place,
-            life,
+            endpoint,
+            incarnation,
             message,
             parent: leg.parent,
-            before,
+            dropped_before,
         });
     }
 
-    /// A message that carried it was dropped.
-    pub fn dropped(&mut self, at: Nanos, place: u32, why: &str, fault: Option<&str>, leg: &Leg) {
-        let towards = &mut self.towards[place as usize];
-        towards.in_flight -= 1;
-        let same = |drops: &&mut Dropped| drops.why == why && drops.fault.as_deref() == fault;
-        if let Some(drops) = towards.drops.iter_mut().find(same) {
+    /// Records that a message with the value was dropped.
+    pub(crate) fn on_drop(
+        &mut self,
+        time: Nanos,
+        endpoint: u32,
+        reason: &str,
+        fault: Option<&str>,
+        leg: &Leg,
+    ) {
+        let inbound = &mut self.inbound[endpoint as usize];
+        inbound.in_flight -= 1;
+        let is_same_group =
+            |drops: &&mut DropGroup| drops.reason == reason && drops.fault.as_deref() == fault;
+        if let Some(drops) = inbound.drops.iter_mut().find(is_same_group) {
             drops.count += 1;
-            drops.last_ns = at;
-            if drops.times_ns.len() < TIMES {
-                drops.times_ns.push(at);
+            drops.last_ns = time;
+            if drops.times_ns.len() < MAX_DROP_TIMES {
+                drops.times_ns.push(time);
             }
             return;
         }
-        towards.drops.push(Dropped {
-            why: why.to_owned(),
+        inbound.drops.push(DropGroup {
+            reason: reason.to_owned(),
             fault: fault.map(str::to_owned),
             count: 1,
-            times_ns: vec![at],
-            last_ns: at,
+            times_ns: vec![time],
+            last_ns: time,
             from: leg.from.clone(),
         });
     }

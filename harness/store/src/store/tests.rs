@@ -1,8 +1,8 @@
-//! Where files are, and which of them stay.
+//! Tests of the directory layout and of which files are kept.
 
 use super::*;
 
-fn place(root: &Path) -> RunPath {
+fn run_path(root: &Path) -> RunPath {
     RunPath {
         root: root.to_owned(),
         workload: "echo".to_owned(),
@@ -21,41 +21,48 @@ fn files(directory: &Path) -> Vec<String> {
 }
 
 #[test]
-fn two_runs_of_one_second_get_two_directories_and_latest_points_to_the_second() {
+fn runs_with_one_name_get_distinct_directories() {
     let root = tempfile::tempdir().expect("a temporary directory");
-    let first = Store::create(&place(root.path())).expect("made");
-    let second = Store::create(&place(root.path())).expect("made");
+    let first = Store::create(&run_path(root.path())).expect("the store is created");
+    let second = Store::create(&run_path(root.path())).expect("the store is created");
     assert_ne!(first.directory(), second.directory());
     for latest in ["latest", "echo/latest"] {
         let latest = fs::canonicalize(root.path().join(latest)).expect("a link");
-        let directory = second.directory().expect("kept");
-        assert_eq!(latest, fs::canonicalize(directory).expect("there"));
+        let directory = second.directory().expect("the run has a directory");
+        assert_eq!(
+            latest,
+            fs::canonicalize(directory).expect("the directory exists")
+        );
     }
 }
 
 #[test]
-fn a_place_that_cannot_be_written_is_named() {
+fn error_names_unwritable_path() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
-    let err = Store::create(&place(file.path())).err();
-    let text = err.expect("refused").to_string();
+    let err = Store::create(&run_path(file.path())).err();
+    let text = err.expect("creation fails").to_string();
     assert!(text.contains("--store") && text.contains("echo"), "{text}");
 }
 
 #[test]
-fn runs_that_end_at_the_same_time_each_have_a_directory_and_latest_is_one_of_them() {
+fn latest_points_to_newest_concurrent_run() {
     let root = tempfile::tempdir().expect("a temporary directory");
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {
                 for _ in 0..20 {
-                    let mut store = Store::held(place(root.path()));
-                    store.settle(false).expect("made");
+                    let mut store = Store::buffered(run_path(root.path()));
+                    store.finish(false).expect("the directory is created");
                 }
             });
         }
     });
     let parent = root.path().join("echo");
-    assert_eq!(files(&parent).len(), 160 + 1, "and `latest`");
+    assert_eq!(
+        files(&parent).len(),
+        160 + 1,
+        "one directory per run, plus `latest`"
+    );
     let newest = fs::read_link(parent.join("latest")).expect("a link");
     assert_eq!(newest, Path::new("1970-01-01T00-00-00-7-160"));
     let newest = fs::read_link(root.path().join("latest")).expect("a link");
@@ -63,38 +70,38 @@ fn runs_that_end_at_the_same_time_each_have_a_directory_and_latest_is_one_of_the
 }
 
 #[test]
-fn a_held_run_has_no_directory_until_it_is_over_and_then_what_is_kept_of_it() {
+fn buffered_run_is_written_on_finish() {
     let root = tempfile::tempdir().expect("a temporary directory");
-    for (kept, expected) in [
+    for (keep, expected) in [
         (true, &["history.jsonl", "messages.jsonl", "nodes"][..]),
         (false, &[]),
     ] {
-        let mut store = Store::held(place(root.path()));
-        let Files::Held(held) = &mut store.files else {
-            panic!("it is held");
+        let mut store = Store::buffered(run_path(root.path()));
+        let Files::Buffered(buffered) = &mut store.files else {
+            panic!("expected a buffered store");
         };
-        held.messages.extend_from_slice(b"a message\n");
-        let text = io::read_to_string(store.messages().expect("held")).expect("text");
+        buffered.messages.extend_from_slice(b"a message\n");
+        let text = io::read_to_string(store.messages().unwrap()).unwrap();
         assert_eq!((text.as_str(), store.directory()), ("a message\n", None));
-        store.settle(kept).expect("written");
-        let directory = store.directory().expect("made");
+        store.finish(keep).unwrap();
+        let directory = store.directory().expect("the run has a directory");
         assert_eq!(files(directory), expected);
-        if kept {
-            let text = io::read_to_string(store.messages().expect("written")).expect("text");
+        if keep {
+            let text = io::read_to_string(store.messages().unwrap()).unwrap();
             assert_eq!(text, "a message\n");
         }
     }
 }
 
 #[test]
-fn records_that_were_written_and_are_not_kept_go_and_nothing_else_does() {
+fn discarding_removes_only_records() {
     let root = tempfile::tempdir().expect("a temporary directory");
-    let mut store = Store::create(&place(root.path())).expect("made");
-    store.write_faults("# none\n").expect("written");
-    let directory = store.directory().expect("made").to_owned();
-    fs::write(directory.join("nodes/n0.stderr.log"), "hello").expect("written");
-    fs::write(directory.join("flame.svg"), "asked for").expect("written");
-    store.settle(false).expect("removed");
+    let mut store = Store::create(&run_path(root.path())).unwrap();
+    store.write_faults("# none\n").unwrap();
+    let directory = store.directory().unwrap().to_owned();
+    fs::write(directory.join("nodes/n0.stderr.log"), "hello").unwrap();
+    fs::write(directory.join("flame.svg"), "profile").unwrap();
+    store.finish(false).unwrap();
     assert_eq!(files(&directory), ["faults.toml", "flame.svg"]);
     assert!(store.messages().is_err());
 }

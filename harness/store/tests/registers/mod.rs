@@ -1,7 +1,7 @@
-//! Registers: what Knossos made of them.
+//! Compares the linearizability checker with the verdicts of Knossos.
 
 use serde::Deserialize;
-use swelkie_checkers::catalogue::Catalogue;
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::linearizable::keys;
 
 #[derive(Deserialize)]
@@ -11,13 +11,13 @@ struct Recorded {
 }
 
 #[test]
-fn registers_are_judged_as_by_the_reference() {
-    let verdicts = super::folder("lin-kv").join("verdicts.jsonl");
+fn register_verdicts_match_maelstrom() {
+    let verdicts = super::fixture_dir("lin-kv").join("verdicts.jsonl");
     for line in std::fs::read_to_string(verdicts).unwrap().lines() {
         let recorded: Recorded = serde_json::from_str(line).unwrap();
         let verdict = keys::check(&super::history("lin-kv", &recorded.file));
         let found = verdict.anomalies.iter();
-        let found: Vec<String> = found.filter_map(|one| one.element.clone()).collect();
+        let found: Vec<String> = found.filter_map(|anomaly| anomaly.value.clone()).collect();
         let expected = recorded.failing_keys.iter().map(u64::to_string);
         let expected: Vec<String> = expected.collect();
         assert_eq!(found, expected, "{}: {verdict:#?}", recorded.file);
@@ -25,19 +25,19 @@ fn registers_are_judged_as_by_the_reference() {
 }
 
 #[test]
-fn the_evidence_is_what_cannot_be_placed_and_what_the_value_could_be() {
+fn stale_read_shows_possible_values() {
     let verdict = keys::check(&super::history("lin-kv", "kv-stale.jsonl"));
     assert_eq!(
         verdict.anomalies[0].text,
-        "process 0 answered a read of key 0 with 4 (asked at 1.389 s, answered at 1.394 s), but the value \
-         could only be 3 by then, given the operations below and any initial value\
+        "process 0 returned 4 for a read of key 0 (invoked at 1.389 s, completed at 1.394 s), but the value \
+         at that point could only be 3, given the operations below and any initial value\
          \n  c1 write 4  |--|\
          \n  c0 read 3         |--|\
          \n  c0 read 4               |--|"
     );
-    let names = &mut Catalogue::default();
-    keys::names(names);
-    for (name, &figure) in &verdict.figures.0 {
-        assert_eq!(names.find(name), Some(figure.into()), "{name}");
+    let catalog = &mut MetricCatalog::default();
+    keys::register_metrics(catalog);
+    for (name, &metric) in &verdict.metrics.0 {
+        assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
     }
 }

@@ -1,15 +1,15 @@
-//! Transactions: what Elle made of them, and which models it ruled out.
+//! Compares the transaction checker with Elle's verdicts and the models that Elle ruled out.
 
 use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use swelkie_checkers::Validity;
-use swelkie_checkers::transactions::{self, Data, Model};
+use swelkie_checkers::transactions::{self, DataType, Model};
 
 #[derive(Deserialize)]
 struct Recorded {
     file: String,
-    /// None for strict-serializable.
+    /// The model that was checked. `None` means strict-serializable.
     models: Option<String>,
     valid: bool,
     /// The weakest models that were ruled out, and those stronger than them.
@@ -28,15 +28,15 @@ const STRICTER: [(&str, &str); 2] = [
     ("txn-stale.jsonl", "causal"),
 ];
 
-fn compare(workload: &str, data: Data) {
-    let verdicts = super::folder(workload).join("verdicts.jsonl");
+fn compare(workload: &str, data: DataType) {
+    let verdicts = super::fixture_dir(workload).join("verdicts.jsonl");
     for line in std::fs::read_to_string(verdicts).unwrap().lines() {
         let recorded: Recorded = serde_json::from_str(line).unwrap();
         let file = &*recorded.file;
         let history = super::history(workload, file);
-        let named = |name: &str| Model::named(name).unwrap();
-        let asked = recorded.models.as_deref().unwrap_or("strict-serializable");
-        let verdict = transactions::check(&history, data, &[named(asked)]);
+        let named = |name: &str| Model::from_name(name).unwrap();
+        let requested = recorded.models.as_deref().unwrap_or("strict-serializable");
+        let verdict = transactions::check(&history, data, &[named(requested)]);
         let valid = verdict.validity == Validity::Valid;
         assert_eq!(valid, recorded.valid, "{file}: {:#?}", verdict.anomalies);
         if valid {
@@ -45,7 +45,7 @@ fn compare(workload: &str, data: Data) {
         let ruled_out = Model::all().filter(|&model| {
             transactions::check(&history, data, &[model]).validity == Validity::Invalid
         });
-        let stricter = STRICTER.iter().filter(|(of, _)| *of == file);
+        let stricter = STRICTER.iter().filter(|(name, _)| *name == file);
         let known: Vec<Model> = (recorded.not.iter().chain(&recorded.also_not))
             .map(|name| named(name))
             .chain(stricter.map(|(_, model)| named(model)))
@@ -63,11 +63,11 @@ fn compare(workload: &str, data: Data) {
 }
 
 #[test]
-fn appends_to_lists_are_judged_as_by_the_reference() {
-    compare("txn-list-append", Data::Lists);
+fn list_append_verdicts_match_maelstrom() {
+    compare("txn-list-append", DataType::Lists);
 }
 
 #[test]
-fn writes_of_registers_are_judged_as_by_the_reference() {
-    compare("txn-rw-register", Data::Registers);
+fn rw_register_verdicts_match_maelstrom() {
+    compare("txn-rw-register", DataType::Registers);
 }

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Result};
 use clap::Args;
 use swelkie_checkers::Validity;
 use swelkie_checkers::set::Duplicates;
@@ -15,37 +16,39 @@ use swelkie_store::report::CheckerOptions;
 use swelkie_workloads::registry::{self, Options};
 
 use super::arguments::DuplicateRule;
-use super::values::{self, Word};
-use super::{Failure, lists, print, screen};
+use super::error::{bail_usage, usage_error};
+use super::values::{self, NameParser};
+use super::{lists, print, terminal};
 
-/// Shown under `swelkie check --help`.
+/// The text at the end of `swelkie check --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  swelkie check -w lin-kv history.jsonl                      JSON lines, a JSON array, or Jepsen's EDN
-  swelkie check -w kafka store/latest/history.jsonl          a run's own history once more
-  zcat history.jsonl.gz | swelkie check -w txn-list-append - from a pipe
+  swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or Jepsen's EDN
+  swelkie check -w kafka store/latest/history.jsonl          recheck the history of a stored run
+  zcat history.jsonl.gz | swelkie check -w txn-list-append - read from stdin
 
-A line is an event: {\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[7,null]}, then ok, fail or info.";
+Each line is an event, such as {\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[7,null]}.
+An invoke is followed by an ok, fail or info event of the same process.";
 
-/// Everything after `swelkie check`.
+/// The arguments of `swelkie check`.
 #[derive(Args, Clone, Debug)]
 pub struct CheckArguments {
-    /// Which promises were made
-    #[arg(short = 'w', long, value_name = "NAME", value_parser = Word { known: lists::workload_words, check: lists::check_workload })]
+    /// Check the history against this workload
+    #[arg(short = 'w', long, value_name = "NAME", value_parser = NameParser { known: lists::known_workloads, check: lists::check_workload })]
     workload: String,
-    /// The history; - for stdin
+    /// The history file, or - for stdin
     file: PathBuf,
-    /// What transactions promise: serializable, snapshot-isolation, read-committed, …
-    /// [default: a stored run's own, or strict-serializable]
+    /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
+    /// … [default: as in the stored run, or strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = values::model)]
     consistency_models: Vec<values::ModelName>,
-    /// Forbid or allow reads that list an element twice [default: a stored run's own, or forbid]
+    /// Forbid or allow reads that contain a value twice [default: as in the stored run, or forbid]
     #[arg(long, value_name = "RULE")]
     duplicates: Option<DuplicateRule>,
     /// Start every register with this JSON or EDN value (lin-kv, txn-rw-register) [default: null]
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial_value: Option<InitialValue>,
-    /// Prints the verdict as JSON
+    /// Print the verdict as JSON
     #[arg(long)]
     json: bool,
 }
@@ -62,7 +65,7 @@ impl CheckArguments {
     }
 
     /// Returns the workload's options. Flags take precedence over a stored run's options.
-    fn options(&self) -> Result<Options, String> {
+    fn options(&self) -> Result<Options> {
         let stored = self.stored_options().unwrap_or_default();
         let mut options = Options::default();
         let mut models = values::isolation_levels(&self.consistency_models, &self.workload)?;
@@ -71,7 +74,7 @@ impl CheckArguments {
                 stored
                     .consistency_models
                     .iter()
-                    .flat_map(|name| Model::named(name)),
+                    .flat_map(|name| Model::from_name(name)),
             );
         }
         if !models.is_empty() {
@@ -88,30 +91,38 @@ impl CheckArguments {
 }
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
-pub fn run(arguments: &CheckArguments) -> Result<u8, Failure> {
-    let options = arguments.options().map_err(Failure::Usage)?;
-    let workload = registry::build(&arguments.workload, &options);
-    let workload = workload.map_err(|error| Failure::Usage(error.to_string()))?;
+pub fn run(arguments: &CheckArguments) -> Result<u8> {
+    let options = arguments.options().map_err(usage_error)?;
+    let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
     let initial = arguments.initial_value.as_ref();
     if initial.is_some() && !workload.schema().has_registers() {
-        return Err(Failure::Usage(format!(
+        bail_usage!(
             "--initial-value applies to lin-kv and txn-rw-register, not to {}",
             workload.name()
-        )));
+        );
     }
-    let name = screen::name(&arguments.file.to_string_lossy());
-    let wrong = |error: String| Failure::Usage(format!("{name}: error: {error}"));
+    let name = terminal::display_name(&arguments.file.to_string_lossy());
     let mut input: Box<dyn Read> = match arguments.file.to_str() {
         Some("-") => Box::new(io::stdin().lock()),
-        _ => Box::new(File::open(&arguments.file).map_err(|error| wrong(error.to_string()))?),
+        _ => Box::new(
+            File::open(&arguments.file)
+                .with_context(|| format!("cannot read {name}"))
+                .map_err(usage_error)?,
+        ),
     };
     let verdict = histories::check_from(&mut *input, &*workload, initial)
-        .map_err(|error| wrong(error.to_string()))?;
+        .context(name)
+        .map_err(usage_error)?;
     let text = match arguments.json {
-        true => serde_json::to_string_pretty(&verdict).expect("a verdict is JSON") + "\n",
+        true => serde_json::to_string_pretty(&verdict)? + "\n",
         false => {
-            let width = screen::width_of_stdout().unwrap_or(100);
-            summary::of_history(workload.name(), &verdict, screen::color_on_stdout(), width)
+            let width = terminal::stdout_width().unwrap_or(100);
+            summary::history_summary(
+                workload.name(),
+                &verdict,
+                terminal::color_on_stdout(),
+                width,
+            )
         }
     };
     print(&text)?;

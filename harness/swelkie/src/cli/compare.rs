@@ -4,18 +4,20 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Result};
 use clap::Args;
 use swelkie_nodes::registry;
 
 use super::arguments::TestArguments;
+use super::error::{bail_usage, usage_error};
+use super::lists;
 use super::progress::SuiteProgress;
 use super::runner::{Runner, Suite};
 use super::suite::{SuiteFile, hide_overridden_defaults};
 use super::test_options::{OUTPUT, Setting, TARGET, TestOptions, value};
-use super::{Failure, lists};
 use crate::suite::{self, Ranking, Seeds};
 
-/// Shown under `swelkie compare --help`.
+/// The text at the end of `swelkie compare --help`.
 pub const EXAMPLES: &str = concat!(
     "\
 Examples:
@@ -23,13 +25,13 @@ Examples:
   swelkie compare --builtin flood --builtin sample:fanout=7 --bin ./my-node
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
-The task is this suite; the options of `swelkie test` change it:
+The workload is defined by this suite. The options of `swelkie test` override it:
 
 ",
-    include_str!("../suite/shipped/scoreboard.toml"),
+    include_str!("../suite/builtin/scoreboard.toml"),
     "
-Exit status: 0 every run is valid, 1 a promise broken, 2 undecidable or not all run, 254 wrong usage,
-255 Swelkie failed, 130 and 143 interrupted."
+Exit status: 0 every run is valid, 1 a run is invalid, 2 unknown or incomplete, 254 usage error,
+255 internal error, 130 or 143 interrupted."
 );
 
 /// The built-in suite whose defaults define the workload.
@@ -39,19 +41,19 @@ const SCOREBOARD: &str = "scoreboard";
 #[derive(Args, Clone, Debug)]
 #[command(
     mut_args(hide_overridden_defaults(SCOREBOARD)),
-    mut_arg("quiet", |argument| argument.help("Show no progress")),
+    mut_arg("quiet", |argument| argument.help("Hide progress")),
 )]
 pub struct CompareArguments {
     /// Compare every dissemination strategy, and show what each is good for
     #[arg(long, help_heading = TARGET)]
     all: bool,
-    /// Run built-in nodes as real processes instead of in virtual time
+    /// Run built-in nodes as real processes instead of simulating them
     #[arg(long, help_heading = TARGET, conflicts_with = "sim")]
     live: bool,
     #[command(flatten)]
     test: TestArguments,
     /// Sort the table by msgs, median, max, bytes or lost
-    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs", value_parser = suite::keys(), hide_possible_values = true)]
+    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs", value_parser = suite::sort_keys(), hide_possible_values = true)]
     sort: String,
     /// Also write the table to this file as CSV
     #[arg(long, help_heading = OUTPUT, value_name = "FILE")]
@@ -59,7 +61,7 @@ pub struct CompareArguments {
 }
 
 /// Runs every node and prints the ranking. Returns the exit status.
-pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8, Failure> {
+pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8> {
     let flags = &arguments.test.runner;
     let suite = arguments.suite(&command[0])?;
     if flags.dry_run {
@@ -67,18 +69,18 @@ pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8, Fai
     }
     // Create the file first, so that a mistyped path does not waste the runs.
     let create = |path: &PathBuf| {
-        File::create(path).map_err(|error| {
-            Failure::Usage(format!("{} cannot be written: {error}", path.display()))
-        })
+        File::create(path)
+            .with_context(|| format!("cannot write {}", path.display()))
+            .map_err(usage_error)
     };
     let csv = arguments.csv.as_ref().map(create).transpose()?;
 
     let mut runner = Runner::new(&suite, flags)?;
     runner.keep_reports = true;
-    let cases = runner.run(SuiteProgress::suite(&suite.name, &suite.tests, flags.quiet));
-    let ranking = Ranking::new(runner.results(&cases), &arguments.sort, arguments.all);
+    let runs = runner.run(SuiteProgress::suite(&suite.name, &suite.tests, flags.quiet));
+    let ranking = Ranking::new(runner.results(&runs), &arguments.sort, arguments.all);
     let written = csv.map_or(Ok(()), |file| ranking.csv(file));
-    runner.print(|| ranking.json(), |page| ranking.write(page))?;
+    runner.print(|| ranking.json(), |out| ranking.write(out))?;
     let status = runner.finish(&ranking.results)?;
     written?;
     Ok(status)
@@ -86,7 +88,7 @@ pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8, Fai
 
 impl CompareArguments {
     /// Returns a suite with one test per node.
-    fn suite(&self, program: &OsStr) -> Result<Suite, Failure> {
+    fn suite(&self, program: &OsStr) -> Result<Suite> {
         let flags = &self.test.runner;
         let seed = flags.base_seed(value(&self.test.options.seed))?;
         let seeds = self
@@ -97,25 +99,26 @@ impl CompareArguments {
         let mut first = None;
         for (name, options) in self.nodes() {
             let (test, plan) = options.to_test(&name, seeds.clone(), program)?;
-            // A built-in node may define its own hierarchy, which changes the messages' audiences.
+            // A built-in node may define its own hierarchy, which changes the audiences.
             let labels = plan.summary.labels;
-            let (other, theirs) = first.get_or_insert_with(|| (name.clone(), labels.clone()));
-            if *theirs != labels {
-                return Err(Failure::Usage(format!(
-                    "{other} and {name} would do different tasks, which do not compare:\n  {}\n  {}\n\
-                     give both nodes the same teams, or leave out --sensitivities",
-                    theirs.as_deref().unwrap_or_default(),
+            let (first_name, first_labels) =
+                first.get_or_insert_with(|| (name.clone(), labels.clone()));
+            if *first_labels != labels {
+                bail_usage!(
+                    "cannot compare {first_name} and {name}, because their workloads differ:\n  {}\n  {}\n\
+                     help: give both nodes the same hierarchy, or omit --sensitivities",
+                    first_labels.as_deref().unwrap_or_default(),
                     labels.as_deref().unwrap_or_default(),
-                )));
+                );
             }
             tests.push(test);
         }
         if tests.is_empty() {
-            return Err(Failure::Usage(format!(
-                "nothing to compare: name built-in nodes with --builtin, programs with --bin, as many as you like, or --all\n\
-                 (built-in nodes for broadcast: {})",
+            bail_usage!(
+                "nothing to compare\n\
+                 help: pass --all, or any number of --bin and --builtin options (built-in nodes for broadcast: {})",
                 lists::nodes_for("broadcast")
-            )));
+            );
         }
         Ok(Suite::new("compare", tests, flags))
     }
@@ -125,7 +128,7 @@ impl CompareArguments {
         let mut shared = self
             .test
             .options
-            .or(&SuiteFile::shipped(SCOREBOARD).defaults);
+            .or(&SuiteFile::builtin(SCOREBOARD).defaults);
         let programs = shared.bin.take().unwrap_or_default();
         let strategies = registry::entries()
             .filter(|entry| self.all && entry.family.is_some())

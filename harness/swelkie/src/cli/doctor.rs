@@ -1,49 +1,51 @@
-//! `swelkie doctor`: checks that this machine supports virtual time.
+//! `swelkie doctor`: checks that this machine can simulate programs.
 
 mod audit;
 
 use std::time::Duration;
 
+use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use crate::options::{Binary, Options, Target};
 use crate::run::RunError;
-use swelkie_store::report::Level;
+use swelkie_store::report::Determinism;
 
 use super::arguments::TestArguments;
-use super::{Failure, print, screen};
+use super::{print, terminal};
 
-/// Shown under `swelkie doctor --help`.
+/// The text at the end of `swelkie doctor --help`.
 pub const NOTES: &str = "\
-Without a command, runs a small node in virtual time and reports the result. Changes nothing.
+Without a subcommand, simulates a small node and reports the result. Does not modify the system.
 
-Exit status: 0 the same seed gives the same bytes, 1 nearly, 255 there is no virtual time here.";
+Exit status: 0 simulation is deterministic, 1 it is only partly deterministic, 255 it is unavailable.";
 
-const WORKS: &str = "Virtual time works here, and the same seed gives the same bytes.\n";
+const DETERMINISTIC: &str =
+    "Simulation works on this machine and is deterministic for a given seed.\n";
 
-const NEARLY: &str = "\
-Virtual time works here, but programs that use their process number or their addresses do something
-else in each run: Ruby's random numbers do, and sets of objects that are ordered by address.
+const PARTLY_DETERMINISTIC: &str = "\
+Simulation works on this machine, but programs that depend on their PID or on memory addresses are
+not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by address.
 
   docker run --security-opt seccomp=unconfined …
-      mends both. Programs in that container may then make every system call, with the rights
-      they have.
+      fixes both in a container. Programs in that container can then make any system call that
+      their privileges allow.
   sudo swelkie …
-      does it outside of containers, where users may not make namespaces.
+      fixes both outside a container, on systems where users cannot create namespaces.
 ";
 
-const REFUSED: &str = "\
-There is no virtual time here: this system does not let programs be traced. Without --sim they run as
-they are.
+const UNAVAILABLE: &str = "\
+Programs cannot be simulated on this machine, because the system does not permit ptrace. Live runs,
+without --sim, still work.
 
   docker run --cap-add SYS_PTRACE …
-      allows it. Programs in that container may then look into each other.
+      permits ptrace in a container. Programs in that container can then inspect each other.
   sudo swelkie …
-      does it outside of containers, where /proc/sys/kernel/yama/ptrace_scope is 2. If it is 3 nothing
-      does until the next start of the machine.
+      permits ptrace outside a container if /proc/sys/kernel/yama/ptrace_scope is 2. If it is 3,
+      ptrace is disabled until the next reboot.
 ";
 
-/// Arguments of `swelkie doctor`.
+/// The arguments of `swelkie doctor`.
 #[derive(Args, Debug)]
 pub struct DoctorArguments {
     #[command(subcommand)]
@@ -58,15 +60,15 @@ enum DoctorCommand {
 }
 
 /// Runs the requested check. Returns the exit status.
-pub fn run(arguments: &DoctorArguments) -> Result<u8, Failure> {
+pub fn run(arguments: &DoctorArguments) -> Result<u8> {
     match &arguments.command {
         None => check_machine(),
         Some(DoctorCommand::Audit(test)) => audit::run(test),
     }
 }
 
-/// Runs a node in virtual time, and explains how to lift any restriction that it hits.
-fn check_machine() -> Result<u8, Failure> {
+/// Simulates a node, and explains how to lift any restriction that it hits.
+fn check_machine() -> Result<u8> {
     let program = std::env::current_exe()?;
     let binary = Binary {
         program,
@@ -81,19 +83,23 @@ fn check_machine() -> Result<u8, Failure> {
     };
     let report = match options.run() {
         Ok(report) => report,
-        Err(RunError::Usage(error)) => return Err(Failure::Usage(error.to_string())),
+        Err(RunError::Usage(error)) => return Err(error.into()),
         Err(RunError::Failed(error)) => {
-            print(REFUSED)?;
+            print(UNAVAILABLE)?;
             return Err(error.into());
         }
     };
     let level = report
         .run
         .virtual_time
-        .map_or(Level::Virtual, |time| time.level);
-    report.warnings.iter().for_each(|text| screen::warn(text));
-    let repeats = level != Level::Virtual;
-    let text = if repeats { WORKS } else { NEARLY };
-    print(&format!("{text}\nLevel {}.\n", level.story()))?;
-    Ok(u8::from(!repeats))
+        .map_or(Determinism::BestEffort, |time| time.determinism);
+    report.warnings.iter().for_each(|text| terminal::warn(text));
+    let is_deterministic = level != Determinism::BestEffort;
+    let text = if is_deterministic {
+        DETERMINISTIC
+    } else {
+        PARTLY_DETERMINISTIC
+    };
+    print(&format!("{text}\ndeterminism: {}\n", level.description()))?;
+    Ok(u8::from(!is_deterministic))
 }

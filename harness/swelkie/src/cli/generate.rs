@@ -2,11 +2,13 @@
 
 use std::io;
 
+use anyhow::{Result, anyhow};
 use clap::{CommandFactory as _, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use swelkie_network::faults;
 
-use super::{Cli, Failure, print_bytes, suite};
+use super::error::usage_error;
+use super::{Cli, print_bytes, suite};
 
 /// The subcommands of `swelkie generate`.
 #[derive(Subcommand, Debug)]
@@ -37,7 +39,7 @@ pub enum SchemaFile {
 }
 
 /// Prints the artifact to stdout.
-pub fn run(artifact: &Artifact) -> Result<u8, Failure> {
+pub fn run(artifact: &Artifact) -> Result<u8> {
     let output = match artifact {
         Artifact::Schema { file } => schema(*file).into_bytes(),
         Artifact::Completions { shell } => completions(*shell),
@@ -61,18 +63,18 @@ fn completions(shell: Shell) -> Vec<u8> {
 }
 
 /// Renders the man page of the program, or of one command, as roff.
-fn man_page(name: Option<&str>) -> Result<Vec<u8>, Failure> {
+fn man_page(name: Option<&str>) -> Result<Vec<u8>> {
     let mut program = Cli::command();
-    // Gives the commands the global flags and their full names.
+    // Propagates the global flags and the full names to the subcommands.
     program.build();
     let command = match name {
         None => program,
         Some(name) => find(&program, name)?,
     };
-    render(command).map_err(Failure::from)
+    Ok(render(command)?)
 }
 
-fn find(program: &clap::Command, name: &str) -> Result<clap::Command, Failure> {
+fn find(program: &clap::Command, name: &str) -> Result<clap::Command> {
     let found = program
         .get_subcommands()
         .find(|command| command.get_name() == name);
@@ -81,9 +83,9 @@ fn find(program: &clap::Command, name: &str) -> Result<clap::Command, Failure> {
             .get_subcommands()
             .map(clap::Command::get_name)
             .collect();
-        let shown = swelkie_protocol::text::excerpt(name.as_bytes(), 40);
-        Failure::Usage(format!(
-            "there is no command `{shown}`; there are {}",
+        let name = swelkie_protocol::text::excerpt(name.as_bytes(), 40);
+        usage_error(anyhow!(
+            "unknown command `{name}` (expected one of {})",
             names.join(", ")
         ))
     })?;

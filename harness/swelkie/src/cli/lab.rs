@@ -1,26 +1,27 @@
 //! `swelkie lab`: experiments over thousands of simulated clusters.
 //!
-//! Exit statuses: 0 done, 1 a target is missed, 2 a target cannot be judged by so few
-//! trials, 130 interrupted (finished cells are kept), 254 wrong usage, 255 we failed.
+//! Exit statuses: 0 done, 1 a result disagrees with its expected value, 2 too few trials, 130
+//! interrupted (finished cells are kept), 254 usage error, 255 internal error.
 
-mod conclude;
+mod execute;
 mod merge;
-mod play;
 mod progress;
+mod results;
 mod threshold;
 
-use std::error::Error;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
-use swelkie_lab::measure::Figure;
+use swelkie_lab::measure::Metric;
 
-use super::{Failure, print};
+use super::error::usage_error;
+use super::print;
 use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::shard::Shard;
 use swelkie_lab::experiment::shipped;
 
-/// Shown under `swelkie lab --help`.
+/// The text at the end of `swelkie lab --help`.
 pub const EXAMPLES: &str = "\
 Examples:
   swelkie lab my-experiment.toml
@@ -30,87 +31,88 @@ Examples:
   swelkie lab my-experiment.toml --shard 3/8 --out /shared/results
   swelkie lab merge my-experiment.toml --out /shared/results
 
-Exit status: 0 done, 1 a target is missed, 2 too few trials to judge one, 130 interrupted, 254 wrong usage.";
+Exit status: 0 done, 1 a result disagrees with its expected value, 2 too few trials, 130 interrupted,
+254 usage error.";
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct LabArguments {
     #[command(subcommand)]
     command: Option<LabCommand>,
-    /// The experiment: a TOML file
+    /// The experiment file, in TOML
     #[arg(required = true)]
     file: Option<PathBuf>,
     #[command(flatten)]
-    how: PlayFlags,
+    flags: RunFlags,
 }
 
-/// What is played, and what is shown of it.
+/// The flags that `lab run` and `lab merge` share.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ExperimentFlags {
-    /// Where results are kept; the same command goes on where it was interrupted
+    /// Store results in this directory; rerunning an interrupted command resumes it
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
-    /// Another seed than the file's
+    /// Override the experiment's seed
     #[arg(long)]
     seed: Option<u64>,
-    /// Ten times as many trials, and also what an experiment keeps for those with time
+    /// Run ten times as many trials, and include the experiment's slow cells
     #[arg(long)]
     full: bool,
-    /// Shows these figures, separated by commas
+    /// Show these comma-separated metrics
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
-    figures: Vec<Figure>,
-    /// No progress and no table: only what is wrong
+    metrics: Vec<Metric>,
+    /// Hide progress and tables, and print only problems
     #[arg(long, short)]
     quiet: bool,
 }
 
-/// How experiments are played.
+/// The flags of commands that run experiments.
 #[derive(Args, Clone, Debug, Default)]
-pub struct PlayFlags {
+pub struct RunFlags {
     #[command(flatten)]
-    what: ExperimentFlags,
-    /// Forgets earlier results and plays everything anew
+    common: ExperimentFlags,
+    /// Discard stored results and rerun everything
     #[arg(long)]
-    anew: bool,
-    /// Threads [default: all cores]
+    from_scratch: bool,
+    /// Use N threads [default: one per core]
     #[arg(long, short = 'j', value_name = "N")]
     jobs: Option<usize>,
-    /// Plays only this part, counted from 1/n to n/n, into a directory of its own; `swelkie lab
-    /// merge` puts the parts together
+    /// Run only shard I of N (counted from 1) into its own directory; combine the shards with
+    /// `swelkie lab merge`
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
 }
 
 #[derive(Subcommand, Debug)]
 enum LabCommand {
-    /// Plays experiments that come with Swelkie, each beside the numbers it reproduces
+    /// Run built-in experiments and compare the results with their reference values
     Run {
-        /// Which; `all` for all of them
+        /// The experiments to run, or `all`
         #[arg(required = true)]
         names: Vec<String>,
         #[command(flatten)]
-        how: PlayFlags,
+        flags: RunFlags,
     },
-    /// Puts together what the parts of `--shard` found, as if one machine had played it all
+    /// Combine the results of all shards, as if one machine had run the whole experiment
     Merge {
-        /// Which: names of experiments that come with Swelkie (`all` for all of them), or files
+        /// The experiments to merge: built-in names, `all`, or files
         #[arg(required = true)]
         names: Vec<String>,
         #[command(flatten)]
-        what: ExperimentFlags,
+        common: ExperimentFlags,
     },
-    /// Finds the smallest parameter at which everybody is reached, theory beside it
+    /// Find the smallest parameter value that reaches all nodes, and compare it with theory
     #[command(after_help = threshold::EXAMPLES)]
     Threshold(threshold::ThresholdArguments),
-    /// Lists the experiments that come with Swelkie
+    /// List the built-in experiments
     List,
 }
 
-/// Does what the arguments say. Returns the exit status.
-pub fn run(arguments: &LabArguments) -> Result<u8, Failure> {
+/// Runs the requested subcommand. Returns the exit status.
+pub fn run(arguments: &LabArguments) -> Result<u8> {
     match &arguments.command {
-        Some(LabCommand::Run { names, how }) => play::all(named(names)?, how),
-        Some(LabCommand::Merge { names, what }) => merge::all(named(names)?, what),
+        Some(LabCommand::Run { names, flags }) => execute::run_all(load_all(names)?, flags),
+        Some(LabCommand::Merge { names, common }) => merge::merge_all(load_all(names)?, common),
         Some(LabCommand::Threshold(arguments)) => threshold::run(arguments),
         Some(LabCommand::List) => {
             let line = |(name, title)| format!("{name:<14} {title}\n");
@@ -118,34 +120,29 @@ pub fn run(arguments: &LabArguments) -> Result<u8, Failure> {
             Ok(0)
         }
         None => match &arguments.file {
-            Some(file) => play::all(vec![read(file)?], &arguments.how),
-            None => unreachable!("clap asks for a file or a command"),
+            Some(file) => execute::run_all(vec![read(file)?], &arguments.flags),
+            None => unreachable!("clap requires a file or a subcommand"),
         },
     }
 }
 
-/// The experiments of these names, or in files of these names.
-fn named(names: &[String]) -> Result<Vec<Experiment>, Failure> {
+/// Loads experiments by built-in name or by path.
+fn load_all(names: &[String]) -> Result<Vec<Experiment>> {
     let known = shipped::list().map(|(name, _)| name.to_owned());
     let names = match names {
         [all] if all == "all" => known.collect(),
         names => names.to_vec(),
     };
-    let one = |name: &String| match (shipped::find(name), Path::new(name)) {
+    let load = |name: &String| match (shipped::find(name), Path::new(name)) {
         (Err(_), file) if file.exists() => read(file),
-        (found, _) => found.map_err(usage),
+        (found, _) => found.map_err(usage_error),
     };
-    names.iter().map(one).collect()
+    names.iter().map(load).collect()
 }
 
-fn read(path: &Path) -> Result<Experiment, Failure> {
-    let shown = path.display();
+fn read(path: &Path) -> Result<Experiment> {
     let text = std::fs::read_to_string(path)
-        .map_err(|error| Failure::Usage(format!("{shown} cannot be read: {error}")))?;
-    Experiment::parse(path, &text).map_err(usage)
-}
-
-/// Reports `error` as one that the user can fix.
-fn usage(error: impl Error) -> Failure {
-    Failure::Usage(error.to_string())
+        .with_context(|| format!("cannot read {}", path.display()))
+        .map_err(usage_error)?;
+    Experiment::parse(path, &text).map_err(usage_error)
 }

@@ -2,14 +2,15 @@
 
 use std::fmt::Write as _;
 
+use anyhow::{Result, bail};
 use clap::Subcommand;
 use swelkie_network::faults::FaultKind;
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::text::hint;
 use swelkie_workloads::registry as workloads;
 
-use super::values::Word;
-use super::{Failure, print};
+use super::print;
+use super::values::NameParser;
 
 /// The subcommands of `swelkie list`.
 #[derive(Subcommand, Debug)]
@@ -21,7 +22,7 @@ pub enum Topic {
     /// Explain the protocol and list the workloads, or show the messages of one workload
     Workloads {
         /// The workload: echo, broadcast, …
-        #[arg(value_parser = Word { known: workload_words, check: check_workload })]
+        #[arg(value_parser = NameParser { known: known_workloads, check: check_workload })]
         name: Option<String>,
     },
     /// List the services that nodes may use, or show the messages of one service
@@ -35,7 +36,7 @@ pub enum Topic {
 }
 
 /// Prints the list to stdout.
-pub fn run(topic: &Topic) -> Result<u8, Failure> {
+pub fn run(topic: &Topic) -> Result<u8> {
     match topic {
         Topic::Nodes => print(&nodes()),
         Topic::Strategies => print(&strategies()),
@@ -46,173 +47,184 @@ pub fn run(topic: &Topic) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// Every workload and what it demands.
-pub fn workload_words() -> Vec<(&'static str, &'static str)> {
+/// Returns the name and summary of every workload.
+pub fn known_workloads() -> Vec<(&'static str, &'static str)> {
     let entries = workloads::WORKLOADS.iter();
     entries.map(|entry| (entry.name, entry.summary)).collect()
 }
 
-/// What is wrong with a workload's name.
-pub fn check_workload(name: &str) -> Result<(), String> {
+/// Checks that `name` is a known workload.
+pub fn check_workload(name: &str) -> Result<()> {
     if workloads::WORKLOADS.iter().any(|entry| entry.name == name) {
         return Ok(());
     }
     let name = name.to_owned();
-    Err(workloads::Unknown { name }.to_string())
+    Err(workloads::UnknownWorkload { name }.into())
 }
 
-/// The workloads' names, separated by commas.
+/// Returns the names of all workloads, separated by commas.
 pub fn workload_names() -> String {
-    let names: Vec<&str> = workload_words().iter().map(|word| word.0).collect();
+    let names: Vec<&str> = known_workloads()
+        .iter()
+        .map(|workload| workload.0)
+        .collect();
     names.join(", ")
 }
 
-/// The help of `--workload`.
+/// Returns the help text of `--workload`.
 pub fn workload_help() -> String {
-    format!("The workload to run: {}", workload_names())
+    format!("Run this workload: {}", workload_names())
 }
 
-/// Every built-in node and what it does.
-pub fn node_words() -> Vec<(&'static str, &'static str)> {
+/// Returns the name and summary of every built-in node.
+pub fn known_nodes() -> Vec<(&'static str, &'static str)> {
     let entries = nodes::entries();
     entries.map(|entry| (entry.name, entry.summary)).collect()
 }
 
-/// What is wrong with a built-in node's spec.
-pub fn check_node(spec: &str) -> Result<(), String> {
-    nodes::resolve(spec)
-        .map(|_| ())
-        .map_err(|error| error.to_string())
+/// Checks that `spec` names a built-in node with valid parameters.
+pub fn check_node(spec: &str) -> Result<()> {
+    nodes::resolve(spec)?;
+    Ok(())
 }
 
-/// Every kind of fault.
-pub fn fault_words() -> Vec<(&'static str, &'static str)> {
+/// Returns the name and description of every fault kind.
+pub fn known_faults() -> Vec<(&'static str, &'static str)> {
     FaultKind::ALL
         .into_iter()
         .map(|kind| (kind.name(), kind.doc()))
         .collect()
 }
 
-/// What is wrong with the name of a kind of fault.
-pub fn check_fault(word: &str) -> Result<(), String> {
-    if FaultKind::parse(word).is_some() {
+/// Checks that `name` is a known fault kind.
+pub fn check_fault(name: &str) -> Result<()> {
+    if FaultKind::parse(name).is_some() {
         return Ok(());
     }
     let names = FaultKind::ALL.map(FaultKind::name);
-    let hint = hint(word, names);
-    Err(format!(
-        "no such fault{hint} (there are {})",
+    let hint = hint(name, names);
+    bail!(
+        "unknown fault kind{hint} (expected one of {})",
         names.join(", ")
-    ))
+    )
 }
 
-/// The sound built-in nodes that answer a workload's requests, separated by commas.
+/// Returns the built-in nodes for `workload`, except buggy nodes, separated by commas.
 pub fn nodes_for(workload: &str) -> String {
     let entries = nodes::entries();
-    let fitting = entries.filter(|entry| !entry.planted && entry.workloads.contains(&workload));
-    let names: Vec<&str> = fitting.map(|entry| entry.name).collect();
+    let matching = entries.filter(|entry| !entry.hidden && entry.workloads.contains(&workload));
+    let names: Vec<&str> = matching.map(|entry| entry.name).collect();
     names.join(", ")
 }
 
-/// `swelkie list workloads`: the guide's page on the protocol, up to the workloads, or on one of them.
+/// Returns the guide's section on the workload `name`, or its introduction to the protocol.
 fn workloads(name: Option<&str>) -> &'static str {
-    part(include_str!("../../../guide/protocol.md"), name)
+    guide_section(include_str!("../../../guide/protocol.md"), name)
 }
 
-/// `swelkie list services`: the guide's page on services, up to the first, or on one of them.
+/// Returns the guide's section on the service `name`, or its introduction to services.
 fn services(name: Option<&str>) -> &'static str {
-    part(include_str!("../../../guide/services.md"), name)
+    guide_section(include_str!("../../../guide/services.md"), name)
 }
 
-/// The section of this name, or what stands before all sections.
-fn part(page: &'static str, name: Option<&str>) -> &'static str {
+/// Returns the section of a Markdown page with the heading `name`, or the text before all sections.
+fn guide_section(page: &'static str, name: Option<&str>) -> &'static str {
     let mut sections = page.split("\n## ");
     let section = match name {
         None => sections.next(),
         Some(name) => sections.find(|section| section.lines().next() == Some(name)),
     };
-    section.expect("a section for each name")
+    section.expect("the guide has a section for every workload and service")
 }
 
-/// Some of those nodes, where a whole list would hide what is said.
-pub fn some_nodes_for(workload: &str) -> String {
-    const SHOWN: usize = 4;
+/// Returns a few built-in nodes for `workload`, for messages in which a full list is too long.
+pub fn example_nodes_for(workload: &str) -> String {
+    const MAX_LISTED: usize = 4;
     let entries = nodes::entries().filter(|entry| entry.workloads.contains(&workload));
     let mut names: Vec<&str> = entries
-        .filter(|entry| !entry.planted && !entry.storms)
+        .filter(|entry| !entry.hidden && !entry.causes_storm)
         .map(|entry| entry.name)
         .collect();
-    // The ones to begin with.
+    // List the simplest nodes first.
     names.sort_by_key(|name| !name.starts_with("flood"));
     match names.len() {
-        0..=SHOWN => names.join(", "),
-        _ => format!("{}, …: swelkie list strategies", names[..SHOWN].join(", ")),
+        0..=MAX_LISTED => names.join(", "),
+        _ => format!(
+            "{}, …; see `swelkie list strategies`",
+            names[..MAX_LISTED].join(", ")
+        ),
     }
 }
 
-/// `swelkie list nodes`
+/// Returns the output of `swelkie list nodes`.
 fn nodes() -> String {
     let mut out = String::new();
-    for planted in [false, true] {
-        out.push_str(match planted {
+    for buggy in [false, true] {
+        out.push_str(match buggy {
             false => "",
-            true => "\nDeliberately broken, to see what a verdict on them looks like:\n",
+            true => "\nNodes with seeded bugs, which demonstrate what the checkers report:\n",
         });
         let others = nodes::entries().filter(|entry| entry.family.is_none());
-        for entry in others.filter(|entry| entry.planted == planted) {
+        for entry in others.filter(|entry| entry.hidden == buggy) {
             describe(entry, &mut out);
         }
     }
-    out.push_str("\nThe dissemination strategies: swelkie list strategies\n");
+    out.push_str("\nList the dissemination strategies: swelkie list strategies\n");
     out.push_str(
         "\nSet parameters after a colon: swelkie test -w broadcast --builtin flood-retry:retry=50ms,batch=16\n\
-         As a process of its own:      swelkie node flood\n",
+         Run as a standalone process:  swelkie node flood\n",
     );
     out
 }
 
-/// `swelkie list strategies`
+/// Returns the output of `swelkie list strategies`.
 fn strategies() -> String {
     let mut out = String::new();
     let mut family = "";
     for entry in nodes::entries() {
-        let Some(its) = entry.family else { continue };
-        if its != family {
-            family = its;
-            let _ = writeln!(out, "{}# {its}", if out.is_empty() { "" } else { "\n" });
+        let Some(entry_family) = entry.family else {
+            continue;
+        };
+        if entry_family != family {
+            family = entry_family;
+            let _ = writeln!(
+                out,
+                "{}# {entry_family}",
+                if out.is_empty() { "" } else { "\n" }
+            );
         }
         describe(entry, &mut out);
     }
     out.push_str(
-        "\nAs processes:     swelkie test -w broadcast --builtin sample:fanout=7\n\
-         Simulated:        swelkie test -w broadcast --builtin sample:fanout=7 --sim\n\
-         In the lab:       swelkie lab list\n",
+        "\nRun live:         swelkie test -w broadcast --builtin sample:fanout=7\n\
+         Simulate:         swelkie test -w broadcast --builtin sample:fanout=7 --sim\n\
+         Run experiments:  swelkie lab list\n",
     );
     out
 }
 
-/// `swelkie list faults`
+/// Returns the output of `swelkie list faults`.
 fn faults() -> String {
     let mut out = String::new();
-    for (name, description) in fault_words() {
+    for (name, description) in known_faults() {
         let _ = writeln!(out, "{name}\n    {description}");
     }
     out.push_str(
-        "\nAt random:      swelkie test -w broadcast --builtin flood --nemesis partition,kill\n\
-         By a schedule:  swelkie test -w broadcast --builtin flood --faults faults.toml\n",
+        "\nInject at random:  swelkie test -w broadcast --builtin flood --nemesis partition,kill\n\
+         Use a schedule:    swelkie test -w broadcast --builtin flood --faults faults.toml\n",
     );
     out
 }
 
-/// What an entry does, promises and can be told.
+/// Appends the summary, guarantees and parameters of a built-in node to `out`.
 fn describe(entry: &nodes::NodeEntry, out: &mut String) {
     let workloads = entry.workloads.join(", ");
     let _ = writeln!(out, "{}  [{workloads}]\n    {}", entry.name, entry.summary);
-    if let Some(good_for) = nodes::good_for(entry.name) {
+    if let Some(good_for) = nodes::use_case(entry.name) {
         let _ = writeln!(out, "    good for: {good_for}");
     }
-    if !entry.planted {
-        let _ = writeln!(out, "    {}", promises(entry.promises));
+    if !entry.hidden {
+        let _ = writeln!(out, "    {}", describe_guarantees(entry.guarantees));
     }
     if entry.process_only {
         let _ = writeln!(out, "    runs as real processes only, not with --sim");
@@ -226,22 +238,22 @@ fn describe(entry: &nodes::NodeEntry, out: &mut String) {
         } = parameter;
         let _ = write!(out, "    {name}={default}  {summary}");
         match kind {
-            nodes::Kind::Choice(words) => {
-                let _ = writeln!(out, " ({})", words.join(" | "));
+            nodes::Kind::Choice(choices) => {
+                let _ = writeln!(out, " ({})", choices.join(" | "));
             }
             _ => out.push('\n'),
         }
     }
 }
 
-fn promises(promises: nodes::Promises) -> &'static str {
-    if !promises.everybody {
-        return "reaches everybody with a probability only";
+fn describe_guarantees(guarantees: nodes::Guarantees) -> &'static str {
+    if !guarantees.reaches_all {
+        return "probabilistic: does not guarantee delivery to all nodes";
     }
-    match (promises.kill, promises.loss) {
-        (true, true) => "keeps its promises when nodes are killed and messages are lost",
-        (true, false) => "keeps its promises when nodes are killed",
-        (false, true) => "keeps its promises when messages are lost",
-        (false, false) => "keeps its promises as long as nothing goes wrong",
+    match (guarantees.survives_kill, guarantees.tolerates_loss) {
+        (true, true) => "tolerates kills and message loss",
+        (true, false) => "tolerates kills",
+        (false, true) => "tolerates message loss",
+        (false, false) => "correct only without faults",
     }
 }

@@ -1,18 +1,18 @@
-//! The command line: one definition for parsing, help, completions and man pages.
+//! The command line. A single definition drives parsing, help, completions and man pages.
 //!
-//! Exit statuses: 0 valid, 1 invalid, 2 unknown, 130 and 143 interrupted; 254 for
-//! what is found wrong before a node starts, clap's own complaints included; 255
-//! when we fail.
+//! Exit statuses: 0 valid, 1 invalid, 2 unknown, 130 or 143 interrupted, 254 for a usage error
+//! (including clap's errors), and 255 for a failure of Swelkie itself.
 
 mod arguments;
-mod carried;
 mod check;
 mod compare;
 mod doctor;
+mod error;
 mod generate;
 mod hunt;
 mod lab;
 mod lists;
+mod maelstrom;
 mod node;
 mod plan;
 mod progress;
@@ -21,13 +21,13 @@ mod report;
 mod reporter;
 mod runner;
 mod runs;
-mod screen;
 mod serve;
 mod show;
 mod shrink;
 mod signals;
 mod suite;
 mod sweep;
+mod terminal;
 mod test;
 mod test_options;
 #[cfg(test)]
@@ -38,7 +38,7 @@ use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use crate::run::RunError;
+use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{Parser, Subcommand, ValueEnum};
@@ -58,12 +58,8 @@ use show::ShowArguments;
 use shrink::ShrinkArguments;
 use suite::SuiteArguments;
 
-pub use signals::{Signals, heed_interrupts};
-
-/// What the user wrote is wrong, or a binary cannot be run.
-const USAGE: u8 = 254;
-/// We failed.
-pub const FAILURE: u8 = 255;
+pub use error::EXIT_INTERNAL;
+pub use signals::{Signals, restore_default_sigint};
 
 const STYLES: Styles = Styles::styled()
     .header(AnsiColor::Green.on_default().effects(Effects::BOLD))
@@ -71,7 +67,7 @@ const STYLES: Styles = Styles::styled()
     .literal(AnsiColor::Cyan.on_default().effects(Effects::BOLD))
     .placeholder(AnsiColor::Cyan.on_default());
 
-/// Test any program that speaks JSON lines on stdin and stdout, under an unfriendly network.
+/// Test distributed systems whose nodes exchange JSON lines on stdin and stdout
 #[derive(Parser, Debug)]
 #[command(name = "swelkie", version, styles = STYLES, max_term_width = 110, disable_help_subcommand = true)]
 #[command(
@@ -79,7 +75,7 @@ const STYLES: Styles = Styles::styled()
                   Shell completions, man pages and JSON Schemas: swelkie generate --help"
 )]
 pub struct Cli {
-    /// Colours: when the output is a terminal and NO_COLOR is not set, or as told
+    /// Control colors: auto (on a terminal, unless NO_COLOR is set), always or never
     #[arg(
         long,
         global = true,
@@ -137,13 +133,13 @@ enum Command {
     /// Run a built-in node on stdin and stdout
     #[command(after_help = node::NOTES)]
     Node {
-        /// The node: flood, flood-retry:retry=50ms
+        /// The node's spec, such as flood or flood-retry:retry=50ms
         spec: String,
     },
     /// List built-in nodes, strategies, workloads, services or fault kinds
     #[command(subcommand)]
     List(Topic),
-    /// Check that this machine supports virtual time, or that a program is deterministic
+    /// Check that this machine supports simulation, or that a program is deterministic
     #[command(after_help = doctor::NOTES)]
     Doctor(DoctorArguments),
     /// Print a JSON Schema, shell completions or a man page
@@ -151,62 +147,31 @@ enum Command {
     Generate(Artifact),
 }
 
-/// Why a command did not get to its end.
-#[derive(Debug, thiserror::Error)]
-pub enum Failure {
-    /// The user can put it right: exit status 254.
-    #[error("{0}")]
-    Usage(String),
-    /// We failed: exit status 255.
-    #[error("{0}")]
-    Ours(String),
-}
-
-impl Failure {
-    fn status(&self) -> u8 {
-        match self {
-            Failure::Usage(_) => USAGE,
-            Failure::Ours(_) => FAILURE,
-        }
-    }
-}
-
-impl From<RunError> for Failure {
-    fn from(error: RunError) -> Failure {
-        match error {
-            RunError::Usage(error) => Failure::Usage(error.to_string()),
-            failed @ RunError::Failed(_) => Failure::Ours(failed.to_string()),
-        }
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Failure {
-        Failure::Ours(error.to_string())
-    }
-}
-
-/// Parses the arguments and does what they say.
+/// Parses the arguments and runs the command. Returns the exit status.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let cli = match Cli::try_parse_from(&arguments) {
         Ok(cli) => cli,
         Err(error) => {
-            // Help that nobody reads to its end is no failure.
+            // Ignore a closed pipe, as in `swelkie --help | head`.
             let _ = error.print();
-            return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
+            return ExitCode::from(if error.use_stderr() {
+                error::EXIT_USAGE
+            } else {
+                0
+            });
         }
     };
-    screen::set_color(cli.color);
-    match carry_out(cli.command, &arguments) {
+    terminal::set_color(cli.color);
+    match dispatch(cli.command, &arguments) {
         Ok(status) => ExitCode::from(status),
-        Err(failure) => {
-            screen::complain(&failure);
-            ExitCode::from(failure.status())
+        Err(error) => {
+            terminal::print_error(&error::error_message(&error));
+            ExitCode::from(error::exit_status(&error))
         }
     }
 }
 
-fn carry_out(command: Command, arguments: &[OsString]) -> Result<u8, Failure> {
+fn dispatch(command: Command, arguments: &[OsString]) -> Result<u8> {
     match command {
         Command::Test(test) => test::run(&test, arguments),
         Command::Suite(suite) => suite::run(&suite, arguments),
@@ -226,7 +191,7 @@ fn carry_out(command: Command, arguments: &[OsString]) -> Result<u8, Failure> {
     }
 }
 
-/// Prints to stdout; a reader that has seen enough is no failure.
+/// Prints to stdout. A broken pipe is not an error.
 fn print(text: &str) -> io::Result<()> {
     print_bytes(text.as_bytes())
 }
@@ -239,7 +204,7 @@ fn print_bytes(bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// How many things this machine does at once.
+/// Returns the available parallelism, or 1 if it is unknown.
 fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }

@@ -1,19 +1,19 @@
-//! `swelkie node SPEC`: a built-in node as a process, for any harness that speaks
-//! the protocol.
+//! `swelkie node`: runs a built-in node on stdio, for any harness that speaks Maelstrom's protocol.
 
+use anyhow::Result;
 use swelkie_nodes::{registry, stdio};
 
-use super::Failure;
+use super::error::usage_error;
 
-/// Shown under `swelkie node --help`.
+/// The text at the end of `swelkie node --help`.
 pub const NOTES: &str = "\
-What a node stores is kept in $SWELKIE_DATA/<node id>/, and nowhere if SWELKIE_DATA is not set.
-Swelkie sets it. Kill tests under Maelstrom need it, with a new directory for each run:
+A node persists its state in $SWELKIE_DATA/<node id>/, or not at all if SWELKIE_DATA is unset.
+Swelkie sets the variable. For kill tests under Maelstrom, set it to a new directory for each run:
   SWELKIE_DATA=$(mktemp -d) maelstrom test -w broadcast --nemesis kill --bin \"$(command -v swelkie)\" -- node flood-retry";
 
-/// Runs the node until stdin ends.
-pub fn run(spec: &str) -> Result<u8, Failure> {
-    let node = registry::build(spec).map_err(|error| Failure::Usage(error.to_string()))?;
+/// Runs the node until stdin is closed.
+pub fn run(spec: &str) -> Result<u8> {
+    let node = registry::build(spec).map_err(usage_error)?;
     stdio::run(node)?;
     Ok(0)
 }

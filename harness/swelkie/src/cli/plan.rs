@@ -1,4 +1,4 @@
-//! What would be run: `--dry-run`.
+//! Formats a plan for `--dry-run`.
 
 use std::time::Duration;
 
@@ -8,20 +8,20 @@ use swelkie_report::summary::{SummaryWriter, safe};
 
 use crate::plan::Plan;
 
-/// So many nodes are shown with their neighbours.
-const NEIGHBOURHOODS: usize = 25;
+/// The maximum number of nodes whose neighbors are listed.
+const MAX_LISTED_NODES: usize = 25;
 
-/// A resolved plan, for people.
+/// Formats a resolved plan for the terminal.
 #[must_use]
-pub fn plan(plan: &Plan) -> String {
-    let mut page = SummaryWriter::new(false);
+pub fn format_plan(plan: &Plan) -> String {
+    let mut out = SummaryWriter::new(false);
     let summary = &plan.summary;
-    page.fact("workload", &summary.workload);
-    page.fact(
+    out.fact("workload", &summary.workload);
+    out.fact(
         "nodes",
         &format!(
             "{} ({}, {})",
-            names(&summary.nodes),
+            format_names(&summary.nodes),
             safe(&summary.target),
             summary.mode
         ),
@@ -29,64 +29,70 @@ pub fn plan(plan: &Plan) -> String {
     let limit = exact_duration(Duration::from_secs_f64(summary.time_limit_s));
     let rate = match summary.rate {
         Some(rate) => format!("{} per second", three_digits(rate)),
-        None => "as many as it goes".to_owned(),
+        None => "as fast as possible".to_owned(),
     };
     let clients = counted(summary.concurrency as u64, "client", "clients");
-    page.fact("operations", &format!("{rate} for {limit} from {clients}"));
+    out.fact("operations", &format!("{rate} for {limit} from {clients}"));
     if let Some(labels) = &summary.labels {
-        page.fact("labels", labels);
+        out.fact("labels", labels);
     }
-    page.fact("latency", &summary.latency);
-    page.fact("seed", &summary.seed.to_string());
-    topology(&mut page, plan);
+    out.fact("latency", &summary.latency);
+    out.fact("seed", &summary.seed.to_string());
+    write_topology(&mut out, plan);
     for warning in &plan.warnings {
-        page.fact("warning", &safe(warning));
+        out.fact("warning", &safe(warning));
     }
-    schedule(&mut page, plan);
-    page.text()
+    write_schedule(&mut out, plan);
+    out.into_text()
 }
 
-fn names(nodes: &[String]) -> String {
-    let shown = nodes
+fn format_names(nodes: &[String]) -> String {
+    let listed = nodes
         .iter()
         .take(8)
         .map(String::as_str)
         .collect::<Vec<_>>()
         .join(" ");
     match nodes.len() {
-        ..=8 => shown,
-        count => format!("{shown} … {}, {count} in all", nodes[count - 1]),
+        ..=8 => listed,
+        count => format!("{listed} … {}, {count} in total", nodes[count - 1]),
     }
 }
 
-fn topology(page: &mut SummaryWriter, plan: &Plan) {
+fn write_topology(out: &mut SummaryWriter, plan: &Plan) {
     let (Some(topology), Some(name)) = (&plan.topology, &plan.summary.topology) else {
         return;
     };
-    page.fact("topology", &safe(name));
+    out.fact("topology", &safe(name));
     let nodes = &plan.summary.nodes;
-    for (node, name) in nodes.iter().enumerate().take(NEIGHBOURHOODS) {
-        let neighbours: Vec<&str> = topology
-            .neighbours(node)
+    for (node, name) in nodes.iter().enumerate().take(MAX_LISTED_NODES) {
+        let neighbors: Vec<&str> = topology
+            .neighbors(node)
             .iter()
             .map(|&other| nodes[other].as_str())
             .collect();
-        page.fact("", &format!("{name}: {}", neighbours.join(" ")));
+        out.fact("", &format!("{name}: {}", neighbors.join(" ")));
     }
-    if nodes.len() > NEIGHBOURHOODS {
-        page.fact("", &format!("… and {} more", nodes.len() - NEIGHBOURHOODS));
+    if nodes.len() > MAX_LISTED_NODES {
+        out.fact(
+            "",
+            &format!("… and {} more", nodes.len() - MAX_LISTED_NODES),
+        );
     }
 }
 
-fn schedule(page: &mut SummaryWriter, plan: &Plan) {
+fn write_schedule(out: &mut SummaryWriter, plan: &Plan) {
     match plan.summary.faults {
-        0 => page.fact("faults", "none"),
-        count => page.fact("faults", &format!("{count}, as a file that repeats them:")),
+        0 => out.fact("faults", "none"),
+        count => out.fact(
+            "faults",
+            &format!("{count}, reproducible with this schedule:"),
+        ),
     }
     if !plan.schedule_toml.trim().is_empty() && plan.summary.faults > 0 {
-        page.gap();
+        out.blank_line();
         for line in plan.schedule_toml.lines() {
-            page.line(line);
+            out.line(line);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! How a run stands, while it goes.
+//! Progress output on stderr for runs and suites.
 
 mod line;
 mod suite;
@@ -17,21 +17,21 @@ use crate::run::Watcher;
 pub use line::ProgressLine;
 pub use suite::SuiteProgress;
 
-/// Shows a run on stderr.
-pub struct Screen {
+/// The progress display of a single run.
+pub struct RunProgress {
     line: ProgressLine,
     signals: Signals,
     nodes: usize,
     limit: Duration,
 }
 
-impl Screen {
-    /// Says what begins. A signal ends the run.
-    pub fn new(plan: &Plan, quiet: bool, signals: Signals) -> Screen {
+impl RunProgress {
+    /// Prints the opening line of the run. The run is interrupted when one of `signals` arrives.
+    pub fn new(plan: &Plan, quiet: bool, signals: Signals) -> RunProgress {
         let summary = &plan.summary;
         let line = ProgressLine::new(quiet);
-        line.say(&opening(summary));
-        Screen {
+        line.info(&opening_line(summary));
+        RunProgress {
             line,
             signals,
             nodes: summary.nodes.len(),
@@ -39,20 +39,20 @@ impl Screen {
         }
     }
 
-    /// Takes the line off the screen.
+    /// Removes the status line.
     pub fn clear(&self) {
         self.line.clear();
     }
 }
 
-impl Watcher for Screen {
+impl Watcher for RunProgress {
     fn progress(&mut self, progress: &Progress) {
         self.line
-            .stands(|| status(progress, self.nodes, self.limit));
+            .set_status(|| status_line(progress, self.nodes, self.limit));
     }
 
     fn stop(&mut self) -> Option<i32> {
-        self.signals.came()
+        self.signals.received()
     }
 
     fn line(&mut self, now: Time, line: &str) {
@@ -60,17 +60,13 @@ impl Watcher for Screen {
     }
 }
 
-fn opening(plan: &PlanSummary) -> String {
+fn opening_line(plan: &PlanSummary) -> String {
     let nodes = match plan.nodes.len() {
         1 => "1 node".to_owned(),
         count => format!("{count} nodes"),
     };
     let limit = exact_duration(Duration::from_secs_f64(plan.time_limit_s));
-    let mode = if plan.mode == "sim" {
-        " in virtual time"
-    } else {
-        ""
-    };
+    let mode = if plan.mode == "sim" { " simulated" } else { "" };
     let target = swelkie_protocol::text::excerpt(plan.target.as_bytes(), 80);
     format!(
         "{} on {nodes} of {target}, {limit}{mode}, seed {}",
@@ -78,8 +74,9 @@ fn opening(plan: &PlanSummary) -> String {
     )
 }
 
-/// `running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 5 of 5 nodes up · cut n0 | n1 n2`
-fn status(progress: &Progress, nodes: usize, limit: Duration) -> String {
+/// Formats a status line, such as
+/// `running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 5 of 5 nodes up · kill n3`.
+fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     let elapsed = Duration::from_nanos(progress.elapsed.nanos());
     let clock = match progress.stage {
         "running" => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
@@ -103,23 +100,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_line_says_how_a_run_stands() {
+    fn status_line_shows_counts_and_faults() {
         let progress = Progress {
             stage: "running",
             elapsed: Time(7_345_000_000),
             operations: [73, 2, 1],
             messages: 1234,
             up: 4,
-            faults: vec!["cut n0 | n1 n2".to_owned(), "kill n3".to_owned()],
+            faults: vec!["partition n0 | n1 n2".to_owned(), "kill n3".to_owned()],
         };
         assert_eq!(
-            status(&progress, 5, Duration::from_secs(20)),
-            "running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 4 of 5 nodes up · cut n0 | n1 n2; kill n3"
+            status_line(&progress, 5, Duration::from_secs(20)),
+            "running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 4 of 5 nodes up · partition n0 | n1 n2; kill n3"
         );
     }
 
     #[test]
-    fn the_opening_names_the_seed_first_of_all_things_to_keep() {
+    fn opening_line_includes_the_seed() {
         let plan = PlanSummary {
             workload: "broadcast".into(),
             target: "flood".into(),
@@ -137,8 +134,8 @@ mod tests {
             faults: 0,
         };
         assert_eq!(
-            opening(&plan),
-            "broadcast on 1 node of flood, 20s in virtual time, seed 7"
+            opening_line(&plan),
+            "broadcast on 1 node of flood, 20s simulated, seed 7"
         );
     }
 }

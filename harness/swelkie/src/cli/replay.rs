@@ -1,4 +1,4 @@
-//! `swelkie replay`: one node again, with the input it had in a recorded run.
+//! `swelkie replay`: feeds one node the input that it received in a stored run.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -8,6 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use anyhow::{Context as _, Result, anyhow};
 use clap::{Args, Parser as _};
 use serde::Deserialize;
 use swelkie_drivers::programs::{DATA, SEED, node_seed};
@@ -15,55 +16,57 @@ use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
 
-use super::{Cli, Failure, screen};
+use super::error::{bail_usage, usage_error};
+use super::{Cli, terminal};
 use crate::options::{Binary, Options, Target};
 use crate::replay::{self, RecordedInput};
 
-/// Shown under `swelkie replay --help`.
+/// The text at the end of `swelkie replay --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  swelkie replay --node n3                          the newest run, with the program it tested
+  swelkie replay --node n3                          replay the latest run with the tested program
   swelkie replay --node n3 -- gdbserver :1234 ./my-node
   swelkie replay --node n3 --print > input && gdb -ex 'run < input' ./my-node";
 
-/// How long a node may live on after its input has ended, before it is killed.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The time after the end of its input at which a node that is still running is killed.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Everything after `swelkie replay`.
+/// The arguments of `swelkie replay`.
 #[derive(Args, Clone, Debug)]
 pub struct ReplayArguments {
     /// The directory of the run
     #[arg(default_value = "store/latest")]
     run: PathBuf,
-    /// Which node
+    /// Replay the input of this node
     #[arg(long)]
     node: String,
-    /// Which of its lives: 0 until it is killed, 1 after it is started again, …
+    /// Replay this incarnation: 0 is before the first kill, 1 is after the first restart, …
     #[arg(long, value_name = "N", default_value = "0")]
     incarnation: u32,
-    /// Prints the input instead of feeding it to the node
+    /// Print the input instead of feeding it to the node
     #[arg(long)]
     print: bool,
-    /// Keeps the time between lines, rather than writing as fast as the node reads
+    /// Preserve the delays between lines instead of writing as fast as the node reads
     #[arg(long)]
     timing: bool,
-    /// What to start, in this directory [default: the program that was tested, in a fresh directory]
+    /// The command to start, in the current directory [default: the tested program, in an empty
+    /// data directory]
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
 
-/// Replays; returns the exit status.
-pub fn run(arguments: &ReplayArguments) -> Result<u8, Failure> {
-    let recording = recording(arguments)?;
+/// Replays the input of a node. Returns the exit status.
+pub fn run(arguments: &ReplayArguments) -> Result<u8> {
+    let recording = read_recording(arguments)?;
     if recording.without_body > 0 {
         anstream::eprintln!(
-            "warning: {} of its messages were recorded without their bodies (--journal-limit) and are left out",
+            "warning: skipping {} messages that were recorded without their bodies (--journal-limit)",
             recording.without_body
         );
     }
     if recording.omitted {
         anstream::eprintln!(
-            "warning: the journal of messages was full at some time (--journal-limit): what came to the node later is missing in part"
+            "warning: the message journal reached --journal-limit, so the node's later input is incomplete"
         );
     }
     if arguments.print {
@@ -72,7 +75,7 @@ pub fn run(arguments: &ReplayArguments) -> Result<u8, Failure> {
             _ => Ok(0),
         };
     }
-    let (mut command, ours) = match arguments.command.split_first() {
+    let (mut command, is_recorded_command) = match arguments.command.split_first() {
         Some((program, rest)) => {
             let mut command = Command::new(program);
             command.args(rest);
@@ -80,17 +83,23 @@ pub fn run(arguments: &ReplayArguments) -> Result<u8, Failure> {
         }
         None => (recorded_command(arguments)?, true),
     };
-    start(&mut command, &recording, arguments.timing, ours)
+    run_node(
+        &mut command,
+        &recording,
+        arguments.timing,
+        is_recorded_command,
+    )
 }
 
-fn recording(arguments: &ReplayArguments) -> Result<RecordedInput, Failure> {
+fn read_recording(arguments: &ReplayArguments) -> Result<RecordedInput> {
     let path = arguments.run.join("messages.jsonl");
-    let shown = path.display();
+    let display = path.display();
     let node = excerpt(arguments.node.as_bytes(), 40);
     let file = File::open(&path).map_err(|error| {
-        Failure::Usage(format!(
-            "{shown}: {error}; expected the directory of a run that recorded its messages \
-             (without --no-store and --no-messages; of many runs those that are valid do not: --keep all)"
+        usage_error(anyhow!(
+            "cannot read {display}: {error}\n\
+             help: pass the directory of a run that recorded its messages; --no-store and \
+             --no-messages disable recording, and sweeps keep valid runs only with --keep all"
         ))
     })?;
     let recording = replay::read(
@@ -98,66 +107,70 @@ fn recording(arguments: &ReplayArguments) -> Result<RecordedInput, Failure> {
         &arguments.node,
         arguments.incarnation,
     );
-    let recording = recording.map_err(|error| Failure::Usage(format!("{shown}: {error}")))?;
+    let recording = recording
+        .context(display.to_string())
+        .map_err(usage_error)?;
     let nodes: Vec<&str> = recording.nodes.iter().map(String::as_str).collect();
-    let problem = match (nodes.as_slice(), recording.lives) {
+    let problem = match (nodes.as_slice(), recording.incarnations) {
         ([], _) => "no node was started in this run".to_owned(),
         (_, 0) => format!(
-            "nothing was handed to {node}; the run's nodes are {}",
+            "no messages were delivered to {node}; the run's nodes are {}",
             nodes.join(", ")
         ),
-        (_, lives) if arguments.incarnation >= lives => {
+        (_, incarnations) if arguments.incarnation >= incarnations => {
             format!(
                 "{node} has no incarnation {}; the last is {}",
                 arguments.incarnation,
-                lives - 1
+                incarnations - 1
             )
         }
         _ => return Ok(recording),
     };
-    Err(Failure::Usage(format!("{shown}: {problem}")))
+    bail_usage!("{display}: {problem}")
 }
 
-/// Writes the lines, and keeps their distances if asked to.
+/// Writes the recorded lines. With `timing`, preserves the delays between them.
 #[expect(
     clippy::disallowed_methods,
-    reason = "keeps to the wall clock on request"
+    reason = "--timing reproduces delays in wall time"
 )]
-fn feed(recording: &RecordedInput, mut to: impl Write, timing: bool) -> io::Result<()> {
-    let begin = Instant::now();
+fn feed(recording: &RecordedInput, mut out: impl Write, timing: bool) -> io::Result<()> {
+    let start = Instant::now();
     let first = recording.deliveries.first().map(|delivery| delivery.time);
     for delivery in &recording.deliveries {
         if timing && let Some(first) = first {
-            thread::sleep((delivery.time - first).saturating_sub(begin.elapsed()));
+            thread::sleep((delivery.time - first).saturating_sub(start.elapsed()));
         }
-        to.write_all(&delivery.line)?;
+        out.write_all(&delivery.line)?;
     }
-    to.flush()
+    out.flush()
 }
 
-fn start(
+fn run_node(
     command: &mut Command,
     recording: &RecordedInput,
     timing: bool,
-    ours: bool,
-) -> Result<u8, Failure> {
+    is_recorded_command: bool,
+) -> Result<u8> {
     let program = command.get_program().to_string_lossy().into_owned();
     let child = command.stdin(Stdio::piped()).spawn();
-    let mut child = child.map_err(|error| Failure::Usage(format!("{program}: {error}")))?;
-    let stdin = child.stdin.take().expect("it is piped");
+    let mut child = child
+        .with_context(|| format!("cannot start {program}"))
+        .map_err(usage_error)?;
+    let stdin = child.stdin.take().expect("stdin is piped");
     if let Err(error) = feed(recording, stdin, timing) {
         anstream::eprintln!("the node stopped reading before its input ended: {error}");
     }
-    finish(&mut child, ours)
+    wait_for_exit(&mut child, is_recorded_command)
 }
 
-/// Waits for the node's end: as long as it takes for a command of the user's (a
-/// debugger), not for ever otherwise.
+/// Waits for the node to exit. The recorded command is killed after [`EXIT_TIMEOUT`]. A command
+/// given by the user may be a debugger, so it has no timeout.
 #[expect(clippy::disallowed_methods, reason = "waits for a process")]
-fn finish(child: &mut Child, ours: bool) -> Result<u8, Failure> {
-    let end = Instant::now() + PATIENCE;
+fn wait_for_exit(child: &mut Child, is_recorded_command: bool) -> Result<u8> {
+    let deadline = Instant::now() + EXIT_TIMEOUT;
     let status = loop {
-        let status = if ours {
+        let status = if is_recorded_command {
             child.try_wait()?
         } else {
             Some(child.wait()?)
@@ -165,47 +178,53 @@ fn finish(child: &mut Child, ours: bool) -> Result<u8, Failure> {
         if let Some(status) = status {
             break status;
         }
-        if Instant::now() >= end {
+        if Instant::now() >= deadline {
             child.kill()?;
             child.wait()?;
-            anstream::eprintln!("its input has ended and the node lives on: killed");
+            anstream::eprintln!(
+                "killed the node, which was still running after the end of its input"
+            );
             return Ok(0);
         }
         thread::sleep(Duration::from_millis(10));
     };
     if !status.success() {
-        anstream::eprintln!("the node ended with {status}");
+        anstream::eprintln!("the node failed with {status}");
     }
     Ok(u8::from(!status.success()))
 }
 
-/// What `results.json` tells us.
+/// The fields of `results.json` that a replay needs.
 #[derive(Deserialize)]
 struct StoredResults {
-    run: Run,
-    plan: Planned,
+    run: StoredRunInfo,
+    plan: StoredPlan,
 }
 
 #[derive(Deserialize)]
-struct Run {
+struct StoredRunInfo {
     command: String,
 }
 
 #[derive(Deserialize)]
-struct Planned {
+struct StoredPlan {
     seed: u64,
 }
 
-/// The command that the run started the node with.
-fn recorded_command(arguments: &ReplayArguments) -> Result<Command, Failure> {
+/// Returns the command with which the run started the node.
+fn recorded_command(arguments: &ReplayArguments) -> Result<Command> {
     let path = arguments.run.join("results.json");
-    let advice = "name what to start after --: swelkie replay … -- ./my-node";
-    let unknown = |why: String| Failure::Usage(format!("{}: {why}; {advice}", path.display()));
-    let text = fs::read(&path).map_err(|error| unknown(error.to_string()))?;
+    let no_command = |reason: String| {
+        usage_error(anyhow!(
+            "{}: {reason}\nhelp: pass the command after --, as in `swelkie replay … -- ./my-node`",
+            path.display()
+        ))
+    };
+    let text = fs::read(&path).map_err(|error| no_command(error.to_string()))?;
     let results: StoredResults =
-        serde_json::from_slice(&text).map_err(|error| unknown(error.to_string()))?;
+        serde_json::from_slice(&text).map_err(|error| no_command(error.to_string()))?;
     let options = recorded_options(&results)
-        .ok_or_else(|| unknown("it does not say how the nodes were started".to_owned()))?;
+        .ok_or_else(|| no_command("the nodes' command is not recorded".to_owned()))?;
     let node = &arguments.node;
     let mut command = match &options.target {
         Target::Builtin(spec) => {
@@ -215,11 +234,11 @@ fn recorded_command(arguments: &ReplayArguments) -> Result<Command, Failure> {
         }
         Target::Binary(binary) => binary_command(binary, node)?,
     };
-    surround(&mut command, &options, arguments)?;
+    set_environment(&mut command, &options, arguments)?;
     Ok(command)
 }
 
-/// The options of the recorded run, read back from its command line.
+/// Parses the options of a stored run from its reproduce command.
 fn recorded_options(results: &StoredResults) -> Option<Options> {
     let words = shlex::split(&results.run.command)?;
     let cli = Cli::try_parse_from(words).ok()?;
@@ -229,19 +248,20 @@ fn recorded_options(results: &StoredResults) -> Option<Options> {
     }
 }
 
-/// The working directory and the variables a node has in a run; its data directory
-/// is new and empty, whatever its earlier lives stored.
-fn surround(
+/// Sets the working directory and environment that the node had in the run.
+///
+/// The data directory is created empty, so state from earlier incarnations is not restored.
+fn set_environment(
     command: &mut Command,
     options: &Options,
     arguments: &ReplayArguments,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let data = std::path::absolute(arguments.run.join("replay").join(&arguments.node))?;
     match swelkie_store::store::remove_tree(&data) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
         _ => fs::create_dir_all(&data)?,
     }
-    let own_cwd = match &options.target {
+    let configured_cwd = match &options.target {
         Target::Binary(binary) => binary.cwd.clone(),
         Target::Builtin(_) => None,
     };
@@ -258,24 +278,23 @@ fn surround(
     command
         .env(NODE, &arguments.node)
         .env(INCARNATION, arguments.incarnation.to_string());
-    command.current_dir(own_cwd.unwrap_or(data));
+    command.current_dir(configured_cwd.unwrap_or(data));
     if arguments.incarnation > 0 {
         anstream::eprintln!(
-            "warning: what {} stored in its earlier lives is not there",
-            screen::name(&arguments.node)
+            "warning: the data that {} stored in earlier incarnations is not restored",
+            terminal::display_name(&arguments.node)
         );
     }
     Ok(())
 }
 
-/// The program of a node with its arguments, found as `swelkie test` finds it.
-fn binary_command(binary: &Binary, node: &str) -> Result<Command, Failure> {
-    let node = binary.command(node);
-    let node = node.map_err(|error| Failure::Usage(error.to_string()))?;
+/// Builds the command of a node, resolving its program as `swelkie test` does.
+fn binary_command(binary: &Binary, node: &str) -> Result<Command> {
+    let node = binary.command(node)?;
     let mut line = (node.wrap.into_iter())
         .chain([node.program.into_os_string()])
         .chain(node.args);
-    let mut command = Command::new(line.next().expect("the program at least"));
+    let mut command = Command::new(line.next().expect("the command includes the program"));
     command.args(line).envs(node.env);
     Ok(command)
 }

@@ -7,15 +7,17 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use anyhow::{Result, anyhow};
 use clap::Args;
 use swelkie_protocol::units::{short_duration, short_size};
-use swelkie_report::page::{self, PageOptions};
+use swelkie_report::html::{self, HtmlOptions};
 use swelkie_store::archive::{Archive, Window};
 
-use super::runs::{self, RunChoice};
-use super::{Failure, print, screen, values};
+use super::error::{bail_usage, usage_error};
+use super::runs::{self, RunSelector};
+use super::{print, terminal, values};
 
-/// Shown under `swelkie report --help`.
+/// The text at the end of `swelkie report --help`.
 pub const EXAMPLES: &str = "\
 Examples:
   swelkie report --open                      open the latest run's report.html in a browser
@@ -29,11 +31,11 @@ was killed, or is too long for one report.
 A run's history and journal are JSON lines, which jq and DuckDB read directly:
   duckdb -c \"select body.type, count(*) from 'store/latest/messages.jsonl' where event = 'send' group by 1\"";
 
-/// Arguments of `swelkie report`.
+/// The arguments of `swelkie report`.
 #[derive(Args, Clone, Debug)]
 pub struct ReportArguments {
     #[command(flatten)]
-    which: RunChoice,
+    selection: RunSelector,
     /// Write a Perfetto trace instead of HTML: a process per node, an arrow per message
     #[arg(long, conflicts_with_all = ["limit", "open"])]
     perfetto: bool,
@@ -57,25 +59,25 @@ pub struct ReportArguments {
 
 impl ReportArguments {
     /// Returns the range of `--from` and `--to` in nanoseconds.
-    fn window(&self) -> Result<Range<u64>, Failure> {
+    fn window(&self) -> Result<Range<u64>> {
         let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         let window = nanos(self.from)..self.to.map_or(u64::MAX, nanos);
         if window.is_empty() {
-            return Err(Failure::Usage(format!(
-                "--from {} is not before --to {}: there is nothing between them",
+            bail_usage!(
+                "the time range is empty: --from {} is not before --to {}",
                 short_duration(self.from),
                 short_duration(self.to.unwrap_or_default())
-            )));
+            );
         }
         Ok(window)
     }
 }
 
 /// Writes the report or the trace. Returns the exit status.
-pub fn run(arguments: &ReportArguments) -> Result<u8, Failure> {
+pub fn run(arguments: &ReportArguments) -> Result<u8> {
     let window = arguments.window()?;
-    let directory = arguments.which.place()?;
-    let archive = runs::opened(&directory)?;
+    let directory = arguments.selection.directory()?;
+    let archive = runs::open_run(&directory)?;
     let out_or = |name| {
         arguments
             .out
@@ -95,36 +97,37 @@ fn write_html(
     archive: &Archive,
     window: Range<u64>,
     path: &Path,
-) -> Result<u8, Failure> {
-    let begin = Instant::now();
-    let options = PageOptions {
+) -> Result<u8> {
+    let start = Instant::now();
+    let options = HtmlOptions {
         window: Window {
             from: window.start,
             to: window.end,
             limit: arguments.limit,
         },
-        ..PageOptions::default()
+        ..HtmlOptions::default()
     };
-    let (page, written) = screen::patiently("drawing the run", || {
-        let page = page::page(archive, &options);
-        let written = page::write(&page, path);
-        (page, written)
+    let (report, written) = terminal::with_spinner("rendering the report", || {
+        let report = html::render(archive, &options);
+        let written = html::write(&report, path);
+        (report, written)
     });
-    written.map_err(|error| Failure::Usage(format!("{error}; --out names another place")))?;
-    for sentence in &page.left_out {
-        anstream::eprintln!("note: {}", swelkie_protocol::text::printable(sentence));
+    written
+        .map_err(|error| usage_error(anyhow!("{error}\nhelp: choose another path with --out")))?;
+    for note in &report.omissions {
+        anstream::eprintln!("note: {}", swelkie_protocol::text::printable(note));
     }
     print(&format!(
         "{}  ({}, {} messages, {})\n",
         path.display(),
-        short_size(page.html.len() as u64),
-        page.messages,
-        short_duration(begin.elapsed())
+        short_size(report.html.len() as u64),
+        report.messages,
+        short_duration(start.elapsed())
     ))?;
     if arguments.open
-        && let Err(error) = screen::browse(path)
+        && let Err(error) = terminal::open_in_browser(path)
     {
-        anstream::eprintln!("{error:#}: open the file above yourself");
+        anstream::eprintln!("{error:#}; open the file above manually");
     }
     Ok(0)
 }

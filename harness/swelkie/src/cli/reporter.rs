@@ -1,5 +1,6 @@
-//! Tells CI systems and files what came of runs: JUnit XML, annotations, job summary.
-//! Nothing here changes a verdict or an exit status: what cannot be told is a warning.
+//! Reports results to CI systems: JUnit XML, annotations and the job summary.
+//!
+//! Reporting never changes a verdict or an exit status. Write errors become warnings.
 
 use std::env;
 use std::fs::{self, File};
@@ -7,30 +8,36 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use swelkie_report::ci::{self, Attached, Case, Fold, Host, Results, SUMMARY_LIMIT, Status};
+use anyhow::{Context as _, Result};
+use swelkie_report::ci::{
+    self, Attachments, Case, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
+};
 use swelkie_report::warnings::Warnings;
 
 use super::arguments::{CiRule, RunnerArguments};
-use super::{Failure, print, screen};
+use super::error::bail_usage;
+use super::{print, terminal};
 
-/// Collects cases and tells them.
+/// A collector of test cases that writes the CI reports.
 pub struct Reporter {
-    host: Host,
+    provider: Provider,
     junit: Option<PathBuf>,
     results: Results,
-    /// Commands go to stderr: stdout belongs to a program.
+    /// `true` to write CI commands to stderr, because stdout is reserved for JSON.
     to_stderr: bool,
 }
 
 impl Reporter {
-    /// For results of this name. The file for JUnit XML is written at once, without
-    /// cases: an old one would be taken for ours if we were killed.
+    /// Creates a reporter for the results called `name`.
+    ///
+    /// An empty JUnit file is written immediately, so that a stale file is not mistaken for the
+    /// result if this process is killed.
     ///
     /// # Errors
-    /// If that file cannot be written.
-    pub fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter, Failure> {
+    /// Returns an error if the JUnit file cannot be written.
+    pub fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter> {
         let reporter = Reporter {
-            host: host(arguments.ci),
+            provider: provider(arguments.ci),
             junit: arguments.junit.clone(),
             results: Results {
                 name: name.to_owned(),
@@ -40,133 +47,134 @@ impl Reporter {
         };
         match reporter.write_junit() {
             Ok(()) => Ok(reporter),
-            Err(why) => Err(Failure::Usage(format!(
-                "--junit {why}; expected a file that can be written, such as junit.xml"
-            ))),
+            Err(error) => bail_usage!(
+                "--junit: {error:#}\nhelp: pass the path of a writable file, such as junit.xml"
+            ),
         }
     }
 
-    /// Whether anybody wants to know of every case, valid ones included.
-    pub fn listens(&self) -> bool {
-        self.junit.is_some() || self.host == Host::GitHub
+    /// Returns `true` if a CI report includes every case, even those that passed.
+    pub fn needs_all_cases(&self) -> bool {
+        self.junit.is_some() || self.provider == Provider::GitHub
     }
 
-    /// What a run printed, folded away where the log can do that.
-    pub fn folded(&self, case: &Case, text: &str) -> String {
+    /// Wraps the output of a run in a collapsible section, if the CI system supports them.
+    pub fn fold_output(&self, case: &Case, text: &str) -> String {
         let id = format!("{}.{}", case.class, self.results.cases.len() + 1);
         let title = format!("{} · {}: {}", case.class, case.name, case.headline());
-        let warns = case
+        let has_warnings = case
             .report()
-            .is_some_and(|report| !Warnings::of(report).lines().is_empty());
-        let fold = Fold {
+            .is_some_and(|report| !Warnings::from_report(report).lines().is_empty());
+        let section = LogSection {
             id: &id,
             title: &title,
-            open: warns || case.status() != Status::Passed,
-            span: span(case.duration),
+            expanded: has_warnings || case.status() != Status::Passed,
+            span: time_span(case.duration),
         };
-        self.host.folded(&fold, text)
+        self.provider.section(&section, text)
     }
 
-    /// A run is over. The file is written now and then: a series that is killed leaves
-    /// half of its cases at least.
+    /// Adds a finished case.
+    ///
+    /// The JUnit file is rewritten whenever the number of cases doubles, so it holds at least half
+    /// of the cases if this process is killed.
     pub fn add(&mut self, mut case: Case) {
-        if self.junit.is_none() && self.host == Host::Other {
+        if self.junit.is_none() && self.provider == Provider::Other {
             return;
         }
-        case.lighten();
+        case.compact();
         self.results.cases.push(case);
         if self.results.cases.len().is_power_of_two() {
-            warn(self.write_junit());
+            warn_on_error(self.write_junit());
         }
     }
 
-    /// All runs are over; their cases are told in this order.
+    /// Replaces the collected cases with `cases`, and writes the final reports.
     pub fn finish_with(mut self, cases: Vec<Case>) {
         self.results.cases.clear();
         cases.into_iter().for_each(|case| self.add(case));
         self.finish();
     }
 
-    /// All runs are over.
+    /// Writes the final reports.
     pub fn finish(self) {
-        warn(self.write_junit());
-        let annotations = ci::annotations(self.host, &self.results);
-        let told = match self.to_stderr {
+        warn_on_error(self.write_junit());
+        let annotations = ci::annotations(self.provider, &self.results);
+        let written = match self.to_stderr {
             true => io::stderr().write_all(annotations.as_bytes()),
             false => print(&annotations),
         };
-        warn(told.map_err(|error| format!("annotations: {error}")));
-        if self.host == Host::GitHub {
-            warn(self.write_summary());
+        warn_on_error(written.context("cannot write annotations"));
+        if self.provider == Provider::GitHub {
+            warn_on_error(self.write_summary());
         }
     }
 
-    fn write_junit(&self) -> Result<(), String> {
+    fn write_junit(&self) -> Result<()> {
         let Some(path) = &self.junit else {
             return Ok(());
         };
-        let xml = ci::junit(&self.results, &Attached::to);
-        replace(path, &xml).map_err(|error| format!("{}: {error}", path.display()))
+        let xml = ci::junit(&self.results, &Attachments::for_case);
+        write_atomically(path, &xml).with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Appends to the summary of the step, which others may have written to.
-    fn write_summary(&self) -> Result<(), String> {
+    /// Appends to GitHub's step summary, to which other commands may already have written.
+    fn write_summary(&self) -> Result<()> {
         let path = env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty());
         let Some(path) = path.map(PathBuf::from) else {
             return Ok(());
         };
-        let append = || {
+        let append = || -> io::Result<()> {
             let mut file = File::options().append(true).create(true).open(&path)?;
-            let taken = file.metadata()?.len();
-            let room = (SUMMARY_LIMIT as u64).saturating_sub(taken);
-            let text = ci::job_summary(&self.results, usize::try_from(room).unwrap_or(0));
+            let used = file.metadata()?.len();
+            let remaining = (SUMMARY_LIMIT as u64).saturating_sub(used);
+            let text = ci::job_summary(&self.results, usize::try_from(remaining).unwrap_or(0));
             file.write_all(text.as_bytes())
         };
-        append().map_err(|error: io::Error| format!("{}: {error}", path.display()))
+        append().with_context(|| format!("cannot write {}", path.display()))
     }
 }
 
-fn host(rule: CiRule) -> Host {
+fn provider(rule: CiRule) -> Provider {
     match rule {
-        CiRule::Auto => Host::detect(|name| env::var_os(name)),
-        CiRule::Github => Host::GitHub,
-        CiRule::Gitlab => Host::GitLab,
-        CiRule::None => Host::Other,
+        CiRule::Auto => Provider::detect(|name| env::var_os(name)),
+        CiRule::Github => Provider::GitHub,
+        CiRule::Gitlab => Provider::GitLab,
+        CiRule::None => Provider::Other,
     }
 }
 
-/// When something that is just over began and ended, in seconds since 1970.
+/// Returns the start and end, in Unix seconds, of a period of length `duration` that ends now.
 #[expect(
     clippy::disallowed_methods,
     reason = "GitLab's log shows how long sections took"
 )]
-fn span(took: Duration) -> (u64, u64) {
+fn time_span(duration: Duration) -> (u64, u64) {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let now = now.unwrap_or_default();
-    (now.saturating_sub(took).as_secs(), now.as_secs())
+    (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
-/// Writes a file at once: who reads it sees the old one or this. What is no plain file
-/// (`/dev/stdout`) is written to.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
+/// Replaces a file atomically. A special file such as `/dev/stdout` is written in place.
+fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
-    if fs::metadata(path).is_ok_and(|there| !there.is_file()) {
+    if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         return fs::write(path, text);
     }
     let name = path
         .file_name()
         .ok_or_else(|| io::Error::from(io::ErrorKind::IsADirectory))?;
-    let mut fresh = std::ffi::OsString::from(".");
-    fresh.push(name);
-    let fresh = path.with_file_name(fresh);
-    fs::write(&fresh, text)?;
-    fs::rename(&fresh, path)
+    let mut temporary = std::ffi::OsString::from(".");
+    temporary.push(name);
+    let temporary = path.with_file_name(temporary);
+    fs::write(&temporary, text)?;
+    fs::rename(&temporary, path)
 }
 
-fn warn(result: Result<(), String>) {
-    if let Err(why) = result {
-        screen::warn(&why);
+fn warn_on_error(result: Result<()>) {
+    if let Err(error) = result {
+        terminal::warn(&format!("{error:#}"));
     }
 }

@@ -5,6 +5,7 @@
 
 use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use itertools::Itertools as _;
 use serde_json::Value;
 use swelkie_protocol::units::exact_duration;
@@ -15,14 +16,13 @@ use super::arguments::RunnerArguments;
 use super::progress::SuiteProgress;
 use super::reporter::Reporter;
 use super::signals::Signals;
-use super::{Failure, print, screen, shrink};
-use crate::run::RunError;
-use crate::suite::{self, Case, Results, Rung, SuiteLimits, SuiteState, Watcher};
+use super::{print, shrink, terminal};
+use crate::suite::{self, Results, RunResult, SuiteLimits, SuiteState, TestCase, Watcher};
 
 /// The tests that a command runs.
 pub struct Suite {
     pub name: String,
-    pub tests: Vec<Rung>,
+    pub tests: Vec<TestCase>,
     /// The time limit for all tests together.
     pub budget: Option<Duration>,
 }
@@ -31,7 +31,7 @@ impl Suite {
     /// Creates a suite without a budget. With `--shard`, it contains only the runs of that shard.
     pub fn new(
         name: impl Into<String>,
-        mut tests: Vec<Rung>,
+        mut tests: Vec<TestCase>,
         arguments: &RunnerArguments,
     ) -> Suite {
         let mut name = name.into();
@@ -47,17 +47,17 @@ impl Suite {
     }
 
     /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
-    pub fn dry_run(&self) -> Result<u8, Failure> {
+    pub fn dry_run(&self) -> Result<u8> {
         let mut text = String::new();
         for test in self.tests.iter().filter(|test| !test.is_empty()) {
-            let plan = test.options.plan().map_err(RunError::Usage)?;
+            let plan = test.options.plan()?;
             text += &format!(
                 "{}: expected {}, {}\n",
                 test.name,
                 test.expect,
                 describe_runs(test)
             );
-            for line in super::plan::plan(&plan).lines() {
+            for line in super::plan::format_plan(&plan).lines() {
                 text += format!("  {line}").trim_end();
                 text += "\n";
             }
@@ -72,16 +72,19 @@ impl Suite {
 }
 
 /// Returns a description such as `seeds 1…20, 2 times each`.
-fn describe_runs(test: &Rung) -> String {
+fn describe_runs(test: &TestCase) -> String {
     const MAX_LISTED: usize = 1000;
     let mut seeds = (0..)
-        .map_while(|index| test.turn(index))
+        .map_while(|index| test.nth_run(index))
         .map(|(seed, _)| seed);
     let mut text = match test.len() {
-        Some(_) => format!("seeds {}", suite::seed_list(seeds.dedup().take(MAX_LISTED))),
-        None => format!("seeds from {} on", seeds.next().unwrap_or_default()),
+        Some(_) => format!(
+            "seeds {}",
+            suite::format_seeds(seeds.dedup().take(MAX_LISTED))
+        ),
+        None => format!("seeds starting at {}", seeds.next().unwrap_or_default()),
     };
-    if let Some(duration) = test.seeds.during() {
+    if let Some(duration) = test.seeds.duration() {
         text += &format!(" for {}", exact_duration(duration));
     }
     if test.repeat > 1 {
@@ -100,18 +103,18 @@ pub struct Runner<'a> {
     reporter: Reporter,
     signals: Signals,
     start: Instant,
-    /// Start no further runs after the first failure.
+    /// `true` to start no further runs after the first failure.
     pub fail_fast: bool,
-    /// Keep the reports of passed runs even if no CI report needs them.
+    /// `true` to keep the reports of passed runs even if no CI report needs them.
     pub keep_reports: bool,
-    /// Include skipped runs in CI reports.
+    /// `true` to include skipped runs in CI reports.
     pub report_skipped: bool,
 }
 
 impl<'a> Runner<'a> {
     /// Creates the JUnit file, if requested, and installs the signal handlers.
     #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-    pub fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>, Failure> {
+    pub fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>> {
         Ok(Runner {
             suite,
             arguments,
@@ -125,38 +128,42 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the suite.
-    pub fn run(&mut self, mut progress: SuiteProgress) -> Vec<Case> {
+    pub fn run(&mut self, mut progress: SuiteProgress) -> Vec<RunResult> {
         let limits = SuiteLimits {
             jobs: self.arguments.jobs(),
             budget: self.suite.budget,
             fail_fast: self.fail_fast,
-            reports: self.keep_reports || self.reporter.listens(),
-            stop: &|| self.signals.came(),
+            reports: self.keep_reports || self.reporter.needs_all_cases(),
+            stop: &|| self.signals.received(),
         };
         let mut watcher = LiveReport {
             progress: &mut progress,
             reporter: &mut self.reporter,
         };
-        let cases = suite::play(&self.suite.tests, &limits, &mut watcher);
+        let runs = suite::run_suite(&self.suite.tests, &limits, &mut watcher);
         progress.clear();
-        cases
+        runs
     }
 
     /// Runs the suite with a custom executor. The runs are not reported to CI individually.
-    pub fn run_with(&self, executor: &dyn suite::Executor, watcher: &mut dyn Watcher) -> Vec<Case> {
+    pub fn run_with(
+        &self,
+        executor: &dyn suite::Executor,
+        watcher: &mut dyn Watcher,
+    ) -> Vec<RunResult> {
         let limits = SuiteLimits {
             jobs: self.arguments.jobs(),
             budget: self.suite.budget,
             fail_fast: self.fail_fast,
             reports: self.keep_reports,
-            stop: &|| self.signals.came(),
+            stop: &|| self.signals.received(),
         };
-        suite::play_with(&self.suite.tests, &limits, executor, watcher)
+        suite::run_suite_with(&self.suite.tests, &limits, executor, watcher)
     }
 
     /// Returns the signal that interrupted the command, if any.
     pub fn signal(&self) -> Option<i32> {
-        self.signals.came()
+        self.signals.received()
     }
 
     /// Returns the wall time since the runner was created.
@@ -164,13 +171,13 @@ impl<'a> Runner<'a> {
         self.start.elapsed()
     }
 
-    /// Groups the completed `cases` by test and computes the exit status.
-    pub fn results<'r>(&self, cases: &'r [Case]) -> Results<'r>
+    /// Groups the completed `runs` by test and computes the exit status.
+    pub fn results<'r>(&self, runs: &'r [RunResult]) -> Results<'r>
     where
         'a: 'r,
     {
         let Suite { name, tests, .. } = self.suite;
-        Results::new(name, tests, cases, self.signal(), self.elapsed())
+        Results::new(name, tests, runs, self.signal(), self.elapsed())
     }
 
     /// Prints the output of `json` with `--json`, and the output of `write` otherwise.
@@ -178,13 +185,13 @@ impl<'a> Runner<'a> {
         &self,
         json: impl FnOnce() -> Value,
         write: impl FnOnce(&mut SummaryWriter),
-    ) -> Result<(), Failure> {
+    ) -> Result<()> {
         if self.arguments.json {
-            print(&ci::inert_json(&format!("{:#}\n", json())))?;
+            print(&ci::escape_json_for_log(&format!("{:#}\n", json())))?;
         } else {
-            let mut page = screen::page(screen::color_on_stdout());
-            write(&mut page);
-            print(&page.text())?;
+            let mut out = terminal::summary_writer(terminal::color_on_stdout());
+            write(&mut out);
+            print(&out.into_text())?;
         }
         Ok(())
     }
@@ -194,29 +201,31 @@ impl<'a> Runner<'a> {
         &self,
         results: &Results,
         write: impl FnOnce(&mut SummaryWriter, &Results),
-    ) -> Result<(), Failure> {
+    ) -> Result<()> {
         if self.arguments.quiet && !self.arguments.json && results.exit_status == 0 {
-            screen::warn_all(&results.warnings());
+            terminal::warn_all(&results.warnings());
             return Ok(());
         }
-        self.print(|| suite::json(results), |page| write(page, results))
+        self.print(|| suite::json(results), |out| write(out, results))
     }
 
     /// Writes the CI reports with one case per run, then shrinks the first invalid run if
     /// requested. Returns the exit status.
-    pub fn finish(self, results: &Results) -> Result<u8, Failure> {
+    pub fn finish(self, results: &Results) -> Result<u8> {
         let cases = results
-            .cases()
-            .filter_map(|case| suite::ci_case(&self.suite.tests[case.rung], case))
+            .runs()
+            .filter_map(|run| suite::ci_case(&self.suite.tests[run.test], run))
             .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped)
             .collect();
         let should_shrink = self.arguments.shrink && self.signal().is_none();
         self.finish_with(cases);
 
-        let mut runs = results.cases().filter_map(Case::judged);
-        let invalid = runs.find(|run| run.exit_status == 1 && run.unmet.is_some());
+        let mut runs = results.runs().filter_map(RunResult::summary);
+        let invalid = runs.find(|run| run.exit_status == 1 && run.mismatch.is_some());
         match invalid.and_then(|run| run.directory.as_deref()) {
-            Some(directory) if should_shrink => shrink::after(directory, results.exit_status),
+            Some(directory) if should_shrink => {
+                shrink::shrink_after_run(directory, results.exit_status)
+            }
             _ => Ok(results.exit_status),
         }
     }
@@ -234,20 +243,20 @@ struct LiveReport<'a> {
 }
 
 impl Watcher for LiveReport<'_> {
-    fn ended(&mut self, test: &Rung, case: &Case) {
-        self.progress.ended(test, case);
-        if self.reporter.listens()
-            && let Some(case) = suite::ci_case(test, case)
+    fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
+        self.progress.on_run_finished(test, run);
+        if self.reporter.needs_all_cases()
+            && let Some(case) = suite::ci_case(test, run)
         {
             self.reporter.add(case);
         }
     }
 
-    fn line(&mut self, line: &str) {
-        self.progress.line(line);
+    fn on_line(&mut self, line: &str) {
+        self.progress.on_line(line);
     }
 
-    fn stands(&mut self, state: &SuiteState) {
-        self.progress.stands(state);
+    fn on_progress(&mut self, state: &SuiteState) {
+        self.progress.on_progress(state);
     }
 }

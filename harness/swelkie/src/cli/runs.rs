@@ -1,114 +1,119 @@
-//! Which run a person means, and a word to them while it is read.
+//! Finds the stored run that a command refers to.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Result, anyhow};
 use clap::Args;
 use swelkie_store::archive::{self, Archive};
 
-use super::{Failure, screen};
+use super::error::{bail_usage, usage_error};
+use super::terminal;
 
-/// So many runs are named where several are meant.
-const NAMED: usize = 5;
+/// The maximum number of runs listed for an ambiguous prefix.
+const MAX_LISTED: usize = 5;
 
-/// Which run a command looks at.
+/// The arguments that select a stored run.
 #[derive(Args, Clone, Debug)]
-pub struct RunChoice {
-    /// The run: a directory, a name as `swelkie show --list` prints it, or the beginning of one [default: the newest]
+pub struct RunSelector {
+    /// The run: a directory, a name from `swelkie show --list`, or a unique prefix of a name
+    /// [default: the latest run]
     run: Option<String>,
-    /// Where runs are kept
-    #[arg(long, value_name = "DIR", default_value = super::arguments::store())]
+    /// Look for runs in this directory
+    #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]
     pub store: PathBuf,
 }
 
-impl RunChoice {
-    /// Opens it.
+impl RunSelector {
+    /// Opens the selected run.
     ///
     /// # Errors
-    /// If there is none, or several are meant.
-    pub fn open(&self) -> Result<Archive, Failure> {
-        opened(&self.place()?)
+    /// Returns an error if no run matches, several runs match, or the run cannot be read.
+    pub fn open(&self) -> Result<Archive> {
+        open_run(&self.directory()?)
     }
 
-    /// Where it is, named as it was asked for.
+    /// Returns the directory of the selected run, without resolving symlinks.
     ///
     /// # Errors
-    /// As for [`RunChoice::open`].
-    pub fn place(&self) -> Result<PathBuf, Failure> {
-        place(self.run.as_deref(), &self.store)
+    /// Returns an error if no run matches or several runs match.
+    pub fn directory(&self) -> Result<PathBuf> {
+        find_run(self.run.as_deref(), &self.store)
     }
 }
 
-/// The run that is meant: a directory, a name below the store, or the beginning of
-/// just one name (the workload before it may be left out). None means the newest.
-fn place(run: Option<&str>, store: &Path) -> Result<PathBuf, Failure> {
+/// Resolves `run`, which is a directory, a name in the store, or a unique prefix of a name with or
+/// without its workload. `None` selects the latest run.
+fn find_run(run: Option<&str>, store: &Path) -> Result<PathBuf> {
     let Some(run) = run else {
         let latest = store.join("latest");
         if fs::symlink_metadata(&latest).is_err() {
-            return Err(Failure::Usage(format!(
-                "{}: there is no run here; `swelkie test` makes one, --store DIR names another place",
+            bail_usage!(
+                "no runs found in {}\nhelp: create one with `swelkie test`, or select another store with --store",
                 store.display()
-            )));
+            );
         }
         return Ok(latest);
     };
-    let (path, below) = (PathBuf::from(run), store.join(run));
-    for place in [&path, &below] {
-        if place.join("results.json").exists() {
-            return Ok(place.clone());
+    let (path, in_store) = (PathBuf::from(run), store.join(run));
+    for directory in [&path, &in_store] {
+        if directory.join("results.json").exists() {
+            return Ok(directory.clone());
         }
     }
-    // A store that cannot be read has none that could be meant.
+    // An unreadable store has no matching runs.
     let names = archive::names(store).unwrap_or_default();
-    let begins = |name: &&String| {
+    let has_prefix = |name: &&String| {
         let short = name.split_once('/').map_or("", |(_, short)| short);
         name.starts_with(run) || short.starts_with(run)
     };
-    let meant: Vec<&String> = names.iter().filter(begins).collect();
-    match meant.as_slice() {
-        [one] => Ok(store.join(one)),
+    let matches: Vec<&String> = names.iter().filter(has_prefix).collect();
+    match matches.as_slice() {
+        [name] => Ok(store.join(name)),
         [] if path.is_dir() => Ok(path),
-        [] => Err(none(run, store, &names)),
-        several => Err(Failure::Usage(format!(
-            "{} runs of {} begin with {}: {}; write more of the name",
+        [] => Err(not_found(run, store, &names)),
+        several => bail_usage!(
+            "{} runs in {} start with `{}`: {}\nhelp: use a longer prefix",
             several.len(),
             store.display(),
-            screen::name(run),
-            listed(several)
-        ))),
+            terminal::display_name(run),
+            format_names(several)
+        ),
     }
 }
 
-fn none(run: &str, store: &Path, names: &[String]) -> Failure {
-    let near = names.iter().map(|name| {
+fn not_found(run: &str, store: &Path, names: &[String]) -> anyhow::Error {
+    let nearest = names.iter().map(|name| {
         let short = name.split_once('/').map_or("", |(_, short)| short);
-        let slips = |name| strsim::damerau_levenshtein(run, name);
-        (slips(name).min(slips(short)), name)
+        let distance = |name| strsim::damerau_levenshtein(run, name);
+        (distance(name).min(distance(short)), name)
     });
-    let near = near.min().filter(|(slips, name)| *slips <= name.len() / 3);
-    let hint = near.map(|(_, name)| format!("; did you mean {}?", screen::name(name)));
-    Failure::Usage(format!(
-        "there is no run {} in {}{}; expected a directory, a name that `swelkie show --list` prints, \
-         or the beginning of one",
-        screen::name(run),
+    let nearest = nearest
+        .min()
+        .filter(|(distance, name)| *distance <= name.len() / 3);
+    let hint = nearest.map(|(_, name)| format!("; did you mean {}?", terminal::display_name(name)));
+    usage_error(anyhow!(
+        "no run `{}` in {}{}\n\
+         help: pass a directory, a name from `swelkie show --list`, or a prefix of a name",
+        terminal::display_name(run),
         store.display(),
         hint.unwrap_or_default()
     ))
 }
 
-/// The run in a directory.
-pub fn opened(directory: &Path) -> Result<Archive, Failure> {
-    Archive::open(directory).map_err(|error| Failure::Usage(error.to_string()))
+/// Opens the run in `directory`.
+pub fn open_run(directory: &Path) -> Result<Archive> {
+    Archive::open(directory).map_err(usage_error)
 }
 
-fn listed(names: &[&String]) -> String {
-    let shown: Vec<String> = names
+fn format_names(names: &[&String]) -> String {
+    let listed: Vec<String> = names
         .iter()
-        .take(NAMED)
-        .map(|name| screen::name(name))
+        .take(MAX_LISTED)
+        .map(|name| terminal::display_name(name))
         .collect();
-    match names.len().saturating_sub(NAMED) {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
+    match names.len().saturating_sub(MAX_LISTED) {
+        0 => listed.join(", "),
+        more => format!("{} and {more} more", listed.join(", ")),
     }
 }

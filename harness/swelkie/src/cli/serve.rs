@@ -1,78 +1,79 @@
-//! `swelkie serve`: a local web page over the store.
+//! `swelkie serve`: a local web interface to the store.
 //!
-//! stdout has the address and nothing else; SIGINT and SIGTERM end it at once, as nothing is
-//! written.
+//! Only the URL is printed to stdout. The server writes nothing to the store, so SIGINT and SIGTERM
+//! terminate it immediately.
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
+use anyhow::Result;
 use clap::Args;
 use swelkie_report::serve::{Listen, Listening, Server};
 use tempfile::TempPath;
 
-use super::{Failure, screen};
+use super::error::{bail_usage, usage_error};
+use super::terminal;
 
-/// Shown under `swelkie serve --help`.
+/// The text at the end of `swelkie serve --help`.
 pub const EXAMPLES: &str = "\
 Examples:
   swelkie serve --open
   swelkie serve --store /shared/store --listen 8000
 
-It listens on this machine only, unless --listen says otherwise, and never writes into the store.
-The address has a token in it: without that nobody is answered, nor other users of this machine.";
+The server listens on localhost unless --listen is given, and never writes to the store.
+The URL contains an access token. Requests without it are rejected, even from this machine.";
 
-/// Everything after `swelkie serve`.
+/// The arguments of `swelkie serve`.
 #[derive(Args, Clone, Debug)]
 pub struct ServeArguments {
-    /// Where runs are kept; it need not exist yet
-    #[arg(long, value_name = "DIR", default_value = super::arguments::store())]
+    /// Serve the runs in this directory, which need not exist yet
+    #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]
     store: PathBuf,
-    /// Where to listen: 127.0.0.1:8000, or 8000; port 0 takes a free one. An address that
-    /// others can reach shows everything in the store to whoever has the token
+    /// Listen on this address or port, such as 127.0.0.1:8000 or 8000; port 0 picks a free port.
+    /// A non-loopback address exposes the entire store to anyone who has the token
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
     listen: Listen,
-    /// Opens the page in a browser
+    /// Open the URL in a browser
     #[arg(long)]
     open: bool,
 }
 
-/// Serves until the process ends.
-pub fn run(arguments: &ServeArguments) -> Result<u8, Failure> {
+/// Serves the store until the process is terminated.
+pub fn run(arguments: &ServeArguments) -> Result<u8> {
     let store = &arguments.store;
     if store.exists() && !store.is_dir() {
-        return Err(Failure::Usage(format!(
-            "--store {}: this is no directory; expected the one that runs are kept in, such as store",
+        bail_usage!(
+            "--store {} is not a directory; expected a directory of stored runs, such as `store`",
             store.display()
-        )));
+        );
     }
-    let server = Server::bind(store.clone(), &arguments.listen)
-        .map_err(|error| Failure::Usage(error.to_string()))?;
+    let server = Server::bind(store.clone(), &arguments.listen).map_err(usage_error)?;
     let url = server.url();
     announce(arguments, server.listening(), &url)?;
-    let note = match arguments.open {
+    let redirect_file = match arguments.open {
         true => open(&url),
         false => None,
     };
-    server.run(note)?;
+    server.run(redirect_file)?;
     Ok(0)
 }
 
 fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io::Result<()> {
     let store = arguments.store.display().to_string();
-    let waits = if arguments.store.exists() {
+    let empty_note = if arguments.store.exists() {
         ""
     } else {
-        ", once there are any"
+        " (no runs yet)"
     };
     anstream::eprintln!(
-        "The runs in {}{waits} are at the address below; Ctrl-C ends this.",
-        screen::name(&store)
+        "Serving {}{empty_note} at the URL below. Press Ctrl-C to stop.",
+        terminal::display_name(&store)
     );
     if !listening.is_loopback() {
         anstream::eprintln!(
-            "warning: whoever can reach {} and has the token can read everything in the store: \
-             messages, what nodes wrote, and the commands of runs. Nothing is encrypted, the \
-             token neither. Without --listen only this machine can reach it.",
+            "warning: anyone who can reach {} and has the token can read the entire store: \
+             messages, node logs and the commands of runs. Traffic is not encrypted, including the \
+             token. Omit --listen to accept only local connections.",
             listening.address
         );
     }
@@ -83,27 +84,29 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
     }
 }
 
-/// Opens a browser. Without one the address is still there to be typed. Every user can see
-/// what a command is given: it gets a file that only this one can read, and that leads there.
+/// Opens `url` in a browser, or prints a hint if that fails. Returns the redirect file.
+///
+/// Command lines are visible to all users, so the browser is passed a private file that redirects
+/// to the URL, rather than the URL with its token.
 fn open(url: &str) -> Option<TempPath> {
     let opened = redirect_in_browser(url);
     match &opened {
-        // One that is packaged as a snap has a /tmp of its own.
+        // A browser installed as a snap has a private `/tmp`.
         Ok(_) => anstream::eprintln!(
-            "If the browser does not find its file, open the address above yourself."
+            "If the browser reports a missing file, open the URL above manually."
         ),
-        Err(error) => anstream::eprintln!("{error:#}: open the address above yourself"),
+        Err(error) => anstream::eprintln!("{error:#}; open the URL above manually"),
     }
     opened.ok()
 }
 
 /// Opens a private temporary file that redirects to `url`. Returns the file.
-fn redirect_in_browser(url: &str) -> anyhow::Result<TempPath> {
+fn redirect_in_browser(url: &str) -> Result<TempPath> {
     let mut file = tempfile::Builder::new()
         .prefix("swelkie-serve-")
         .suffix(".html")
         .tempfile()?;
     write!(file, "<meta http-equiv=refresh content=\"0; url={url}\">")?;
-    screen::browse(file.path())?;
+    terminal::open_in_browser(file.path())?;
     Ok(file.into_temp_path())
 }

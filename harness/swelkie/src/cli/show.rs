@@ -2,39 +2,41 @@
 
 mod list;
 
+use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
-use swelkie_report::show::following::{self, Following};
-use swelkie_report::show::{self, Screen, figures};
+use swelkie_report::show::follow::{self, ValueTrace};
+use swelkie_report::show::{self, Terminal, metrics};
 use swelkie_store::archive::Archive;
 
-use super::runs::RunChoice;
-use super::{Failure, print, screen};
+use super::error::{bail_usage, usage_error};
+use super::runs::RunSelector;
+use super::{print, terminal};
 use list::ListArguments;
 
-/// Shown under `swelkie show --help`.
+/// The text at the end of `swelkie show --help`.
 pub const EXAMPLES: &str = "\
 Examples:
   swelkie show                                    the latest run
   swelkie show broadcast/2026-11-22T12 --all      the run with this name prefix, with all evidence
   swelkie show --follow-value 17                  the path of value 17, and where it stopped
   swelkie show --follow-value 17 --node n3        its path to n3
-  swelkie show --figures 'broadcast.*'            metrics by name
+  swelkie show --metrics 'broadcast.*'            metrics by name
   swelkie show --list -w broadcast --verdict invalid,unknown --limit 10
   swelkie show --list --verdict invalid --json | jq -r '.[].directory'";
 
-/// Arguments of `swelkie show`.
+/// The arguments of `swelkie show`.
 #[derive(Args, Clone, Debug)]
 pub struct ShowArguments {
     #[command(flatten)]
-    which: RunChoice,
+    selection: RunSelector,
     /// Show all evidence, faults and arrivals
     #[arg(long)]
     all: bool,
     /// Show every metric, or those that match a pattern: 'broadcast.*', latency
     #[arg(long, value_name = "PATTERN", num_args = 0..=1, default_missing_value = "*")]
     #[arg(conflicts_with_all = ["follow_value", "node"])]
-    figures: Option<String>,
+    metrics: Option<String>,
     /// Show the path of one value (JSON or a plain word) from node to node, and where it stopped
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     follow_value: Option<String>,
@@ -55,84 +57,84 @@ pub struct ShowArguments {
 }
 
 /// Prints the requested view. Returns the exit status.
-pub fn run(arguments: &ShowArguments) -> Result<u8, Failure> {
-    let screen = Screen {
-        width: screen::width_of_stdout().unwrap_or(100),
-        color: screen::color_on_stdout(),
-        ascii: arguments.ascii || !screen::takes_unicode(),
+pub fn run(arguments: &ShowArguments) -> Result<u8> {
+    let display = Terminal {
+        width: terminal::stdout_width().unwrap_or(100),
+        color: terminal::color_on_stdout(),
+        ascii: arguments.ascii || !terminal::supports_unicode(),
     };
     if arguments.listing.list {
         return list::run(
             &arguments.listing,
-            &arguments.which.store,
+            &arguments.selection.store,
             arguments.json,
-            &screen,
+            &display,
         );
     }
-    let archive = arguments.which.open()?;
-    let page = if let Some(pattern) = &arguments.figures {
-        chosen_figures(arguments, &archive, pattern, &screen)?
+    let archive = arguments.selection.open()?;
+    let output = if let Some(pattern) = &arguments.metrics {
+        format_metrics(arguments, &archive, pattern, &display)?
     } else if let Some(value) = &arguments.follow_value {
-        followed(arguments, &archive, value, &screen)?
+        format_value_path(arguments, &archive, value, &display)?
     } else if arguments.json {
         json(&archive.report)?
     } else {
-        let read = || show::run(&archive, &screen, arguments.all);
-        screen::patiently("reading messages", read)
+        let read = || show::run(&archive, &display, arguments.all);
+        terminal::with_spinner("reading messages", read)
     };
-    print(&page)?;
+    print(&output)?;
     let status = archive.report.exit_status;
     Ok(if arguments.exit_status { status } else { 0 })
 }
 
-fn chosen_figures(
+fn format_metrics(
     arguments: &ShowArguments,
     archive: &Archive,
     pattern: &str,
-    screen: &Screen,
-) -> Result<String, Failure> {
-    let all = &archive.report.figures;
-    let some = figures::chosen(all, pattern);
-    if some.0.is_empty() && !archive.report.is_over() {
-        let text = "this run has no figures: it is not over, or Swelkie was killed";
-        return Err(Failure::Usage(text.to_owned()));
+    display: &Terminal,
+) -> Result<String> {
+    let all = &archive.report.metrics;
+    let matching = metrics::filter(all, pattern);
+    if matching.0.is_empty() && !archive.report.is_finished() {
+        bail_usage!("this run has no metrics: it is still in progress, or Swelkie was killed");
     }
-    if some.0.is_empty() {
-        return Err(Failure::Usage(format!(
-            "none of the {} figures fits `{}`; `{} --figures` lists them",
+    if matching.0.is_empty() {
+        bail_usage!(
+            "none of the {} metrics matches `{}`\nhelp: list all metrics with `{} --metrics`",
             all.0.len(),
-            screen::name(pattern),
+            terminal::display_name(pattern),
             swelkie_report::shell::for_run("show", &archive.directory)
-        )));
+        );
     }
     match arguments.json {
-        true => json(&some),
-        false => Ok(figures::page(&some, screen)),
+        true => json(&matching),
+        false => Ok(metrics::render(&matching, display)),
     }
 }
 
-fn followed(
+fn format_value_path(
     arguments: &ShowArguments,
     archive: &Archive,
     value: &str,
-    screen: &Screen,
-) -> Result<String, Failure> {
+    display: &Terminal,
+) -> Result<String> {
     let node = arguments.node.as_deref();
-    let read = screen::patiently("reading messages", || Following::read(archive, value, node));
-    let following = read.map_err(|error| match error {
-        following::Error::Io(error) => {
-            Failure::Ours(format!("{}: {error}", archive.directory.display()))
+    let read = terminal::with_spinner("reading messages", || {
+        ValueTrace::read(archive, value, node)
+    });
+    let path = read.map_err(|error| match error {
+        follow::Error::Io(error) => {
+            anyhow::Error::new(error).context(archive.directory.display().to_string())
         }
-        error => Failure::Usage(error.to_string()),
+        error => usage_error(error),
     })?;
     match arguments.json {
-        true => json(&following),
-        false => Ok(following::page(&following, screen, arguments.all)),
+        true => json(&path),
+        false => Ok(follow::render(&path, display, arguments.all)),
     }
 }
 
-fn json(value: &impl Serialize) -> Result<String, Failure> {
-    let text =
-        serde_json::to_string_pretty(value).map_err(|error| Failure::Ours(error.to_string()))?;
+fn json(value: &impl Serialize) -> Result<String> {
+    let text = serde_json::to_string_pretty(value)?;
     Ok(format!("{text}\n"))
 }

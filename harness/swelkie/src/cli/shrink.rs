@@ -1,4 +1,4 @@
-//! `swelkie shrink`: the smallest run that fails like this one, as a schedule and one command.
+//! `swelkie shrink`: minimizes a failing run, and prints a command that reproduces the result.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -6,164 +6,173 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::Result;
 use clap::{Args, Parser as _};
 use swelkie_network::node_names;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::archive::Archive;
 
+use super::error::bail_usage;
 use super::progress::ProgressLine;
-use super::runs::{self, RunChoice};
+use super::runs::{self, RunSelector};
 use super::signals::Signals;
 use super::test_options::{ParseError, Setting, TestOptions};
-use super::{Cli, Command, Failure, carry_out, cores, print, values};
+use super::{Cli, Command, cores, dispatch, print, values};
 use crate::input::InputFile;
-use crate::run::RunError;
-use crate::shrink::{Failing, Setup, ShrinkLimits, Shrinker, reasons};
+use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker, cause_keys};
 
-/// Shown under `swelkie shrink --help`.
+/// The text at the end of `swelkie shrink --help`.
 pub const EXAMPLES: &str = "\
 Examples:
   swelkie shrink
   swelkie shrink broadcast/2026-11-22T12-18-54-1 --budget 5m
 
-Each try must fail in the same way. Runs of real processes are tried in virtual time first,
-where they are fast and repeat. The schedule of the smallest run is put beside the run that it
-comes from: smallest.toml.
+Each candidate must fail with the same cause. A live run is first tried in simulation, which is faster
+and deterministic. The minimized schedule is written to minimized.toml in the original run's directory.
 
-Exit status: 1 if it fails again, 254 if it does not, 130 and 143 interrupted.";
+Exit status: 1 the failure was reproduced, 254 it was not, 130 or 143 interrupted.";
 
-/// The schedule of the smallest run, in the directory of the run that it comes from.
-const SCHEDULE: &str = "smallest.toml";
+/// The file name of the minimized schedule, in the directory of the original run.
+const SCHEDULE: &str = "minimized.toml";
 
-/// Everything after `swelkie shrink`.
+/// The arguments of `swelkie shrink`.
 #[derive(Args, Clone, Debug)]
 pub struct ShrinkArguments {
     #[command(flatten)]
-    which: RunChoice,
-    /// How long to look for smaller runs; a bare number means seconds
+    selection: RunSelector,
+    /// Limit the time spent shrinking; a bare number means seconds
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = values::positive_seconds)]
     budget: Duration,
 }
 
-/// Shrinks a run; returns the exit status.
-pub fn run(arguments: &ShrinkArguments) -> Result<u8, Failure> {
-    shrink(&arguments.which.open()?, arguments.budget)
+/// Shrinks the selected run. Returns the exit status.
+pub fn run(arguments: &ShrinkArguments) -> Result<u8> {
+    shrink(&arguments.selection.open()?, arguments.budget)
 }
 
 /// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
-pub fn after(directory: &Path, status: u8) -> Result<u8, Failure> {
+pub fn shrink_after_run(directory: &Path, status: u8) -> Result<u8> {
     print("\n")?;
-    match shrink(&runs::opened(directory)?, Duration::from_secs(60))? {
+    match shrink(&runs::open_run(directory)?, Duration::from_secs(60))? {
         interrupted @ (130 | 143) => Ok(interrupted),
         _ => Ok(status),
     }
 }
 
-/// Shrinks a run, plays the smallest one that fails likewise, and shows it.
-fn shrink(archive: &Archive, budget: Duration) -> Result<u8, Failure> {
-    let place = archive.directory.display();
-    let reason = reasons(&archive.report).next().ok_or_else(|| {
-        Failure::Usage(format!(
-            "{place} is not invalid: only a run that broke a promise can be made smaller"
-        ))
-    })?;
-    let command = words(&archive.report.run.command)
-        .ok_or_else(|| Failure::Usage(format!("{place} does not say what was run")))?;
+/// Shrinks a run, then executes and prints the minimized run.
+fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
+    let display = archive.directory.display();
+    let Some(reason) = cause_keys(&archive.report).next() else {
+        bail_usage!("cannot shrink {display}: the run is not invalid");
+    };
+    let Some(command) = split_command(&archive.report.run.command) else {
+        bail_usage!("cannot shrink {display}: the run does not record its command");
+    };
     let Ok(Cli {
         command: Command::Test(test),
         ..
     }) = Cli::try_parse_from(&command)
     else {
-        return Err(Failure::Usage(format!(
-            "{place} does not record a valid `swelkie test` command"
-        )));
+        bail_usage!(
+            "cannot shrink {display}: the run does not record a valid `swelkie test` command"
+        );
     };
     let given = test.options;
     let mut options = given.resolve(archive.report.plan.seed)?;
-    // What happened, whatever made it happen.
+    // Use the faults that actually occurred, whether they were scheduled or random.
     options.faults = Some(InputFile::new(archive.directory.join("faults.toml")));
     options.nemesis.clear();
-    let here = std::env::current_dir()?;
-    let directory = archive.directory.strip_prefix(here);
+    let current_dir = std::env::current_dir()?;
+    let directory = archive.directory.strip_prefix(current_dir);
     let signals = Signals::install()?;
     let limits = ShrinkLimits {
         jobs: cores(),
         budget,
-        stop: &|| signals.came().is_some(),
+        stop: &|| signals.received().is_some(),
     };
     let line = ProgressLine::new(false);
-    line.stands(|| "does it fail again?".to_owned());
-    let plan = options.plan().map_err(RunError::Usage)?;
-    let search = Shrinker::new(reason, limits);
-    let first = search.again(&Setup::of(&plan));
+    line.set_status(|| "reproducing the failure".to_owned());
+    let plan = options.plan()?;
+    let shrinker = Shrinker::new(reason, limits);
+    let original = shrinker.reproduce(&Setup::from_plan(&plan));
     if let Some(status) = signals.exit_status() {
         line.clear();
         print("Interrupted before a smaller run was found.\n")?;
         return Ok(status);
     }
-    let smallest = Smallest::find(first?, &search, &line);
-    print(&format!("{smallest}\n\n"))?;
+    let Some(original) = original? else {
+        bail_usage!(
+            "cannot reproduce {reason} in {} runs\n\
+             help: check whether the program is deterministic with `swelkie doctor audit`",
+            shrinker.runs()
+        );
+    };
+    let minimized = ShrinkResult::find(original, &shrinker, &line);
+    print(&format!("{minimized}\n\n"))?;
     let schedule = directory.unwrap_or(&archive.directory).join(SCHEDULE);
-    // What is shown is what its own command gives.
-    let again = smallest.options(&given, &schedule)?.command(&command[0])(smallest.seed());
+    // Execute the reproduce command itself, so that the output is exactly what it yields.
+    let reproduce = minimized.options(&given, &schedule)?.command(&command[0])(minimized.seed());
     if let Some(status) = signals.exit_status() {
-        print(&format!("Interrupted. The smallest run so far: {again}\n"))?;
+        print(&format!(
+            "Interrupted. The smallest run so far: {reproduce}\n"
+        ))?;
         return Ok(status);
     }
-    let command = words(&again).unwrap_or_default();
-    let cli = Cli::try_parse_from(&command).map_err(|error| Failure::Ours(error.to_string()))?;
-    let status = carry_out(cli.command, &command)?;
+    let command = split_command(&reproduce).unwrap_or_default();
+    let cli = Cli::try_parse_from(&command)?;
+    let status = dispatch(cli.command, &command)?;
     Ok(signals.exit_status().unwrap_or(status))
 }
 
-/// A failing run, and the smallest that was found to fail likewise.
-pub struct Smallest {
-    pub first: Failing,
-    pub smallest: Failing,
+/// A failing run, and the smallest run found that fails with the same cause.
+pub struct ShrinkResult {
+    pub original: FailingRun,
+    pub minimized: FailingRun,
     reason: String,
     runs: u64,
 }
 
-/// `3 faults, 5 nodes, 413 operations → cut n0 | n1, 2 nodes, 6 operations (71 runs)`
-impl fmt::Display for Smallest {
+/// Formats both sizes, such as
+/// `3 faults, 5 nodes, 413 operations → kill n1, 2 nodes, 6 operations (71 runs)`.
+impl fmt::Display for ShrinkResult {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let runs = counted(self.runs, "run", "runs");
-        write!(f, "{} → {} ({runs})", self.first, self.smallest)
+        write!(f, "{} → {} ({runs})", self.original, self.minimized)
     }
 }
 
-impl Smallest {
-    /// Looks for it.
-    pub fn find(first: Failing, search: &Shrinker, line: &ProgressLine) -> Smallest {
-        let smallest = search.shrink(first.clone(), &mut |now| {
-            line.stands(|| format!("{} runs: {now}", search.runs()));
+impl ShrinkResult {
+    /// Shrinks `original`, showing progress on `line`.
+    pub fn find(original: FailingRun, shrinker: &Shrinker, line: &ProgressLine) -> ShrinkResult {
+        let minimized = shrinker.shrink(original.clone(), &mut |current| {
+            line.set_status(|| format!("{} runs: {current}", shrinker.runs()));
         });
         line.clear();
-        Smallest {
-            first,
-            smallest,
-            reason: search.reason().to_owned(),
-            runs: search.runs(),
+        ShrinkResult {
+            original,
+            minimized,
+            reason: shrinker.reason().to_owned(),
+            runs: shrinker.runs(),
         }
     }
 
-    /// Returns the seed of the smallest run.
+    /// Returns the seed of the minimized run.
     pub fn seed(&self) -> u64 {
-        self.smallest.setup.options.seed.0
+        self.minimized.setup.options.seed.0
     }
 
-    /// Returns the options of the smallest run, given the `original` options.
+    /// Returns the options of the minimized run, given the `original` options.
     ///
     /// If the run has faults or latency, they are written to the file `schedule`.
-    pub fn options(&self, original: &TestOptions, schedule: &Path) -> Result<TestOptions, Failure> {
-        let setup = &self.smallest.setup;
+    pub fn options(&self, original: &TestOptions, schedule: &Path) -> Result<TestOptions> {
+        let setup = &self.minimized.setup;
         if setup.needs_schedule() {
             let reason = &self.reason;
-            let header = format!("the smallest run that fails with {reason}, as far as was tried");
+            let header = format!("the smallest run found that fails with {reason}");
             fs::write(schedule, setup.schedule(&header))?;
         }
-        reduced_options(setup, original, schedule).map_err(|error| Failure::Ours(error.to_string()))
+        reduced_options(setup, original, schedule).map_err(anyhow::Error::from_boxed)
     }
 }
 
@@ -209,8 +218,8 @@ fn reduced_options(
     Ok(options)
 }
 
-/// The words of a command line.
-fn words(command: &str) -> Option<Vec<OsString>> {
+/// Splits a shell command into words. Returns `None` if it is malformed or has no options.
+fn split_command(command: &str) -> Option<Vec<OsString>> {
     let words = shlex::split(command)?;
     let words: Vec<OsString> = words.into_iter().map(OsString::from).collect();
     (words.len() > 2).then_some(words)

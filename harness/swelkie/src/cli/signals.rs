@@ -1,5 +1,5 @@
-//! Ctrl-C while runs go on: the first one ends them, so that there is something to say in
-//! the end; the second one ends the program as usual.
+//! Signal handling. The first SIGINT or SIGTERM interrupts the runs in progress, so that partial
+//! results can be reported. The second terminates the process.
 
 use std::io;
 use std::sync::Arc;
@@ -8,48 +8,53 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-/// Has SIGINT do what it does by default. A script's background job inherits it ignored,
-/// and with it a server or a long run that `kill -INT` does not end.
-pub fn heed_interrupts() {
-    // SAFETY: it replaces no handler: the program has none yet.
+/// Restores the default action of SIGINT.
+///
+/// A background job of a shell script inherits SIGINT as ignored, so `kill -INT` would not stop a
+/// server or a long run.
+pub fn restore_default_sigint() {
+    // SAFETY: this is called at startup, before any handler is installed.
     unsafe { libc::signal(SIGINT, libc::SIG_DFL) };
 }
 
-/// Whether a signal came, and which.
+/// A record of the SIGINT or SIGTERM that this process has received, if any.
 pub struct Signals {
-    came: Arc<AtomicBool>,
-    which: Arc<AtomicUsize>,
+    is_received: Arc<AtomicBool>,
+    number: Arc<AtomicUsize>,
 }
 
 impl Signals {
-    /// Replaces this process's handlers of SIGINT and SIGTERM.
+    /// Installs handlers for SIGINT and SIGTERM.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Returns an error if a handler cannot be registered.
     pub fn install() -> io::Result<Signals> {
-        let (which, came) = (Arc::default(), Arc::new(AtomicBool::new(false)));
+        let (number, is_received) = (Arc::default(), Arc::new(AtomicBool::new(false)));
         for signal in [SIGINT, SIGTERM] {
             // The order matters: the first signal finds the flag unset and sets it.
-            flag::register_conditional_default(signal, Arc::clone(&came))?;
-            flag::register(signal, Arc::clone(&came))?;
-            flag::register_usize(signal, Arc::clone(&which), signal as usize)?;
+            flag::register_conditional_default(signal, Arc::clone(&is_received))?;
+            flag::register(signal, Arc::clone(&is_received))?;
+            flag::register_usize(signal, Arc::clone(&number), signal as usize)?;
         }
-        Ok(Signals { came, which })
+        Ok(Signals {
+            is_received,
+            number,
+        })
     }
 
-    /// Set by the first signal.
+    /// Returns a flag that the first signal sets.
     pub fn flag(&self) -> &AtomicBool {
-        &self.came
+        &self.is_received
     }
 
     /// Returns 130 or 143 if a signal has arrived.
     pub fn exit_status(&self) -> Option<u8> {
-        u8::try_from(128 + self.came()?).ok()
+        u8::try_from(128 + self.received()?).ok()
     }
 
-    /// The signal that came, if one did.
-    pub fn came(&self) -> Option<i32> {
-        let signal = i32::try_from(self.which.load(Ordering::Relaxed)).ok()?;
+    /// Returns the number of the received signal, if any.
+    pub fn received(&self) -> Option<i32> {
+        let signal = i32::try_from(self.number.load(Ordering::Relaxed)).ok()?;
         (signal != 0).then_some(signal)
     }
 }

@@ -1,8 +1,8 @@
-//! `swelkie suite`: the rungs of a file, one table, one exit status.
+//! `swelkie suite`: runs the tests in a suite file and prints a table of results.
 //!
-//! Exit statuses: 0 all as expected, 1 a promise was broken or a broken node not caught,
-//! 2 undecidable or cut short, 254 the suite is wrong (nothing was run), 255 we failed,
-//! 130 and 143 interrupted: what there is is shown.
+//! Exit statuses: 0 all runs as expected, 1 a run was invalid or an expected anomaly did not
+//! occur, 2 unknown or incomplete, 254 invalid suite (nothing was run), 255 internal error, 130
+//! or 143 interrupted (partial results are printed).
 
 mod assemble;
 mod file;
@@ -10,10 +10,10 @@ mod file;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use anyhow::Result;
 use clap::Args;
 
 use self::assemble::assemble;
-use super::Failure;
 use super::arguments::RunnerArguments;
 use super::progress::SuiteProgress;
 use super::runner::Runner;
@@ -22,43 +22,43 @@ use crate::suite;
 
 pub use file::{SuiteFile, hide_overridden_defaults, schema};
 
-/// Shown under `swelkie suite --help`.
+/// The text at the end of `swelkie suite --help`.
 pub const EXAMPLES: &str = "\
-A suite is a TOML file; its keys are the options of `swelkie test`, and flags override them:
+A suite is a TOML file. Its keys are the options of `swelkie test`, and flags override them:
 
   [suite]
   name = \"my node\"
-  budget = \"5m\"              # skips what does not fit
+  budget = \"5m\"              # runs that exceed the budget are skipped
 
-  [defaults]                 # of every rung
+  [defaults]                 # apply to every test
   workload = \"broadcast\"
   bin = \"./my_node.py\"       # relative to this file
   time-limit = \"10s\"
 
-  [[rung]]
+  [[test]]
   name = \"basics\"
 
-  [[rung]]
+  [[test]]
   name = \"faults\"
-  needs = \"basics\"           # skipped if that failed
+  needs = \"basics\"           # skipped unless that test passes
   nemesis = [\"partition\", \"kill\"]
-  seeds = \"1..=5\"            # or [1, 7], or 5: so many from the base seed on
+  seeds = \"1..=5\"            # or [1, 7], or a count such as 5, starting at the base seed
   assert = [\"broadcast.stable-latency.p99 < 2s\"]
 
-  [[rung]]
-  name = \"a broken node is caught\"
+  [[test]]
+  name = \"detects lost values\"
   bin = \"./broken.py\"
   expect = { validity = \"invalid\", kind = \"lost\" }
 
 `swelkie generate schema suite` prints a JSON Schema for editors.
 
-These suites come with Swelkie and take the node from the command line:
+Built-in suites take the node from the command line:
 
-  swelkie suite glomers/3d --bin ./my-node     # Gossip Glomers, challenge 3d; glomers/3: 3a to 3e
-  swelkie suite hunt -w lin-kv --bin ./my-node # growing trouble for any workload, in virtual time
+  swelkie suite glomers/3d --bin ./my-node     # Gossip Glomers 3d; glomers/3 runs 3a to 3e
+  swelkie suite hunt -w lin-kv --bin ./my-node # increasingly harsh simulated faults, for any workload
 
-Exit status: 0 all as expected, 1 a promise broken, 2 undecidable or not all run, 254 wrong suite,
-255 Swelkie failed, 130 and 143 interrupted.";
+Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 254 invalid suite,
+255 internal error, 130 or 143 interrupted.";
 
 /// The arguments of `swelkie suite`.
 #[derive(Args, Clone, Debug)]
@@ -72,7 +72,7 @@ pub struct SuiteArguments {
     /// Stop after the first run that is not as expected
     #[arg(long)]
     fail_fast: bool,
-    // These override the file.
+    // These options override those in the file.
     #[command(flatten)]
     options: TestOptions,
     #[command(flatten)]
@@ -80,19 +80,19 @@ pub struct SuiteArguments {
 }
 
 /// Runs a suite. Returns the exit status.
-pub fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8, Failure> {
+pub fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8> {
     let suite = assemble(arguments, &command[0])?;
     if arguments.runner.dry_run {
         return suite.dry_run();
     }
     let mut runner = Runner::new(&suite, &arguments.runner)?;
     runner.fail_fast = arguments.fail_fast;
-    let cases = runner.run(SuiteProgress::suite(
+    let runs = runner.run(SuiteProgress::suite(
         &suite.name,
         &suite.tests,
         arguments.runner.quiet,
     ));
-    let results = runner.results(&cases);
+    let results = runner.results(&runs);
     runner.print_results(&results, suite::write_suite)?;
     runner.finish(&results)
 }

@@ -2,14 +2,16 @@
 
 use std::ffi::OsStr;
 
+use anyhow::Result;
+
 use super::arguments::TestArguments;
 use super::progress::SuiteProgress;
 use super::runner::{Runner, Suite};
-use super::{Failure, screen};
+use super::terminal;
 use crate::suite::{self, Seeds};
 
 /// Runs one test with many seeds. Returns the exit status.
-pub fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8, Failure> {
+pub fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8> {
     let name = arguments.options.workload_name();
     let (test, plan) = arguments.options.to_test(&name, seeds, program)?;
     let suite = Suite::new(name, vec![test], &arguments.runner);
@@ -24,10 +26,10 @@ pub fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u
     let mut runner = Runner::new(&suite, &arguments.runner)?;
     runner.fail_fast = arguments.test_count > 1;
     runner.report_skipped = false;
-    let cases = runner.run(progress);
-    let results = runner.results(&cases);
-    runner.print_results(&results, |page, results| {
-        suite::write_sweep(page, results, screen::color_on_stdout());
+    let runs = runner.run(progress);
+    let results = runner.results(&runs);
+    runner.print_results(&results, |out, results| {
+        suite::write_sweep(out, results, terminal::color_on_stdout());
     })?;
     runner.finish(&results)
 }

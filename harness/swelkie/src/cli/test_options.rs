@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   command line ─ clap ──┐                      ┌─ resolve ─► Options of a run
-//!   [[rung]]     ─ serde ─┼─ or ─► TestOptions ──┤
+//!   [[test]]     ─ serde ─┼─ or ─► TestOptions ──┤
 //!   [defaults]   ─ serde ─┘                      └─ command ─► reproduce command
 //! ```
 
@@ -30,7 +30,7 @@ use crate::options::TopologyChoice;
 pub use setting::{ParseError, Setting, value};
 pub use suite_keys::{ExpectKey, SeedsKey};
 
-pub const TARGET: &str = "What is tested";
+pub const TARGET: &str = "Node under test";
 const NODES: &str = "Nodes";
 const OPERATIONS: &str = "Operations";
 const NETWORK: &str = "Network";
@@ -52,22 +52,22 @@ const LIMITS: &str = "Limits";
 #[merge(strategy = merge::option::overwrite_none)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct TestOptions {
-    /// The workload to run
+    /// Run this workload
     #[arg(short, long, value_name = "NAME", hide_possible_values = true, help = lists::workload_help(), help_heading = TARGET)]
     pub workload: Option<Setting<syntax::Workload>>,
 
-    /// The node program; NODE=PATH sets the program of one node (repeatable)
+    /// Test this program; NODE=PATH sets the program of one node (repeatable)
     #[arg(long, value_name = "PATH", help_heading = TARGET)]
     #[serde(default, with = "List::<syntax::Program>")]
     pub bin: Option<Vec<Setting<syntax::Program>>>,
 
-    /// Test a built-in node instead, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
+    /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
     #[arg(long, value_name = "SPEC", hide_possible_values = true, help_heading = TARGET)]
     #[serde(default, deserialize_with = "setting::single")]
     #[schemars(with = "Setting<syntax::Builtin>")]
     pub builtin: Option<Vec<Setting<syntax::Builtin>>>,
 
-    /// Run in virtual time: much faster, and deterministic for a given seed
+    /// Simulate in virtual time: much faster, and deterministic for a given seed
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = TARGET)]
     pub sim: Option<bool>,
 
@@ -76,16 +76,16 @@ pub struct TestOptions {
     #[serde(default, with = "List::<syntax::Argument>")]
     pub args: Option<Vec<Setting<syntax::Argument>>>,
 
-    /// The number of nodes, named n0, n1, … [default: 5]
+    /// Run N nodes, named n0, n1, … [default: 5]
     #[arg(long, value_name = "N", help_heading = NODES)]
     pub node_count: Option<Setting<syntax::NodeCount>>,
 
-    /// The names of the nodes, instead of their number
+    /// Run nodes with these names instead of n0, n1, …
     #[arg(long, value_name = "A,B,…", value_delimiter = ',', alias = "node", short_alias = 'n', conflicts_with = "node_count", help_heading = NODES, hide_short_help = true)]
     #[serde(default, with = "List::<syntax::NodeName>")]
     pub nodes: Option<Vec<Setting<syntax::NodeName>>>,
 
-    /// A file with one node name per line, as in Maelstrom
+    /// Read node names from this file, one per line, as Maelstrom does
     #[arg(long, value_name = "FILE", conflicts_with = "node_count", hide = true, help_heading = NODES)]
     #[serde(skip_deserializing)]
     pub nodes_file: Option<Setting<syntax::NodesFile>>,
@@ -95,7 +95,7 @@ pub struct TestOptions {
     #[serde(default, with = "List::<syntax::Variable>")]
     pub env: Option<Vec<Setting<syntax::Variable>>>,
 
-    /// The nodes' working directory [default: each node's own data directory]
+    /// Run the nodes in this directory [default: each node's data directory]
     #[arg(long, value_name = "DIR", help_heading = NODES, hide_short_help = true)]
     pub cwd: Option<Setting<syntax::Path>>,
 
@@ -107,7 +107,7 @@ pub struct TestOptions {
     #[arg(long, value_name = "COMMAND", help_heading = NODES, hide_short_help = true)]
     pub wrap: Option<Setting<syntax::Command>>,
 
-    /// How long a node may take to answer init and topology [default: 10s]
+    /// Wait this long for a node to answer init and topology [default: 10s]
     #[arg(long, value_name = "TIME", help_heading = NODES, hide_short_help = true)]
     pub init_timeout: Option<Setting<syntax::PositiveSeconds>>,
 
@@ -115,36 +115,36 @@ pub struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = NODES, hide_short_help = true)]
     pub wipe: Option<bool>,
 
-    /// How long to invoke operations; a bare number means seconds [default: 1m]
+    /// Invoke operations for this long; a bare number means seconds [default: 1m]
     #[arg(long, value_name = "TIME", help_heading = OPERATIONS)]
     pub time_limit: Option<Setting<syntax::Seconds>>,
 
-    /// Operations per second over all clients, or max [default: 5]
+    /// Set the total operations per second, or max [default: 5]
     #[arg(long, value_name = "HZ", help_heading = OPERATIONS)]
     pub rate: Option<Setting<syntax::Rate>>,
 
-    /// The number of clients: 10, or 2n for two per node [default: 1n; lin-kv: 2n]
+    /// Use this many clients: 10, or 2n for two per node [default: 1n; lin-kv: 2n]
     #[arg(long, value_name = "CLIENTS", help_heading = OPERATIONS)]
     pub concurrency: Option<Setting<syntax::Concurrency>>,
 
-    /// How long clients wait for a reply [default: 5s, lin-kv: 1s, or ten latencies]
+    /// Time out client requests after this long [default: 5s, lin-kv: 1s, or ten latencies]
     #[arg(long, value_name = "TIME", help_heading = OPERATIONS, hide_short_help = true)]
     pub rpc_timeout: Option<Setting<syntax::PositiveSeconds>>,
 
-    /// The neighbour graph: line, grid, tree, tree3, tree4, total, ring, star, random-regular(4),
-    /// small-world(4,0.1), scale-free(2), or the path of a .json file [default: grid]
+    /// Use this neighbor graph: line, grid, tree, tree3, tree4, total, ring, star,
+    /// random-regular(4), small-world(4,0.1), scale-free(2), or a .json file [default: grid]
     #[arg(long, value_name = "SHAPE", help_heading = OPERATIONS)]
     pub topology: Option<Setting<syntax::Topology>>,
 
-    /// The number of keys that kafka and transactions use at once [default: 10]
+    /// Use N keys at a time in kafka and transactional workloads [default: 10]
     #[arg(long, value_name = "N", help_heading = OPERATIONS, hide_short_help = true)]
     pub key_count: Option<Setting<syntax::Count>>,
 
-    /// The number of writes after which a key is replaced [default: 16]
+    /// Retire a key after N writes [default: 16]
     #[arg(long, value_name = "N", help_heading = OPERATIONS, hide_short_help = true)]
     pub max_writes_per_key: Option<Setting<syntax::Count>>,
 
-    /// The maximum number of reads and writes in a transaction [default: 4]
+    /// Limit transactions to N reads and writes [default: 4]
     #[arg(long, value_name = "N", help_heading = OPERATIONS, hide_short_help = true)]
     pub max_txn_length: Option<Setting<syntax::Count>>,
 
@@ -153,45 +153,45 @@ pub struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = OPERATIONS, hide_short_help = true)]
     pub unique_values: Option<bool>,
 
-    /// Draw message priorities from urgent, normal and bulk; messages then are objects such as
+    /// Draw each value's priority from urgent, normal and bulk; values then are objects such as
     /// {"id":17,"priority":"urgent"}
     #[arg(long, value_name = "WORDS", value_delimiter = ',', help_heading = OPERATIONS, hide_short_help = true)]
     #[serde(default, with = "List::<syntax::Priority>")]
     pub priorities: Option<Vec<Setting<syntax::Priority>>>,
 
-    /// Draw message sensitivities from team, department, everyone, or a level number (1 is the
-    /// team); messages then are objects that name the nodes allowed to see them, such as
+    /// Draw each value's sensitivity from team, department, everyone, or a level number (1 is the
+    /// team); values then are objects that name the nodes allowed to see them, such as
     /// {"id":17,"sensitivity":"team","audience":["n0","n1"]}
     #[arg(long, value_name = "WORDS", value_delimiter = ',', help_heading = OPERATIONS, hide_short_help = true)]
     #[serde(default, with = "List::<syntax::Sensitivity>")]
     pub sensitivities: Option<Vec<Setting<syntax::Sensitivity>>>,
 
-    /// The number of adjacent nodes in a team [default: 3, or the built-in node's]
+    /// Group N consecutive nodes into a team [default: 3, or the built-in node's]
     #[arg(long, value_name = "N", help_heading = OPERATIONS, hide_short_help = true)]
     pub team_size: Option<Setting<syntax::GroupSize>>,
 
-    /// The number of teams in a department, and so on [default: 3, or the built-in node's]
+    /// Group N teams into a department, and so on upward [default: 3, or the built-in node's]
     #[arg(long, value_name = "N", help_heading = OPERATIONS, hide_short_help = true)]
     pub branching: Option<Setting<syntax::GroupSize>>,
 
-    /// Mean latency between nodes; a bare number means milliseconds [default: 0s]
+    /// Set the mean latency between nodes; a bare number means ms [default: 0s]
     #[arg(long, value_name = "TIME", help_heading = NETWORK)]
     pub latency: Option<Setting<syntax::Millis>>,
 
-    /// The latency distribution: constant, uniform, exponential, normal(sd=20ms),
+    /// Set the latency distribution: constant, uniform, exponential, normal(sd=20ms),
     /// lognormal(sd=20ms) or pareto(alpha=2.5) [default: constant]
     #[arg(long, value_name = "NAME", help_heading = NETWORK, hide_short_help = true)]
     pub latency_dist: Option<Setting<syntax::Text>>,
 
-    /// Standard deviation of normal and lognormal latency [default: a quarter of the mean]
+    /// Set the standard deviation of normal and lognormal latency [default: a quarter of the mean]
     #[arg(long, value_name = "TIME", help_heading = NETWORK, hide_short_help = true)]
     pub latency_sd: Option<Setting<syntax::Millis>>,
 
-    /// Tail index of pareto latency [default: 3]
+    /// Set the tail index of pareto latency [default: 3]
     #[arg(long, value_name = "ALPHA", help_heading = NETWORK, hide_short_help = true)]
     pub latency_alpha: Option<Setting<syntax::Alpha>>,
 
-    /// Latency between clients and nodes: 5ms, '5ms exponential' [default: 0s]
+    /// Set the latency between clients and nodes: 5ms, '5ms exponential' [default: 0s]
     #[arg(long, value_name = "TIME", help_heading = NETWORK, hide_short_help = true)]
     pub client_latency: Option<Setting<syntax::Latency>>,
 
@@ -200,12 +200,12 @@ pub struct TestOptions {
     #[serde(default, with = "List::<syntax::Fault>")]
     pub nemesis: Option<Vec<Setting<syntax::Fault>>>,
 
-    /// Mean time between the start and the end of random faults; a bare number means seconds
+    /// Set the mean time between the starts and ends of random faults; a bare number means seconds
     /// [default: 10s]
     #[arg(long, value_name = "TIME", help_heading = FAULTS)]
     pub nemesis_interval: Option<Setting<syntax::PositiveSeconds>>,
 
-    /// A fault schedule, such as the faults.toml of an earlier run; - for stdin
+    /// Inject the faults of this schedule, such as an earlier run's faults.toml; - for stdin
     #[arg(long, value_name = "FILE", help_heading = FAULTS)]
     pub faults: Option<Setting<syntax::Path>>,
 
@@ -213,13 +213,13 @@ pub struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = FAULTS, hide_short_help = true)]
     pub explore: Option<bool>,
 
-    /// The seed of every random choice [default: random, and printed]
+    /// Set the seed of every random choice [default: random, and printed]
     #[arg(long, value_name = "N", help_heading = FAULTS)]
     #[serde(skip_serializing)]
     pub seed: Option<Setting<syntax::Seed>>,
 
-    /// The fraction of operations that must succeed: total, 0.999 or 99.9%
-    #[arg(long, value_name = "SHARE", help_heading = VERDICT, hide_short_help = true)]
+    /// Require this fraction of operations to succeed: total, 0.999 or 99.9%
+    #[arg(long, value_name = "FRACTION", help_heading = VERDICT, hide_short_help = true)]
     pub availability: Option<Setting<syntax::Availability>>,
 
     /// Require a condition on a metric: 'net.until-recovery.msgs-per-op < 20'
@@ -231,21 +231,21 @@ pub struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = VERDICT, hide_short_help = true)]
     pub strict: Option<bool>,
 
-    /// Forbid or allow reads that list an element twice [default: forbid]
+    /// Forbid or allow reads that contain a value twice [default: forbid]
     #[arg(long, value_name = "RULE", hide_possible_values = true, help_heading = VERDICT, hide_short_help = true)]
     pub duplicates: Option<DuplicateRule>,
 
-    /// The models to check transactions against: serializable, snapshot-isolation, read-committed,
+    /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
     /// … [default: strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', help_heading = VERDICT)]
     #[serde(default, with = "List::<syntax::Model>")]
     pub consistency_models: Option<Vec<Setting<syntax::Model>>>,
 
-    /// How long the nodes may take to recover after faults; at least ten latencies [default: 10s]
+    /// Allow this long for recovery after faults; at least ten latencies [default: 10s]
     #[arg(long, value_name = "TIME", help_heading = VERDICT, hide_short_help = true)]
     pub recovery: Option<Setting<syntax::Seconds>>,
 
-    /// How long the nodes must then keep agreeing [default: 2s; --sim: all of --recovery]
+    /// Require the nodes to keep agreeing for this long [default: 2s; --sim: all of --recovery]
     #[arg(long, value_name = "TIME", help_heading = VERDICT, hide_short_help = true)]
     pub agreement: Option<Setting<syntax::Seconds>>,
 
@@ -253,7 +253,7 @@ pub struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = VERDICT, hide_short_help = true)]
     pub recovery_fixed: Option<bool>,
 
-    /// The directory in which runs are stored [default: store]
+    /// Store runs in this directory [default: store]
     #[arg(long, value_name = "DIR", help_heading = OUTPUT, hide_short_help = true)]
     pub store: Option<Setting<syntax::Path>>,
 
@@ -299,7 +299,7 @@ pub struct TestOptions {
     #[serde(skip_serializing)]
     pub stress_duration: Option<Setting<syntax::PositiveSeconds>>,
 
-    /// Which runs keep their records: failed, all or none [default: all for a single run, else
+    /// Keep the records of these runs: failed, all or none [default: all for a single run, else
     /// failed]
     #[arg(long, value_name = "RUNS", hide_possible_values = true, help_heading = SWEEPS, hide_short_help = true)]
     #[serde(skip_serializing)]
@@ -323,7 +323,7 @@ pub struct TestOptions {
     #[arg(long, value_name = "SIZE", help_heading = LIMITS, hide_short_help = true)]
     pub journal_limit: Option<Setting<syntax::Bytes>>,
 
-    /// The number of nodes that may be starting at once [default: 32]
+    /// Start at most N nodes at a time [default: 32]
     #[arg(long, value_name = "N", help_heading = LIMITS, hide_short_help = true)]
     pub spawn_limit: Option<Setting<syntax::Count>>,
 
@@ -349,7 +349,8 @@ pub struct TestOptions {
     #[serde(skip_serializing)]
     pub repeat: Option<NonZeroU32>,
 
-    /// The expected result: "valid", "invalid", "unknown", or { validity = "invalid", kind = "lost" }
+    /// The expected result: "valid", "invalid", "unknown", or a table such as
+    /// { validity = "invalid", kind = "lost" }
     #[arg(skip)]
     #[serde(skip_serializing)]
     pub expect: Option<ExpectKey>,
@@ -362,7 +363,7 @@ pub struct TestOptions {
 
 /// Passes negative numbers to the value parser, whose error is clearer than "unexpected argument".
 fn allow_negative_numbers(argument: Arg) -> Arg {
-    const NUMERIC: [&str; 7] = ["N", "TIME", "HZ", "CLIENTS", "ALPHA", "SHARE", "COPIES"];
+    const NUMERIC: [&str; 7] = ["N", "TIME", "HZ", "CLIENTS", "ALPHA", "FRACTION", "COPIES"];
     let names = argument.get_value_names().unwrap_or_default();
     let is_numeric = names.iter().any(|name| NUMERIC.contains(&name.as_str()));
     argument.allow_negative_numbers(is_numeric)

@@ -1,14 +1,15 @@
-//! What stands behind a flag: text in, value or complaint out.
+//! Parsers for the values of flags.
 //!
-//! A complaint says what was expected; clap puts the flag and the text before it.
+//! Error messages state only what was expected, because clap prefixes the flag and the value.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
-use swelkie_checkers::transactions::{Model, Unknown};
+use swelkie_checkers::transactions::{Model, UnknownModel};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_protocol::units::{Unit, UnitError, parse_duration};
@@ -18,35 +19,33 @@ use swelkie_workloads::topology::{self, Shape};
 use crate::input::InputFile;
 use crate::options::{Concurrency, TopologyChoice};
 
-/// More would not fit a run: names, links and descriptors are per node.
-const MOST_NODES: usize = 100_000;
+/// The maximum number of nodes. Each node needs a name, links and file descriptors.
+const MAX_NODES: usize = 100_000;
 
-/// A span of time; a bare number means seconds.
+/// Parses a duration. A bare number means seconds.
 pub fn seconds(text: &str) -> Result<Duration, UnitError> {
     parse_duration(text, Some(Unit::Seconds))
 }
 
-/// A span of time above zero; a bare number means seconds.
-pub fn positive_seconds(text: &str) -> Result<Duration, String> {
-    match seconds(text) {
-        Ok(span) if span.is_zero() => Err("expected a duration above zero".to_owned()),
-        Ok(span) => Ok(span),
-        Err(error) => Err(error.to_string()),
-    }
+/// Parses a positive duration. A bare number means seconds.
+pub fn positive_seconds(text: &str) -> Result<Duration> {
+    let duration = seconds(text)?;
+    ensure!(!duration.is_zero(), "expected a positive duration");
+    Ok(duration)
 }
 
-/// A span of time; a bare number means milliseconds.
+/// Parses a duration. A bare number means milliseconds.
 pub fn millis(text: &str) -> Result<Duration, UnitError> {
     parse_duration(text, Some(Unit::Millis))
 }
 
-/// `5ms`, `5ms exponential`; a bare number means milliseconds.
+/// Parses a latency, such as `5ms` or `5ms exponential`. A bare number means milliseconds.
 pub fn latency(text: &str) -> Result<Latency, UnitError> {
     Latency::parse(text, Some(Unit::Millis))
 }
 
-/// Operations per second, or `max`.
-pub fn rate(text: &str) -> Result<Rate, String> {
+/// Parses a number of operations per second, or `max`.
+pub fn rate(text: &str) -> Result<Rate> {
     if text == "max" {
         return Ok(Rate::Max);
     }
@@ -54,75 +53,71 @@ pub fn rate(text: &str) -> Result<Rate, String> {
         .parse()
         .ok()
         .filter(|rate: &f64| rate.is_finite() && *rate >= 0.0);
-    rate.map(Rate::PerSecond).ok_or_else(|| {
-        "expected operations per second, such as 10 or 0.5, 0 for final reads alone, or `max` for as fast as it goes".to_owned()
-    })
+    rate.map(Rate::PerSecond).context(
+        "expected operations per second, such as 10 or 0.5 (0 for only final reads), or `max` for no limit",
+    )
 }
 
-/// `10` clients in all, or `2n`: two per node.
-pub fn concurrency(text: &str) -> Result<Concurrency, String> {
+/// Parses a total number of clients, such as `10`, or a number per node, such as `2n`.
+pub fn concurrency(text: &str) -> Result<Concurrency> {
     let (digits, per_node) = match text.strip_suffix('n') {
         Some(digits) => (digits, true),
         None => (text, false),
     };
-    let count = whole(digits).filter(|count| (1..=1_000_000).contains(count));
+    let count = parse_digits(digits).filter(|count| (1..=1_000_000).contains(count));
     match (count, per_node) {
         (Some(count), true) => Ok(Concurrency::PerNode(count)),
         (Some(count), false) => Ok(Concurrency::Clients(count)),
-        (None, _) => Err(
-            "expected a number of clients from 1, such as 10, or `2n` for two per node".to_owned(),
-        ),
+        (None, _) => {
+            bail!("expected a positive number of clients, such as 10, or `2n` for two per node")
+        }
     }
 }
 
-/// A node's name, out of several: `n1, n2`.
-pub fn name(text: &str) -> Result<String, String> {
-    match whole(text) {
-        Some(count) => Err(format!(
-            "expected names; for {count} nodes write --node-count {count}"
-        )),
+/// Parses one node name of a comma-separated list. Rejects a number, which is likely a count.
+pub fn node_name(text: &str) -> Result<String> {
+    match parse_digits(text) {
+        Some(count) => bail!("expected node names; for {count} nodes, use --node-count {count}"),
         None => Ok(text.trim().to_owned()),
     }
 }
 
-/// How many nodes.
-pub fn node_count(text: &str) -> Result<usize, String> {
-    whole(text)
-        .filter(|count| (1..=MOST_NODES).contains(count))
-        .ok_or_else(|| format!("expected a number of nodes from 1 to {MOST_NODES}"))
+/// Parses a number of nodes.
+pub fn node_count(text: &str) -> Result<usize> {
+    parse_digits(text)
+        .filter(|count| (1..=MAX_NODES).contains(count))
+        .with_context(|| format!("expected a number of nodes from 1 to {MAX_NODES}"))
 }
 
-/// A number from 1.
-pub fn count(text: &str) -> Result<usize, String> {
-    whole(text)
+/// Parses a positive integer.
+pub fn count(text: &str) -> Result<usize> {
+    parse_digits(text)
         .filter(|&count| count > 0)
-        .ok_or_else(|| "expected a whole number from 1".to_owned())
+        .context("expected a positive integer")
 }
 
-/// A number from 1 that counts nodes or groups of them.
-pub fn size(text: &str) -> Result<u32, String> {
+/// Parses the size of a group of nodes or teams.
+pub fn group_size(text: &str) -> Result<u32> {
     let size = count(text)?;
-    u32::try_from(size).map_err(|_| format!("expected at most {}", u32::MAX))
+    u32::try_from(size).map_err(|_| anyhow!("expected at most {}", u32::MAX))
 }
 
-/// How urgent a message is.
-pub fn priority(text: &str) -> Result<Priority, String> {
-    let known = || "expected urgent, normal or bulk".to_owned();
-    Priority::parse(text.trim()).ok_or_else(known)
+/// Parses the priority of a value.
+pub fn priority(text: &str) -> Result<Priority> {
+    Priority::parse(text.trim()).context("expected urgent, normal or bulk")
 }
 
-/// How far a message may travel.
-pub fn sensitivity(text: &str) -> Result<Sensitivity, String> {
-    let known =
-        || "expected team, department, everyone, or the number of a level from 1 to 255".to_owned();
-    Sensitivity::parse(text.trim()).ok_or_else(known)
+/// Parses the sensitivity of a value.
+pub fn sensitivity(text: &str) -> Result<Sensitivity> {
+    Sensitivity::parse(text.trim())
+        .context("expected team, department, everyone, or a level from 1 to 255")
 }
 
-/// A consistency model of transactions.
-pub fn model(text: &str) -> Result<ModelName, Unknown> {
+/// Parses the name of a consistency model.
+pub fn model(text: &str) -> Result<ModelName, UnknownModel> {
     match text.trim() {
         "linearizable" => Ok(ModelName::Linearizable),
-        name => Model::named(name).map(ModelName::Transactional),
+        name => Model::from_name(name).map(ModelName::Transactional),
     }
 }
 
@@ -139,11 +134,11 @@ pub enum ModelName {
 ///
 /// # Errors
 /// Returns an error if `linearizable` is requested of a workload that does not check it.
-pub fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model>, String> {
+pub fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model>> {
     let level = |name: &ModelName| match *name {
         ModelName::Transactional(model) => Some(Ok(model)),
         ModelName::Linearizable if workload == "lin-kv" => None,
-        ModelName::Linearizable => Some(Err(format!(
+        ModelName::Linearizable => Some(Err(anyhow!(
             "--consistency-models linearizable applies to lin-kv, not to {workload}\n\
              help: the equivalent for transactions is strict-serializable"
         ))),
@@ -151,101 +146,99 @@ pub fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model
     names.iter().filter_map(level).collect()
 }
 
-/// A seed.
-pub fn seed(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| {
-        format!(
-            "expected a whole number from 0 to {}, as a run prints it",
-            u64::MAX
-        )
-    })
+/// Parses a seed.
+pub fn seed(text: &str) -> Result<u64> {
+    text.parse()
+        .map_err(|_| anyhow!("expected an integer from 0 to {}", u64::MAX))
 }
 
-/// The parameter of a Pareto distribution.
-pub fn alpha(text: &str) -> Result<f64, String> {
+/// Parses the tail index of a Pareto distribution.
+pub fn alpha(text: &str) -> Result<f64> {
     let alpha = text
         .parse()
         .ok()
         .filter(|alpha: &f64| alpha.is_finite() && *alpha > 1.0);
-    alpha.ok_or_else(|| {
-        "expected a tail index above 1, such as 2.5 (at 1 and below there is no mean)".to_owned()
-    })
+    alpha.context(
+        "expected a tail index greater than 1, such as 2.5 (otherwise the mean is infinite)",
+    )
 }
 
-/// A shape by name, or the path of a JSON file.
-pub fn topology(text: &str) -> Result<TopologyChoice, String> {
+/// Parses the name of a shape, or the path of a JSON file.
+pub fn topology(text: &str) -> Result<TopologyChoice> {
     if text == "-" || topology::is_file(text) {
         return Ok(TopologyChoice::File(InputFile::shared(text)));
     }
     let shape = text.parse::<Shape>().map(TopologyChoice::Shape);
-    shape.map_err(|error| format!("{error}; a path ending in .json is a file of your own"))
+    shape.map_err(|error| anyhow!("{error}; for a custom topology, pass a path that ends in .json"))
 }
 
-/// `KEY=VALUE`
-pub fn variable(text: OsString) -> Result<(OsString, OsString), String> {
-    match split(&text) {
+/// Parses an environment variable, written as `KEY=VALUE`.
+pub fn variable(text: OsString) -> Result<(OsString, OsString)> {
+    match split_assignment(&text) {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
-        _ => Err("expected KEY=VALUE, such as RUST_LOG=debug".to_owned()),
+        _ => bail!("expected KEY=VALUE, such as RUST_LOG=debug"),
     }
 }
 
-/// A program, for every node or for one of them.
+/// A value of `--bin`: the program of all nodes, or of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// The node, of `n0=./old`.
+    /// The node, such as `n0` in `n0=./old`, or `None` for all nodes.
     pub node: Option<String>,
-    /// The program.
+    /// The path of the program.
     pub path: PathBuf,
 }
 
-/// `./node`, or `n0=./old` for one node alone. A file called `n0=x` is `./n0=x`.
-pub fn program(text: OsString) -> Result<Program, String> {
-    let named = split(&text).filter(|(node, _)| !node.as_bytes().contains(&b'/'));
+/// Parses `PATH` or `NODE=PATH`. A file named `n0=x` must be written as `./n0=x`.
+pub fn program(text: OsString) -> Result<Program> {
+    let named = split_assignment(&text).filter(|(node, _)| !node.as_bytes().contains(&b'/'));
     let (node, path) = match named {
         Some((node, path)) => (Some(node.to_string_lossy().into_owned()), path),
         None => (None, text.as_os_str()),
     };
     if path.is_empty() || node.as_deref() == Some("") {
-        return Err("expected the path of a program, or NODE=PATH for one node alone".to_owned());
+        bail!("expected the path of a program, or NODE=PATH for a single node");
     }
     let path = PathBuf::from(path);
     Ok(Program { node, path })
 }
 
 /// Splits at the first `=`.
-fn split(text: &OsStr) -> Option<(&OsStr, &OsStr)> {
+fn split_assignment(text: &OsStr) -> Option<(&OsStr, &OsStr)> {
     let bytes = text.as_bytes();
-    let at = bytes.iter().position(|&byte| byte == b'=')?;
+    let index = bytes.iter().position(|&byte| byte == b'=')?;
     Some((
-        OsStr::from_bytes(&bytes[..at]),
-        OsStr::from_bytes(&bytes[at + 1..]),
+        OsStr::from_bytes(&bytes[..index]),
+        OsStr::from_bytes(&bytes[index + 1..]),
     ))
 }
 
-/// A command as one would type it: `strace -f -o 'a file'`.
-pub fn words(text: OsString) -> Result<Vec<OsString>, String> {
+/// Splits a command into words as a shell does, such as `strace -f -o 'a file'`.
+pub fn shell_words(text: OsString) -> Result<Vec<OsString>> {
     let words = shlex::bytes::split(text.as_bytes()).filter(|words| !words.is_empty());
-    let words = words
-        .ok_or("expected a command as in a shell, with its quotes closed, such as 'strace -f'")?;
+    let words =
+        words.context("expected a shell command with balanced quotes, such as 'strace -f'")?;
     Ok(words.into_iter().map(OsString::from_vec).collect())
 }
 
-fn whole(text: &str) -> Option<usize> {
-    let digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| digits)
+fn parse_digits(text: &str) -> Option<usize> {
+    let is_digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    text.parse().ok().filter(|_| is_digits)
 }
 
-/// A word of a list that help and completions show, checked by a function whose
-/// complaint knows better than "not one of these".
+/// A clap parser for a name from a known list.
+///
+/// The list appears in help and completions. Validation is left to `check`, whose errors are more
+/// helpful than clap's.
 #[derive(Clone)]
-pub struct Word {
-    /// The words and what they mean.
+pub struct NameParser {
+    /// A function that returns the known names and their descriptions.
     pub known: fn() -> Vec<(&'static str, &'static str)>,
-    /// What is wrong with a word.
-    pub check: fn(&str) -> Result<(), String>,
+    /// A function that validates a name.
+    pub check: fn(&str) -> Result<()>,
 }
 
-impl TypedValueParser for Word {
+impl TypedValueParser for NameParser {
     type Value = String;
 
     fn parse_ref(
@@ -255,17 +248,17 @@ impl TypedValueParser for Word {
         value: &OsStr,
     ) -> Result<String, clap::Error> {
         let check = self.check;
-        let checked = StringValueParser::new().try_map(move |word| {
-            let word = word.trim().to_owned();
-            check(&word).map(|()| word)
+        let checked = StringValueParser::new().try_map(move |name| {
+            let name = name.trim().to_owned();
+            check(&name).map(|()| name)
         });
         checked.parse_ref(command, argument, value)
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
         let known = (self.known)().into_iter();
-        Some(Box::new(known.map(|(word, meaning)| {
-            PossibleValue::new(word).help(meaning)
+        Some(Box::new(known.map(|(name, description)| {
+            PossibleValue::new(name).help(description)
         })))
     }
 }

@@ -1,37 +1,37 @@
-//! The cases of a suite as a CI system is told of them.
+//! Converts the runs of a suite into test cases for CI reports.
 
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_report::ci;
 
-use super::{Case, End, Rung};
+use super::{RunOutcome, RunResult, TestCase};
 
 /// Converts a run for CI reports. Returns `None` if the run's report was not kept (see
 /// [`SuiteLimits::reports`](super::SuiteLimits::reports)).
 #[must_use]
-pub fn ci_case(rung: &Rung, case: &Case) -> Option<ci::Case> {
-    let outcome = match &case.end {
-        End::Judged(judged) => {
-            let mut told = ci::Case::judged(&rung.name, judged.report.clone()?);
-            told.expected = match (&judged.unmet, rung.expect.validity) {
+pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
+    let outcome = match &run.outcome {
+        RunOutcome::Completed(summary) => {
+            let mut case = ci::Case::from_report(&test.name, summary.report.clone()?);
+            case.expected = match (&summary.mismatch, test.expect.validity) {
                 (None, Validity::Valid) => ci::Expected::Valid,
                 (None, _) => ci::Expected::Met,
                 (Some(_), Validity::Valid) => ci::Expected::Valid,
-                (Some(why), _) => ci::Expected::Unmet(why.clone()),
+                (Some(reason), _) => ci::Expected::Unmet(reason.clone()),
             };
-            if case.repetition > 1 {
-                told.name += &format!(", run {}", case.repetition);
+            if run.repetition > 1 {
+                case.name += &format!(", run {}", run.repetition);
             }
-            return Some(told);
+            return Some(case);
         }
-        End::NotRun { why, .. } => ci::CaseOutcome::NotRun(why.clone()),
-        End::Skipped(why) => ci::CaseOutcome::Skipped(why.clone()),
+        RunOutcome::Error { reason, .. } => ci::CaseOutcome::NotRun(reason.clone()),
+        RunOutcome::Skipped(reason) => ci::CaseOutcome::Skipped(reason.clone()),
     };
     Some(ci::Case {
-        suite: rung.name.clone(),
-        class: ci::class(&rung.options.workload, &rung.options.target.to_string()),
-        name: case.name(),
+        suite: test.name.clone(),
+        class: ci::class_name(&test.options.workload, &test.options.target.to_string()),
+        name: run.name(),
         outcome,
         duration: Duration::ZERO,
         expected: ci::Expected::Valid,

@@ -8,17 +8,17 @@ use std::io;
 
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
-use swelkie_nodes::registry::{self, Promises};
+use swelkie_nodes::registry::{self, Guarantees};
 use swelkie_protocol::text::three_digits;
 use swelkie_report::summary::{self, SummaryWriter};
 
 use super::table::write_failures;
-use super::{Case, Column, Counts, Results, Rung, TestResults, write_table};
+use super::{Column, Counts, Results, RunResult, TestCase, TestResults, write_table};
 use crate::options::Target;
 
-/// What nodes are compared by, less being better: its name, the head of its column, and the
-/// figure of a run, behind the workload's name if it begins with a point.
-const FIGURES: [(&str, &str, &str); 5] = [
+/// The metrics by which nodes are compared, as `(sort key, column title, metric name)`. Lower is
+/// better. A name that starts with a dot is prefixed with the name of the workload.
+const METRICS: [(&str, &str, &str); 5] = [
     ("msgs", "msgs/op", "net.servers.msgs-per-op"),
     ("median", "median ms", ".stable-latency.p50"),
     ("max", "max ms", ".stable-latency.max"),
@@ -26,37 +26,39 @@ const FIGURES: [(&str, &str, &str); 5] = [
     ("lost", "lost", ".anomalies.lost"),
 ];
 
-/// The names of what nodes are compared by.
+/// Returns the keys by which a ranking can be sorted.
 #[must_use]
-pub fn keys() -> [&'static str; 5] {
-    FIGURES.map(|figure| figure.0)
+pub fn sort_keys() -> [&'static str; 5] {
+    METRICS.map(|metric| metric.0)
 }
 
 /// The results of a comparison, with valid nodes first and the best node at the top.
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,
-    /// Whether all strategies are compared.
+    /// `true` if all strategies are compared.
     survey: bool,
 }
 
 impl<'a> Ranking<'a> {
-    /// Sorts `results` by one of the [`keys`]. The runs must have kept their
+    /// Sorts `results` by one of the [`sort_keys`]. The runs must have kept their
     /// [`reports`](super::SuiteLimits::reports).
     ///
     /// A `survey` sorts by fault tolerance first, and its exit status ignores invalid runs of
     /// probabilistic strategies, which do not guarantee delivery.
     #[must_use]
     pub fn new(mut results: Results<'a>, sort: &str, survey: bool) -> Ranking<'a> {
-        let metric = keys().iter().position(|key| *key == sort).unwrap_or(0);
+        let metric = sort_keys().iter().position(|key| *key == sort).unwrap_or(0);
         results.tests.sort_by(|a, b| rank(a, b, metric));
         if survey {
-            results.tests.sort_by_key(|node| Tolerance::of(node.test));
+            results
+                .tests
+                .sort_by_key(|node| Tolerance::from_test(node.test));
         }
         let mut ranking = Ranking { results, survey };
         let all_passed = ranking.guaranteed().all(|node| node.counts().failed == 0);
         if ranking.results.exit_status == 1 && all_passed {
-            let is_complete = Counts::of(ranking.results.cases()).skipped == 0;
+            let is_complete = Counts::from_runs(ranking.results.runs()).skipped == 0;
             ranking.results.exit_status = if is_complete { 0 } else { 2 };
         }
         ranking
@@ -65,37 +67,41 @@ impl<'a> Ranking<'a> {
     /// Returns the nodes whose failures count.
     fn guaranteed(&self) -> impl Iterator<Item = &TestResults<'a>> {
         let nodes = self.results.tests.iter();
-        nodes.filter(|node| !self.survey || Tolerance::of(node.test) != Tolerance::Probabilistic)
+        nodes.filter(|node| {
+            !self.survey || Tolerance::from_test(node.test) != Tolerance::Probabilistic
+        })
     }
 
     /// Writes the results table, the failures and the warnings.
-    pub fn write(&self, page: &mut SummaryWriter) {
+    pub fn write(&self, out: &mut SummaryWriter) {
         let results = &self.results;
         let labels = if self.survey {
             vec![
                 Column::new("good for", results, |node| {
-                    registry::good_for(&node.test.name)
+                    registry::use_case(&node.test.name)
                         .unwrap_or_default()
                         .to_owned()
                 }),
-                Column::new("survives", results, |node| survives(node).to_owned()),
+                Column::new("tolerates", results, |node| {
+                    tolerance_label(node).to_owned()
+                }),
             ]
         } else {
             vec![Column::new("mode", results, |node| {
                 mode(node.test).to_owned()
             })]
         };
-        let metrics = FIGURES.iter().enumerate().map(|(metric, (_, title, _))| {
+        let metrics = METRICS.iter().enumerate().map(|(metric, (_, title, _))| {
             Column::new(title, results, |node| format_spread(measure(node, metric)))
         });
-        write_table(page, results, labels, metrics.collect());
+        write_table(out, results, labels, metrics.collect());
         if !results.tests.is_empty() {
-            page.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed an element)");
+            out.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed a value)");
         }
         for node in self.guaranteed() {
-            write_failures(page, node);
+            write_failures(out, node);
         }
-        summary::warnings(page, &results.warnings());
+        summary::warnings(out, &results.warnings());
     }
 
     /// Returns the JSON of a suite, with the first seed and the ranking added.
@@ -116,7 +122,7 @@ impl<'a> Ranking<'a> {
     /// Writes the ranking as CSV, with the aggregated warnings in the last column.
     ///
     /// # Errors
-    /// Fails if writing to `out` fails.
+    /// Returns an error if writing to `out` fails.
     pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
         let mut csv = csv::Writer::from_writer(out);
         for (index, node) in self.results.tests.iter().enumerate() {
@@ -124,7 +130,7 @@ impl<'a> Ranking<'a> {
             if index == 0 {
                 csv.write_record(names.iter().map(String::as_str).chain(["warnings"]))?;
             }
-            let warnings = Value::from(super::warnings(node.cases));
+            let warnings = Value::from(super::warnings(node.runs));
             csv.write_record(values.iter().chain([&warnings]).map(|value| match value {
                 Value::Null => String::new(),
                 Value::String(text) => text.clone(),
@@ -149,16 +155,20 @@ enum Tolerance {
 }
 
 impl Tolerance {
-    fn of(test: &Rung) -> Tolerance {
+    fn from_test(test: &TestCase) -> Tolerance {
         let Target::Builtin(spec) = &test.options.target else {
             return Tolerance::Unknown;
         };
-        match registry::resolve(spec).map(|entry| entry.promises) {
+        match registry::resolve(spec).map(|entry| entry.guarantees) {
             Err(_) => Tolerance::Unknown,
-            Ok(Promises {
-                everybody: false, ..
+            Ok(Guarantees {
+                reaches_all: false, ..
             }) => Tolerance::Probabilistic,
-            Ok(Promises { kill, loss, .. }) => match (kill, loss) {
+            Ok(Guarantees {
+                survives_kill: kill,
+                tolerates_loss: loss,
+                ..
+            }) => match (kill, loss) {
                 (true, true) => Tolerance::LossAndKills,
                 (true, false) => Tolerance::Kills,
                 (false, true) => Tolerance::Loss,
@@ -168,45 +178,45 @@ impl Tolerance {
     }
 }
 
-fn survives(node: &TestResults) -> &'static str {
-    match Tolerance::of(node.test) {
-        Tolerance::Probabilistic => "misses some",
+fn tolerance_label(node: &TestResults) -> &'static str {
+    match Tolerance::from_test(node.test) {
+        Tolerance::Probabilistic => "may miss nodes",
         _ if validity(node) == Validity::Invalid => "INVALID",
         Tolerance::Unknown => "?",
         Tolerance::LossAndKills => "loss and kills",
         Tolerance::Kills => "kills",
         Tolerance::Loss => "loss",
-        Tolerance::FaultFree => "calm only",
+        Tolerance::FaultFree => "no faults",
     }
 }
 
 /// Returns the worst verdict among a node's runs.
 fn validity(node: &TestResults) -> Validity {
-    let runs = node.cases.iter().filter_map(Case::judged);
+    let runs = node.runs.iter().filter_map(RunResult::summary);
     runs.map(|run| run.validity)
         .min()
         .unwrap_or(Validity::Unknown)
 }
 
-fn mode(test: &Rung) -> &'static str {
+fn mode(test: &TestCase) -> &'static str {
     if test.options.sim { "sim" } else { "live" }
 }
 
-/// Returns the median, minimum and maximum of the metric at index `metric` in [`FIGURES`].
+/// Returns the median, minimum and maximum of the metric at index `metric` in [`METRICS`].
 fn measure(node: &TestResults, metric: usize) -> Option<[f64; 3]> {
     let qualify = |name: &str| match name.starts_with('.') {
         true => format!("{}{name}", node.test.options.workload),
         false => name.to_owned(),
     };
-    let (name, lost) = (qualify(FIGURES[metric].2), qualify(".anomalies.lost"));
-    let values = node.cases.iter().filter_map(|case| {
-        let metrics = &case.judged()?.report.as_ref()?.figures;
+    let (name, lost) = (qualify(METRICS[metric].2), qualify(".anomalies.lost"));
+    let values = node.runs.iter().filter_map(|run| {
+        let metrics = &run.summary()?.report.as_ref()?.metrics;
         // Lost values have no latency, so a run that loses values would look faster than it is.
         let has_losses = metrics.get(&lost).is_some_and(|lost| lost.as_f64() > 0.0);
         let is_misleading = has_losses && name.contains("latency");
         metrics.get(&name).filter(|_| !is_misleading)
     });
-    spread(values.map(|value| value.as_f64()).collect())
+    median_min_max(values.map(|value| value.as_f64()).collect())
 }
 
 /// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
@@ -239,11 +249,11 @@ fn fields(node: &TestResults) -> Vec<(String, Value)> {
         ("node", json!(node.test.name)),
         ("mode", json!(mode(node.test))),
         ("validity", json!(validity(node))),
-        ("runs", json!(counts.played())),
+        ("runs", json!(counts.completed())),
         ("failed", json!(counts.failed)),
     ];
     let mut fields = plain.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    for (metric, key) in keys().iter().enumerate() {
+    for (metric, key) in sort_keys().iter().enumerate() {
         let spread = measure(node, metric);
         for (index, suffix) in ["", "_low", "_high"].into_iter().enumerate() {
             let value = spread.map(|spread| spread[index]);
@@ -253,8 +263,8 @@ fn fields(node: &TestResults) -> Vec<(String, Value)> {
     fields
 }
 
-/// The median, the least and the most; none of no values.
-fn spread(mut values: Vec<f64>) -> Option<[f64; 3]> {
+/// Returns the median, minimum and maximum, or `None` if `values` is empty.
+fn median_min_max(mut values: Vec<f64>) -> Option<[f64; 3]> {
     values.sort_by(f64::total_cmp);
     let (&low, &high) = (values.first()?, values.last()?);
     let half = values.len() / 2;
@@ -267,12 +277,15 @@ fn spread(mut values: Vec<f64>) -> Option<[f64; 3]> {
 
 #[cfg(test)]
 mod tests {
-    use super::spread;
+    use super::median_min_max;
 
     #[test]
-    fn of_several_values_the_median_the_least_and_the_most_are_told() {
-        assert_eq!(spread(vec![4.0, 1.0, 2.0, 3.0]), Some([2.5, 1.0, 4.0]));
-        assert_eq!(spread(vec![7.0, 1.0, 2.0]), Some([2.0, 1.0, 7.0]));
-        assert_eq!(spread(Vec::new()), None);
+    fn median_min_max_of_samples() {
+        assert_eq!(
+            median_min_max(vec![4.0, 1.0, 2.0, 3.0]),
+            Some([2.5, 1.0, 4.0])
+        );
+        assert_eq!(median_min_max(vec![7.0, 1.0, 2.0]), Some([2.0, 1.0, 7.0]));
+        assert_eq!(median_min_max(Vec::new()), None);
     }
 }

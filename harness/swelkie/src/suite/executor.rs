@@ -13,7 +13,7 @@ pub trait Executor: Sync {
     /// The implementation must end the run when `watcher` requests it.
     ///
     /// # Errors
-    /// Fails if the run cannot be planned or started.
+    /// Returns an error if the run cannot be planned or started.
     fn execute(
         &self,
         test: usize,
@@ -26,9 +26,9 @@ pub trait Executor: Sync {
         RunOrder::ByTest
     }
 
-    /// Returns whether no further results are needed. Once true, the result must stay true.
+    /// Returns `true` if no further results are needed. Once true, the result must stay true.
     ///
-    /// The runner then cancels the runs in progress. Unlike runs that exceed a budget, cancelled
+    /// The runner then cancels the runs in progress. Unlike runs that exceed a budget, canceled
     /// and unstarted runs are not reported as skipped.
     fn is_finished(&self) -> bool {
         false
@@ -45,6 +45,6 @@ impl Executor for DefaultExecutor {
         options: Options,
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError> {
-        options.plan().map_err(RunError::Usage)?.run(watcher)
+        options.plan()?.run(watcher)
     }
 }

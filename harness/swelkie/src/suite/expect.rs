@@ -1,4 +1,4 @@
-//! What a suite expects of a run: that it is valid, or that a broken node is caught.
+//! The expected result of a test: a valid run, or a particular anomaly from a buggy node.
 
 use std::fmt;
 
@@ -6,12 +6,12 @@ use serde::Serialize;
 use swelkie_checkers::Validity;
 use swelkie_store::report::Report;
 
-/// What is expected of every run of a rung.
+/// The expected result of every run of a test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Expectation {
-    /// The verdict.
+    /// The expected verdict.
     pub validity: Validity,
-    /// Kinds of evidence, one of which must be there; empty for any.
+    /// Kinds of anomalies, at least one of which must occur. If empty, any kind is accepted.
     pub kinds: Vec<String>,
 }
 
@@ -25,27 +25,27 @@ impl Default for Expectation {
 }
 
 impl Expectation {
-    /// What is not as it was expected.
+    /// Describes how `report` differs from the expectation, or returns `None` if it matches.
     #[must_use]
-    pub fn unmet(&self, report: &Report) -> Option<String> {
-        // What an interrupted run shows to be broken is broken.
+    pub fn mismatch(&self, report: &Report) -> Option<String> {
+        // An anomaly found in an interrupted run (130 or 143) still counts.
         if !matches!(report.exit_status, 0..=2 | 130 | 143) {
             return Some(format!("expected {self}; {}", report.headline));
         }
         if report.validity != self.validity {
-            let found = word(report.validity);
+            let found = validity_name(report.validity);
             return Some(match self.validity {
                 Validity::Valid => report.headline.clone(),
-                _ => format!("expected {self}, and it is {found}: {}", report.headline),
+                _ => format!("expected {self}, found {found}: {}", report.headline),
             });
         }
         let mut kinds = report.anomalies.iter().map(|anomaly| &*anomaly.kind);
-        let wanted = |kind: &str| self.kinds.iter().any(|wanted| wanted == kind);
-        if self.kinds.is_empty() || kinds.any(wanted) {
+        let expected = |kind: &str| self.kinds.iter().any(|expected| expected == kind);
+        if self.kinds.is_empty() || kinds.any(expected) {
             return None;
         }
         Some(format!(
-            "expected {self}, and the evidence is other: {}",
+            "expected {self}, found other anomalies: {}",
             report.headline
         ))
     }
@@ -53,7 +53,7 @@ impl Expectation {
 
 impl fmt::Display for Expectation {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(word(self.validity))?;
+        f.write_str(validity_name(self.validity))?;
         match self.kinds.as_slice() {
             [] => Ok(()),
             kinds => write!(f, " ({})", kinds.join(" or ")),
@@ -61,8 +61,8 @@ impl fmt::Display for Expectation {
     }
 }
 
-/// A verdict as files write it.
-pub fn word(validity: Validity) -> &'static str {
+/// Returns the name of a verdict as used in suite files.
+pub fn validity_name(validity: Validity) -> &'static str {
     match validity {
         Validity::Valid => "valid",
         Validity::Invalid => "invalid",

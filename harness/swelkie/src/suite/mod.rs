@@ -1,33 +1,33 @@
 //! The runner for suites, sweeps, comparisons and hunts.
 //!
-//! A suite is a list of named tests. A test ([`Rung`]) is one set of options, the seeds to run it
+//! A suite is a list of named tests. A [`TestCase`] is one set of options, the seeds to run it
 //! with, and the expected verdict. A sweep is a suite of one test, a comparison has one test per
 //! node, and a hunt has one test per fault scenario.
 //!
 //! ```text
-//!   suite file ─┐                                     ┌─► table   for people
-//!               ├─► tests ─► shard ─► play ─► Results ┼─► json    for scripts
-//!   flags ──────┘                                     └─► ci      JUnit, annotations
+//!   suite file ─┐                                    ┌─► table   for the terminal
+//!               ├─► tests ─► shard ─► run ─► Results ┼─► json    for scripts
+//!   flags ──────┘                                    └─► ci      JUnit, annotations
 //! ```
 //!
-//! [`play()`] runs simulations in parallel and real processes one run at a time. Every run is
+//! [`run_suite`] runs simulations in parallel and real processes one run at a time. Every run is
 //! reported as passed, failed or skipped with a reason, even after a timeout, an interrupt or a
 //! panic. For given seeds, the results of simulations do not depend on the number of jobs.
 
-mod case;
+mod aggregate;
+mod builtin;
+mod cancellation;
 mod ci;
-mod clock;
 mod compare;
-mod evidence;
 mod executor;
 mod expect;
 mod json;
-mod play;
 mod queue;
 mod results;
+mod run_result;
+mod scheduler;
 mod seeds;
 mod shard;
-mod shipped;
 mod status;
 mod table;
 #[cfg(test)]
@@ -40,59 +40,59 @@ use std::time::Duration;
 
 use crate::options::Options;
 
-pub use case::{Case, End, Judged};
+pub use aggregate::{AnomalyGroup, group_anomalies, named_warnings, warnings};
+pub use builtin::{BUILTIN_SUITES, find_builtin};
 pub use ci::ci_case;
-pub use compare::{Ranking, keys};
-pub use evidence::{EvidenceGroup, evidence, named_warnings, warnings};
+pub use compare::{Ranking, sort_keys};
 pub use executor::Executor;
 pub use expect::Expectation;
 pub use json::{json, summary_json};
-pub use play::{SuiteLimits, SuiteState, Watcher, play, play_with};
 pub use queue::RunOrder;
 pub use results::{Results, TestResults};
-pub use seeds::{Seeds, seed_list};
+pub use run_result::{RunOutcome, RunResult, RunSummary};
+pub use scheduler::{SuiteLimits, SuiteState, Watcher, run_suite, run_suite_with};
+pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
-pub use shipped::{SHIPPED, shipped};
 pub use status::{Counts, exit_status};
-pub use table::{Column, case_line, write_suite, write_sweep, write_table};
+pub use table::{Column, format_run_line, write_suite, write_sweep, write_table};
 pub(crate) use worker::lock;
 pub use worst::{Worst, worst};
 
-/// The command that repeats a run, by its seed.
-pub type Again = Box<dyn Fn(u64) -> String + Send + Sync>;
+/// A function from a seed to the command that reproduces the run with that seed.
+pub type ReproduceCommand = Box<dyn Fn(u64) -> String + Send + Sync>;
 
-/// One set of options and the seeds it is played with.
-pub struct Rung {
-    /// Its name, different from all others'.
+/// A test in a suite: a set of options, the seeds to run it with, and the expected result.
+pub struct TestCase {
+    /// The name of the test, unique within the suite.
     pub name: String,
-    /// The options of every run, but for seed and command.
+    /// The options of every run. The seed and the command are replaced for each run.
     pub options: Options,
-    /// The command that repeats one of its runs.
-    pub again: Again,
-    /// With which seeds.
+    /// The builder of each run's reproduce command.
+    pub reproduce: ReproduceCommand,
+    /// The seeds to run.
     pub seeds: Seeds,
-    /// How often with each.
+    /// The number of runs per seed.
     pub repeat: u32,
     /// The runs that belong to this shard.
     pub stride: Stride,
-    /// What is expected of every run.
+    /// The expected result of every run.
     pub expect: Expectation,
-    /// The index of the rung that must have passed before, if it is played only then.
+    /// The index of a test that must pass first. Otherwise, this test is skipped.
     pub needs: Option<usize>,
-    /// How long its runs may take together.
+    /// The wall-time limit for all runs of the test together.
     pub budget: Option<Duration>,
 }
 
-impl Rung {
-    /// A rung that is played once and expected to be valid.
+impl TestCase {
+    /// Creates a test that runs once, with the seed in `options`, and is expected to be valid.
     #[must_use]
-    pub fn new(name: impl Into<String>, options: Options) -> Rung {
+    pub fn new(name: impl Into<String>, options: Options) -> TestCase {
         let command = options.command.clone();
-        Rung {
+        TestCase {
             name: name.into(),
             seeds: Seeds::List(vec![options.seed.0]),
             options,
-            again: Box::new(move |_| command.clone()),
+            reproduce: Box::new(move |_| command.clone()),
             repeat: 1,
             stride: Stride::ALL,
             expect: Expectation::default(),
@@ -101,9 +101,9 @@ impl Rung {
         }
     }
 
-    /// The seed and the repetition (from 1) of its nth run.
+    /// Returns the seed and the repetition (starting at 1) of the run at `index`, if it exists.
     #[must_use]
-    pub fn turn(&self, index: u64) -> Option<(u64, u32)> {
+    pub fn nth_run(&self, index: u64) -> Option<(u64, u32)> {
         let index = self.stride.nth(index)?;
         let repeat = u64::from(self.repeat.max(1));
         let seed = self.seeds.get(index / repeat)?;
@@ -111,7 +111,7 @@ impl Rung {
         Some((seed, repetition.saturating_add(1)))
     }
 
-    /// How many runs it has; none if time says so.
+    /// Returns the number of runs, or `None` if it is limited only by time.
     #[must_use]
     pub fn len(&self) -> Option<u64> {
         let repeat = u64::from(self.repeat.max(1));
@@ -119,16 +119,16 @@ impl Rung {
         Some(self.stride.count(total))
     }
 
-    /// Whether there is nothing to play.
+    /// Returns `true` if the test has no runs.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.turn(0).is_none()
+        self.nth_run(0).is_none()
     }
 }
 
-impl fmt::Debug for Rung {
+impl fmt::Debug for TestCase {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.debug_struct("Rung")
+        f.debug_struct("TestCase")
             .field("name", &self.name)
             .field("options", &self.options)
             .field("seeds", &self.seeds)

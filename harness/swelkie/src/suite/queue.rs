@@ -3,37 +3,37 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use super::Rung;
-use super::clock::used_up;
+use super::TestCase;
+use super::cancellation::budget_exhausted;
 
 /// The order in which the runs of several tests are started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunOrder {
     /// All runs of one test, then all runs of the next test.
     ByTest,
-    /// One run of each test in turn.
+    /// One run of each test, then the next run of each test.
     RoundRobin,
 }
 
-/// A run that is to be played now.
+/// A run that is ready to be executed.
 #[derive(Clone, Copy, Debug)]
 pub struct Job {
-    /// The index of its rung.
-    pub rung: usize,
-    /// Its seed.
+    /// The index of the test in the suite.
+    pub test: usize,
+    /// The seed of the run.
     pub seed: u64,
-    /// Which run with this seed, from 1.
+    /// The position among the runs with this seed, starting at 1.
     pub repetition: u32,
-    /// Its place in the order of the wave.
+    /// The position of the run in the wave's start order.
     pub order: u64,
-    /// When its rung began and what budget that has, if any.
+    /// The start time and the budget of the test, if it has a budget.
     pub deadline: Option<(Instant, Duration)>,
 }
 
-/// The runs of a wave that have not begun.
+/// The runs of a wave that have not started yet.
 pub struct RunQueue<'a> {
-    rungs: &'a [Rung],
-    wave: Vec<Queued>,
+    tests: &'a [TestCase],
+    wave: Vec<QueuedTest>,
     /// The indices in `wave` of the tests that may have runs left. The first one is next.
     pending: VecDeque<usize>,
     run_order: RunOrder,
@@ -41,27 +41,27 @@ pub struct RunQueue<'a> {
     closed: bool,
 }
 
-/// A rung of a wave.
-struct Queued {
-    rung: usize,
-    /// How many of its runs have begun, and when the first did.
-    begun: u64,
-    since: Option<Instant>,
-    /// Its budget is used up.
-    spent: bool,
+/// The state of one test in a wave.
+struct QueuedTest {
+    test: usize,
+    /// The number of runs started so far.
+    started: u64,
+    start: Option<Instant>,
+    /// `true` if the test's budget is exhausted.
+    is_expired: bool,
 }
 
 impl<'a> RunQueue<'a> {
-    pub fn new(rungs: &'a [Rung], wave: &[usize], run_order: RunOrder) -> RunQueue<'a> {
-        let place = |&rung: &usize| Queued {
-            rung,
-            begun: 0,
-            since: None,
-            spent: false,
+    pub fn new(tests: &'a [TestCase], wave: &[usize], run_order: RunOrder) -> RunQueue<'a> {
+        let queued = |&test: &usize| QueuedTest {
+            test,
+            started: 0,
+            start: None,
+            is_expired: false,
         };
         RunQueue {
-            rungs,
-            wave: wave.iter().map(place).collect(),
+            tests,
+            wave: wave.iter().map(queued).collect(),
             pending: (0..wave.len()).collect(),
             run_order,
             order: 0,
@@ -69,51 +69,55 @@ impl<'a> RunQueue<'a> {
         }
     }
 
-    /// Gives nothing more.
+    /// Stops handing out runs.
     pub fn close(&mut self) {
         self.closed = true;
     }
 
-    /// The next run.
+    /// Takes the next run, or returns `None` if the wave is exhausted or the queue is closed.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn next(&mut self) -> Option<Job> {
         while !self.closed
             && let Some(&index) = self.pending.front()
         {
-            let place = &mut self.wave[index];
-            let rung = &self.rungs[place.rung];
-            let since = *place.since.get_or_insert_with(Instant::now);
-            let gone = since.elapsed();
-            let next = rung.turn(place.begun);
-            place.spent |= next.is_some() && rung.budget.is_some_and(|budget| gone >= budget);
-            let enough = rung.seeds.during().is_some_and(|during| gone >= during);
-            // One run is played in any case, however short the time.
-            let over = place.spent || enough && place.begun > 0;
-            let Some((seed, repetition)) = next.filter(|_| !over) else {
+            let queued = &mut self.wave[index];
+            let test = &self.tests[queued.test];
+            let start = *queued.start.get_or_insert_with(Instant::now);
+            let elapsed = start.elapsed();
+            let next = test.nth_run(queued.started);
+            queued.is_expired |=
+                next.is_some() && test.budget.is_some_and(|budget| elapsed >= budget);
+            let is_duration_over = test
+                .seeds
+                .duration()
+                .is_some_and(|duration| elapsed >= duration);
+            // At least one run starts, however short the duration is.
+            let is_done = queued.is_expired || is_duration_over && queued.started > 0;
+            let Some((seed, repetition)) = next.filter(|_| !is_done) else {
                 self.pending.pop_front();
                 continue;
             };
             if self.run_order == RunOrder::RoundRobin {
                 self.pending.rotate_left(1);
             }
-            place.begun += 1;
+            queued.started += 1;
             self.order += 1;
             return Some(Job {
-                rung: place.rung,
+                test: queued.test,
                 seed,
                 repetition,
                 order: self.order,
-                deadline: rung.budget.map(|budget| (since, budget)),
+                deadline: test.budget.map(|budget| (start, budget)),
             });
         }
         None
     }
 
-    /// Why a rung was not played to its end, if that is its own doing.
-    pub fn why_closed(&self, rung: usize) -> Option<String> {
-        let place = self.wave.iter().find(|place| place.rung == rung)?;
-        let rung = &self.rungs[place.rung];
-        let budget = rung.budget.filter(|_| place.spent)?;
-        Some(used_up(rung, budget))
+    /// Returns the skip reason if the test was cut short by its own budget.
+    pub fn skip_reason(&self, test: usize) -> Option<String> {
+        let queued = self.wave.iter().find(|queued| queued.test == test)?;
+        let test = &self.tests[queued.test];
+        let budget = test.budget.filter(|_| queued.is_expired)?;
+        Some(budget_exhausted(test, budget))
     }
 }

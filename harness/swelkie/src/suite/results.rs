@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use swelkie_lab::interval::Proportion;
 
-use super::{Case, Counts, Rung, exit_status, named_warnings};
+use super::{Counts, RunResult, TestCase, exit_status, named_warnings};
 
 /// The results of a suite, a sweep, a comparison or a hunt.
 pub struct Results<'a> {
     /// The name of the suite.
     pub name: &'a str,
     /// All tests of the suite, including those without a run in this shard.
-    pub suite: &'a [Rung],
+    pub suite: &'a [TestCase],
     /// The tests that have at least one run, in display order.
     pub tests: Vec<TestResults<'a>>,
     /// The exit status of the command.
@@ -23,41 +23,41 @@ pub struct Results<'a> {
 /// The runs of one test.
 pub struct TestResults<'a> {
     /// The test.
-    pub test: &'a Rung,
+    pub test: &'a TestCase,
     /// The runs, in seed order. Never empty.
-    pub cases: &'a [Case],
+    pub runs: &'a [RunResult],
 }
 
 impl<'a> Results<'a> {
-    /// Groups the `cases` that [`play`](super::play()) returned for `suite`.
+    /// Groups the `runs` that [`run_suite`](super::run_suite) returned for `suite`.
     ///
     /// `signal` is the signal that interrupted the suite, if any.
     #[must_use]
     pub fn new(
         name: &'a str,
-        suite: &'a [Rung],
-        cases: &'a [Case],
+        suite: &'a [TestCase],
+        runs: &'a [RunResult],
         signal: Option<i32>,
         wall: Duration,
     ) -> Results<'a> {
-        let tests = cases
-            .chunk_by(|case, next| case.rung == next.rung)
-            .map(|cases| TestResults {
-                test: &suite[cases[0].rung],
-                cases,
+        let tests = runs
+            .chunk_by(|run, next| run.test == next.test)
+            .map(|runs| TestResults {
+                test: &suite[runs[0].test],
+                runs,
             });
         Results {
             name,
             suite,
             tests: tests.collect(),
-            exit_status: exit_status(cases, signal),
+            exit_status: exit_status(runs, signal),
             wall,
         }
     }
 
     /// Returns the runs of all tests.
-    pub fn cases(&self) -> impl Iterator<Item = &'a Case> {
-        self.tests.iter().flat_map(|test| test.cases)
+    pub fn runs(&self) -> impl Iterator<Item = &'a RunResult> {
+        self.tests.iter().flat_map(|test| test.runs)
     }
 
     /// Returns the aggregated warnings of each test, prefixed with the name of the test.
@@ -65,7 +65,7 @@ impl<'a> Results<'a> {
     pub fn warnings(&self) -> Vec<String> {
         self.tests
             .iter()
-            .flat_map(|results| named_warnings(results.test, results.cases))
+            .flat_map(|results| named_warnings(results.test, results.runs))
             .collect()
     }
 }
@@ -74,13 +74,13 @@ impl<'a> TestResults<'a> {
     /// Counts the runs by outcome.
     #[must_use]
     pub fn counts(&self) -> Counts {
-        Counts::of(self.cases)
+        Counts::from_runs(self.runs)
     }
 
     /// Returns the first run that failed.
     #[must_use]
-    pub fn first_failure(&self) -> Option<&'a Case> {
-        self.cases.iter().find(|case| case.failed())
+    pub fn first_failure(&self) -> Option<&'a RunResult> {
+        self.runs.iter().find(|run| run.failed())
     }
 
     /// Returns the proportion of completed runs that failed.
@@ -89,7 +89,7 @@ impl<'a> TestResults<'a> {
         let counts = self.counts();
         Proportion {
             successes: counts.failed,
-            trials: counts.played(),
+            trials: counts.completed(),
         }
     }
 }

@@ -1,60 +1,60 @@
-//! Which seeds a rung is played with.
+//! The seeds of a test.
 
 use std::time::Duration;
 
-/// Which seeds a rung is played with.
+/// The seeds with which a test runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Seeds {
-    /// These.
+    /// An explicit list of seeds.
     List(Vec<u64>),
-    /// One after the other, from the first on.
-    From {
-        /// The first.
+    /// Consecutive seeds.
+    Consecutive {
+        /// The first seed.
         first: u64,
-        /// How many; none for as many as there is time for.
+        /// The number of seeds, or `None` to continue until time runs out.
         count: Option<u64>,
-        /// For how long new ones are begun.
-        during: Option<Duration>,
+        /// The wall time after which no further seeds are started.
+        duration: Option<Duration>,
     },
 }
 
 impl Seeds {
-    /// The nth seed.
+    /// Returns the seed at `index`, if it exists.
     #[must_use]
     pub fn get(&self, index: u64) -> Option<u64> {
         match self {
             Seeds::List(seeds) => seeds.get(usize::try_from(index).ok()?).copied(),
-            Seeds::From { first, count, .. } => {
-                let wanted = count.is_none_or(|count| index < count);
-                wanted.then(|| first.wrapping_add(index))
+            Seeds::Consecutive { first, count, .. } => {
+                let is_in_range = count.is_none_or(|count| index < count);
+                is_in_range.then(|| first.wrapping_add(index))
             }
         }
     }
 
-    /// How many there are; none if time says so.
+    /// Returns the number of seeds, or `None` if it is limited only by time.
     #[must_use]
     pub fn count(&self) -> Option<u64> {
         match self {
             Seeds::List(seeds) => Some(seeds.len() as u64),
-            Seeds::From { count, .. } => *count,
+            Seeds::Consecutive { count, .. } => *count,
         }
     }
 
-    /// For how long new ones are begun, if that is limited.
+    /// Returns the wall time after which no further seeds are started, if any.
     #[must_use]
-    pub fn during(&self) -> Option<Duration> {
+    pub fn duration(&self) -> Option<Duration> {
         match self {
             Seeds::List(_) => None,
-            Seeds::From { during, .. } => *during,
+            Seeds::Consecutive { duration, .. } => *duration,
         }
     }
 }
 
-/// Seeds in few words: `4, 19, 33`, `1…20`, `1…20, 31`. Of many pieces the first are named.
+/// Formats seeds compactly, such as `4, 19, 33` or `1…20, 31`. Long lists are truncated.
 #[must_use]
-pub fn seed_list(seeds: impl IntoIterator<Item = u64>) -> String {
-    /// As many pieces are named.
-    const NAMED: usize = 8;
+pub fn format_seeds(seeds: impl IntoIterator<Item = u64>) -> String {
+    /// The maximum number of ranges listed.
+    const MAX_RANGES: usize = 8;
     let mut seeds: Vec<u64> = seeds.into_iter().collect();
     seeds.sort_unstable();
     seeds.dedup();
@@ -65,19 +65,19 @@ pub fn seed_list(seeds: impl IntoIterator<Item = u64>) -> String {
             _ => ranges.push((seed, seed)),
         }
     }
-    let piece = |&(first, last): &(u64, u64)| match last - first {
+    let format_range = |&(first, last): &(u64, u64)| match last - first {
         0 => first.to_string(),
         1 => format!("{first}, {last}"),
         _ => format!("{first}…{last}"),
     };
-    let named: Vec<String> = ranges.iter().take(NAMED).map(piece).collect();
+    let listed: Vec<String> = ranges.iter().take(MAX_RANGES).map(format_range).collect();
     let rest: u64 = ranges
         .iter()
-        .skip(NAMED)
+        .skip(MAX_RANGES)
         .map(|(first, last)| (last - first).saturating_add(1))
         .sum();
     match rest {
-        0 => named.join(", "),
-        rest => format!("{} and {rest} more", named.join(", ")),
+        0 => listed.join(", "),
+        rest => format!("{} and {rest} more", listed.join(", ")),
     }
 }

@@ -1,11 +1,11 @@
 //! Splits the runs of a suite between the jobs of a CI matrix or a Slurm array.
 //!
-//! The runs of all tests are dealt to the shards in turn, in suite order. The assignment depends
+//! The runs of all tests are assigned to the shards round-robin, in suite order. This depends
 //! only on the suite, so the shards need no coordination.
 
 use swelkie_lab::experiment::shard::Shard;
 
-use super::Rung;
+use super::TestCase;
 
 /// The runs of a test that belong to one shard: `first`, `first + step`, and so on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,12 +30,12 @@ impl Stride {
 }
 
 /// Restricts `tests` to the runs of `shard`. Every run belongs to exactly one shard.
-pub fn select_shard(tests: &mut [Rung], shard: Shard) {
-    let step = shard.of as u64;
+pub fn select_shard(tests: &mut [TestCase], shard: Shard) {
+    let step = shard.count as u64;
     // The number of runs that go to other shards before this shard's next run.
-    let mut first = shard.part as u64 - 1;
+    let mut first = shard.index as u64 - 1;
     for test in tests {
-        // A test that is limited only by time shifts the turn by one, like a single run.
+        // A test that is limited only by time counts as a single run.
         let shift = test.len().unwrap_or(1) % step;
         test.stride = Stride { first, step };
         first = match first.checked_sub(shift) {

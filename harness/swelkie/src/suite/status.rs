@@ -1,26 +1,26 @@
-//! What cases come to: counts and the exit status.
+//! Run counts and the exit status of a suite.
 
 use serde::Serialize;
 
-use super::{Case, End};
+use super::{RunOutcome, RunResult};
 
-/// How many cases ended how.
+/// The number of runs with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Counts {
-    /// As expected.
+    /// Runs that completed as expected.
     pub passed: u64,
-    /// Not as expected.
+    /// Runs that did not meet their expectation or could not be executed.
     pub failed: u64,
-    /// Left out.
+    /// Runs that were skipped or canceled.
     pub skipped: u64,
 }
 
 impl Counts {
-    /// Of some cases.
-    pub fn of<'c>(cases: impl IntoIterator<Item = &'c Case>) -> Counts {
+    /// Counts `runs` by outcome.
+    pub fn from_runs<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Counts {
         let mut counts = Counts::default();
-        for case in cases {
-            match (case.passed(), case.failed()) {
+        for run in runs {
+            match (run.passed(), run.failed()) {
                 (true, _) => counts.passed += 1,
                 (_, true) => counts.failed += 1,
                 _ => counts.skipped += 1,
@@ -29,41 +29,48 @@ impl Counts {
         counts
     }
 
-    /// Those that came to an end.
+    /// Returns the number of runs that passed or failed.
     #[must_use]
-    pub fn played(self) -> u64 {
+    pub fn completed(self) -> u64 {
         self.passed + self.failed
     }
 
-    /// All of them.
+    /// Returns the number of runs, including skipped runs.
     #[must_use]
-    pub fn all(self) -> u64 {
-        self.played() + self.skipped
+    pub fn total(self) -> u64 {
+        self.completed() + self.skipped
     }
 }
 
-/// The exit status of all cases together: 128 + the signal that interrupted them; else
-/// the worst of 255 (we failed), 254 (could not be run), 1 (a promise was broken, or a
-/// broken node was not caught), 2 (unknown, or cases were left out), 0.
-/// Without any case nothing was tested, so the status is 2.
-pub fn exit_status<'c>(cases: impl IntoIterator<Item = &'c Case>, signal: Option<i32>) -> u8 {
+/// Returns the exit status of a suite.
+///
+/// If `signal` interrupted the suite, the status is `128 + signal`. Otherwise it is the first of
+/// these that applies:
+///
+/// | status | meaning |
+/// |---|---|
+/// | 255 | the harness failed |
+/// | 254 | a run had invalid options |
+/// | 1 | a run was invalid, or an expected anomaly did not occur |
+/// | 2 | a verdict was unknown, a run was skipped, or there were no runs |
+/// | 0 | every run passed |
+pub fn exit_status<'c>(runs: impl IntoIterator<Item = &'c RunResult>, signal: Option<i32>) -> u8 {
     if let Some(signal) = signal {
         return u8::try_from(128 + signal).unwrap_or(255);
     }
-    const GRAVEST_LAST: [u8; 5] = [0, 2, 1, 254, 255];
-    let gravity = |status: u8| GRAVEST_LAST.iter().position(|&known| known == status);
-    let of_case = |case: &Case| match &case.end {
-        End::Judged(judged) if judged.unmet.is_none() => 0,
-        End::Judged(judged) => match judged.exit_status {
+    const BY_SEVERITY: [u8; 5] = [0, 2, 1, 254, 255];
+    let severity = |status: u8| BY_SEVERITY.iter().position(|&known| known == status);
+    let run_status = |run: &RunResult| match &run.outcome {
+        RunOutcome::Completed(summary) if summary.mismatch.is_none() => 0,
+        RunOutcome::Completed(summary) => match summary.exit_status {
             status @ (2 | 254 | 255) => status,
             _ => 1,
         },
-        End::NotRun { exit_status, .. } => *exit_status,
-        End::Skipped(_) => 2,
+        RunOutcome::Error { exit_status, .. } => *exit_status,
+        RunOutcome::Skipped(_) => 2,
     };
-    cases
-        .into_iter()
-        .map(of_case)
-        .max_by_key(|&status| gravity(status))
+    runs.into_iter()
+        .map(run_status)
+        .max_by_key(|&status| severity(status))
         .unwrap_or(2)
 }

@@ -10,10 +10,12 @@ use itertools::Itertools as _;
 use swelkie_lab::interval::Confidence;
 use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{percent, short_duration};
-use swelkie_report::summary::style::{BAD, DOUBTFUL, GOOD, SummaryWriter, safe};
-use swelkie_report::summary::{self, shown};
+use swelkie_report::summary::style::{BAD, GOOD, SummaryWriter, UNDECIDED, safe};
+use swelkie_report::summary::{self, format_metric};
 
-use super::{Case, Counts, Results, Rung, TestResults, evidence, seed_list, worst};
+use super::{
+    Counts, Results, RunResult, TestCase, TestResults, format_seeds, group_anomalies, worst,
+};
 
 /// The maximum number of metric columns in the table of a suite.
 const MAX_METRICS: usize = 4;
@@ -42,12 +44,12 @@ impl Column {
 ///
 /// The `labels` follow the name of the test, and the `metrics` follow the run counts.
 pub fn write_table(
-    page: &mut SummaryWriter,
+    out: &mut SummaryWriter,
     results: &Results,
     labels: Vec<Column>,
     metrics: Vec<Column>,
 ) {
-    write_verdict(page, results);
+    write_verdict(out, results);
     if results.tests.is_empty() {
         return;
     }
@@ -62,7 +64,7 @@ pub fn write_table(
     let mut columns = vec![Column::new("test", results, |test| short_name(test.test))];
     columns.extend(labels.into_iter().filter(has_content));
     columns.push(Column::new("seeds", results, |test| {
-        let seeds = seed_list(test.cases.iter().map(|case| case.seed));
+        let seeds = format_seeds(test.runs.iter().map(|run| run.seed));
         match seeds.match_indices(", ").nth(MAX_SEED_RANGES - 1) {
             Some((end, _)) => format!("{}, …", &seeds[..end]),
             None => seeds,
@@ -87,12 +89,12 @@ pub fn write_table(
             row.push(cell);
         }
     }
-    page.gap();
-    page.table(left_aligned, &rows);
+    out.blank_line();
+    out.table(left_aligned, &rows);
 }
 
 /// Writes a line such as `FAILED: ci: 1 of 3 tests failed, 41 of 63 runs as expected (12.3s)`.
-fn write_verdict(page: &mut SummaryWriter, results: &Results) {
+fn write_verdict(out: &mut SummaryWriter, results: &Results) {
     let per_test: Vec<Counts> = results.tests.iter().map(TestResults::counts).collect();
     let failed = per_test.iter().filter(|test| test.failed > 0).count();
     let incomplete = per_test
@@ -100,9 +102,9 @@ fn write_verdict(page: &mut SummaryWriter, results: &Results) {
         .filter(|test| test.failed == 0 && test.skipped > 0)
         .count();
     let verdict = match (results.exit_status, failed) {
-        (0, _) => page.paint("Passed", GOOD),
-        (_, 0) => page.paint("INCOMPLETE", DOUBTFUL),
-        _ => page.paint("FAILED", BAD),
+        (0, _) => out.paint("Passed", GOOD),
+        (_, 0) => out.paint("INCOMPLETE", UNDECIDED),
+        _ => out.paint("FAILED", BAD),
     };
 
     let mut parts = Vec::new();
@@ -118,8 +120,8 @@ fn write_verdict(page: &mut SummaryWriter, results: &Results) {
             parts.push(tests);
         }
     }
-    let total = Counts::of(results.cases());
-    parts.push(match total.all() {
+    let total = Counts::from_runs(results.runs());
+    parts.push(match total.total() {
         0 => "no runs".to_owned(),
         runs => format!(
             "{} of {} as expected",
@@ -127,7 +129,7 @@ fn write_verdict(page: &mut SummaryWriter, results: &Results) {
             counted(runs, "run", "runs")
         ),
     });
-    page.line(&format!(
+    out.line(&format!(
         "{verdict}: {}: {} ({})",
         excerpt(results.name, 80),
         parts.join(", "),
@@ -136,49 +138,45 @@ fn write_verdict(page: &mut SummaryWriter, results: &Results) {
 }
 
 /// Writes the results of a suite.
-pub fn write_suite(page: &mut SummaryWriter, results: &Results) {
+pub fn write_suite(out: &mut SummaryWriter, results: &Results) {
     let expected = Column::new("expected", results, |test| test.test.expect.to_string());
-    write_table_with_worst_metrics(page, results, vec![expected]);
+    write_table_with_worst_metrics(out, results, vec![expected]);
     for test in &results.tests {
-        write_maelstrom_rejections(page, test);
-        write_failures(page, test);
+        write_maelstrom_rejections(out, test);
+        write_failures(out, test);
     }
-    summary::warnings(page, &results.warnings());
+    summary::warnings(out, &results.warnings());
 }
 
 /// Writes the results of a sweep: the first failure in full, and the estimated failure rate.
-pub fn write_sweep(page: &mut SummaryWriter, results: &Results, color: bool) {
-    write_table_with_worst_metrics(page, results, Vec::new());
+pub fn write_sweep(out: &mut SummaryWriter, results: &Results, color: bool) {
+    write_table_with_worst_metrics(out, results, Vec::new());
     for test in &results.tests {
         let rate = test.failure_rate();
         if let Some(estimate) = rate.estimate() {
             let interval = rate.interval(Confidence::P95);
             let [estimate, low, high] = [estimate, interval.low, interval.high].map(percent);
-            page.gap();
-            page.fact(
+            out.blank_line();
+            out.fact(
                 "failure rate",
                 &format!("{estimate} (95% confidence interval: {low} to {high})"),
             );
         }
-        write_failures(page, test);
-        let first = test.first_failure().and_then(Case::judged);
-        if let Some(report) = first.and_then(|run| run.report.as_ref()) {
-            page.gap();
-            page.line(&format!("First failure, seed {}:", report.plan.seed));
+        write_failures(out, test);
+        let first_failure = test.first_failure().and_then(RunResult::summary);
+        if let Some(report) = first_failure.and_then(|summary| summary.report.as_ref()) {
+            out.blank_line();
+            out.line(&format!("First failure, seed {}:", report.plan.seed));
             for line in summary::summary(report, color).lines() {
-                page.line(&format!("  {line}"));
+                out.line(&format!("  {line}"));
             }
         }
     }
-    summary::warnings(page, &results.warnings());
+    summary::warnings(out, &results.warnings());
 }
 
-fn write_table_with_worst_metrics(
-    page: &mut SummaryWriter,
-    results: &Results,
-    labels: Vec<Column>,
-) {
-    let worst_of = |test: &TestResults| worst(&test.test.options, test.cases);
+fn write_table_with_worst_metrics(out: &mut SummaryWriter, results: &Results, labels: Vec<Column>) {
+    let worst_of = |test: &TestResults| worst(&test.test.options, test.runs);
     let names = results
         .tests
         .iter()
@@ -189,20 +187,20 @@ fn write_table_with_worst_metrics(
         .map(|name| {
             Column::new(&metric_title(&name, results.suite), results, |test| {
                 let worst = worst_of(test).remove(&name);
-                worst.map_or_else(String::new, |worst| shown(worst.figure))
+                worst.map_or_else(String::new, |worst| format_metric(worst.value))
             })
         })
         .collect();
     let has_metrics = !metrics.is_empty();
     metrics.push(Column::new("time", results, total_time));
-    write_table(page, results, labels, metrics);
+    write_table(out, results, labels, metrics);
     if has_metrics {
-        page.line("(metrics: the worst value among each test's runs)");
+        out.line("(metrics: the worst value among each test's runs)");
     }
 }
 
 /// Shortens the name of a metric by removing a `net.` or workload prefix.
-fn metric_title(name: &str, tests: &[Rung]) -> String {
+fn metric_title(name: &str, tests: &[TestCase]) -> String {
     let is_redundant =
         |prefix: &str| prefix == "net" || tests.iter().any(|test| test.options.workload == prefix);
     match name.split_once('.') {
@@ -212,93 +210,102 @@ fn metric_title(name: &str, tests: &[Rung]) -> String {
 }
 
 fn total_time(test: &TestResults) -> String {
-    if test.counts().played() == 0 {
+    if test.counts().completed() == 0 {
         return String::new();
     }
-    let runs = test.cases.iter().filter_map(Case::judged);
-    let seconds = runs.map(|run| run.wall_s).sum();
+    let runs = test.runs.iter().filter_map(RunResult::summary);
+    let seconds = runs.map(|summary| summary.wall_s).sum();
     short_duration(Duration::try_from_secs_f64(seconds).unwrap_or_default())
 }
 
-fn short_name(test: &Rung) -> String {
+fn short_name(test: &TestCase) -> String {
     excerpt(&test.name, 40)
 }
 
 /// Lists the protocol violations that Swelkie tolerates but Maelstrom rejects.
-fn write_maelstrom_rejections(page: &mut SummaryWriter, test: &TestResults) {
-    let runs = test.cases.iter().filter_map(Case::judged);
-    let kinds: BTreeSet<&String> = runs.flat_map(|run| &run.refused).collect();
+fn write_maelstrom_rejections(out: &mut SummaryWriter, test: &TestResults) {
+    let runs = test.runs.iter().filter_map(RunResult::summary);
+    let kinds: BTreeSet<&String> = runs
+        .flat_map(|summary| &summary.maelstrom_rejections)
+        .collect();
     if !kinds.is_empty() {
         let (name, kinds) = (short_name(test.test), kinds.iter().join(", "));
-        page.line(&format!("Maelstrom would refuse {name}: {kinds}"));
+        out.line(&format!("Maelstrom would reject {name}: {kinds}"));
     }
 }
 
 /// Writes why runs of `test` failed or were skipped, and how to reproduce the first failure.
-pub(super) fn write_failures(page: &mut SummaryWriter, test: &TestResults) {
+pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults) {
     let counts = test.counts();
-    if counts.passed == counts.all() {
+    if counts.passed == counts.total() {
         return;
     }
-    page.gap();
+    out.blank_line();
     let name = short_name(test.test);
-    if let Some(case) = test.first_failure() {
+    if let Some(run) = test.first_failure() {
         let heading = format!(
             "{}  {name}: {} of {}: {}",
-            page.paint("FAILED", BAD),
+            out.paint("FAILED", BAD),
             grouped(counts.failed),
-            counted(counts.played(), "run", "runs"),
-            safe(&evidence(test.cases).iter().join(", "))
+            counted(counts.completed(), "run", "runs"),
+            safe(&group_anomalies(test.runs).iter().join(", "))
         );
-        page.prose(&heading, 8);
-        page.fact("first", &format!("{}: {}", case.name(), safe(case.story())));
-        if let Some(cause) = first_cause(case) {
-            page.prose(&format!("  {}", safe(&cause)), 4);
+        out.wrapped(&heading, 8);
+        out.fact(
+            "first failure",
+            &format!("{}: {}", run.name(), safe(run.description())),
+        );
+        if let Some(cause) = first_cause(run) {
+            out.wrapped(&format!("  {}", safe(&cause)), 4);
         }
-        page.quote("again", &safe(&case.command));
-        if let Some(directory) = case.judged().and_then(|run| run.directory.as_ref()) {
-            page.quote("files", &safe(&directory.display().to_string()));
+        out.fact_unwrapped("reproduce", &safe(&run.command));
+        if let Some(directory) = run.summary().and_then(|summary| summary.directory.as_ref()) {
+            out.fact_unwrapped("files", &safe(&directory.display().to_string()));
         }
     }
-    let is_skipped = |case: &&Case| !case.failed() && !case.passed();
-    if let Some(case) = test.cases.iter().find(is_skipped) {
-        page.line(&format!(
+    let is_skipped = |run: &&RunResult| !run.failed() && !run.passed();
+    if let Some(run) = test.runs.iter().find(is_skipped) {
+        out.line(&format!(
             "{}  {name}: {}: {}",
-            page.paint("SKIPPED", DOUBTFUL),
+            out.paint("SKIPPED", UNDECIDED),
             counted(counts.skipped, "run", "runs"),
-            safe(case.story())
+            safe(run.description())
         ));
     }
 }
 
-/// `lost ×8: n4 never got 8 messages …`, the whole of its first paragraph.
-fn first_cause(case: &Case) -> Option<String> {
-    let report = case.judged()?.report.as_ref()?;
+/// Returns the tally and the first line of the run's first cause, such as `lost ×8: …`.
+fn first_cause(run: &RunResult) -> Option<String> {
+    let report = run.summary()?.report.as_ref()?;
     let cause = report.causes.first()?;
-    let text = cause.story(&report.anomalies).lines().next().unwrap_or("");
-    Some(format!("{}: {text}", cause.tally()))
+    let text = cause
+        .description(&report.anomalies)
+        .lines()
+        .next()
+        .unwrap_or("");
+    Some(format!("{}: {text}", cause.format_counts()))
 }
 
-/// One line about a case that has ended, for a log: `passed  basics, seed 7: 51 of 51
-/// operations ok, 10.9 s`.
+/// Formats a finished run as a log line, such as
+/// `passed  basics, seed 7: 51 of 51 operations ok, 10.9 s`.
 #[must_use]
-pub fn case_line(rung: &Rung, case: &Case) -> String {
-    let what = match case.judged() {
-        Some(judged) if case.passed() && judged.exit_status == 0 => {
-            let (ok, all) = judged.operations;
-            format!("{} of {} operations ok", grouped(ok), grouped(all))
+pub fn format_run_line(test: &TestCase, run: &RunResult) -> String {
+    let description = match run.summary() {
+        Some(summary) if run.passed() && summary.exit_status == 0 => {
+            let (ok, total) = summary.operations;
+            format!("{} of {} operations ok", grouped(ok), grouped(total))
         }
-        _ => case.story().to_owned(),
+        _ => run.description().to_owned(),
     };
-    let took = case.judged().map_or_else(String::new, |judged| {
-        let wall = Duration::try_from_secs_f64(judged.wall_s).unwrap_or_default();
+    let elapsed = run.summary().map_or_else(String::new, |summary| {
+        let wall = Duration::try_from_secs_f64(summary.wall_s).unwrap_or_default();
         format!(", {}", short_duration(wall))
     });
-    let name = excerpt(rung.name.as_bytes(), 40);
+    let name = excerpt(test.name.as_bytes(), 40);
     format!(
-        "{:<7} {name}, {}: {}{took}",
-        case.outcome(),
-        case.name(),
-        safe(&what)
+        "{:<7} {name}, {}: {}{elapsed}",
+        run.status(),
+        run.name(),
+        safe(&description)
     )
 }

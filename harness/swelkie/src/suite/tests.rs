@@ -1,4 +1,4 @@
-//! Seeds, groups, statuses; and what playing promises, on simulations.
+//! Tests of seeds, grouping, exit statuses and scheduling, using simulated runs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,13 +11,13 @@ use swelkie_report::summary::SummaryWriter;
 use super::*;
 use crate::options::{Keep, Target};
 
-fn rung(name: &str, builtin: &str, seeds: &[u64]) -> Rung {
+fn test_case(name: &str, builtin: &str, seeds: &[u64]) -> TestCase {
     let mut options = Options::new("broadcast", Target::Builtin(builtin.to_owned()));
     (options.sim, options.no_store) = (true, true);
     options.time_limit = Duration::from_secs(3);
-    Rung {
+    TestCase {
         seeds: Seeds::List(seeds.to_vec()),
-        ..Rung::new(name, options)
+        ..TestCase::new(name, options)
     }
 }
 
@@ -31,36 +31,36 @@ fn limits(jobs: usize) -> SuiteLimits<'static> {
     }
 }
 
-/// `easy 1 passed`
-fn told(rungs: &[Rung], cases: &[Case]) -> Vec<String> {
-    let line = |case: &Case| {
-        let name = &rungs[case.rung].name;
-        format!("{name} {} {}", case.seed, case.outcome())
+/// Returns one line per run, such as `easy 1 passed`.
+fn outcomes(tests: &[TestCase], runs: &[RunResult]) -> Vec<String> {
+    let line = |run: &RunResult| {
+        let name = &tests[run.test].name;
+        format!("{name} {} {}", run.seed, run.status())
     };
-    cases.iter().map(line).collect()
+    runs.iter().map(line).collect()
 }
 
-fn results<'a>(tests: &'a [Rung], cases: &'a [Case]) -> Results<'a> {
-    Results::new("suite", tests, cases, None, Duration::ZERO)
+fn results<'a>(tests: &'a [TestCase], runs: &'a [RunResult]) -> Results<'a> {
+    Results::new("suite", tests, runs, None, Duration::ZERO)
 }
 
-fn skipped(case: &Case) -> &str {
-    match &case.end {
-        End::Skipped(why) => why,
+fn skip_reason(run: &RunResult) -> &str {
+    match &run.outcome {
+        RunOutcome::Skipped(reason) => reason,
         other => panic!("not skipped: {other:?}"),
     }
 }
 
 #[test]
-fn seeds_are_listed_counted_or_as_many_as_there_is_time_for() {
-    let seeds = |count| Seeds::From {
+fn seeds_can_be_listed_counted_or_unbounded() {
+    let seeds = |count| Seeds::Consecutive {
         first: 5,
         count,
-        during: None,
+        duration: None,
     };
     assert_eq!(
         (0..3)
-            .map_while(|at| seeds(Some(2)).get(at))
+            .map_while(|index| seeds(Some(2)).get(index))
             .collect::<Vec<_>>(),
         [5, 6]
     );
@@ -68,68 +68,68 @@ fn seeds_are_listed_counted_or_as_many_as_there_is_time_for() {
         (seeds(None).count(), seeds(None).get(1000)),
         (None, Some(1005))
     );
-    let mut rung = rung("a", "flood", &[7, 3]);
-    rung.repeat = 2;
-    let turns: Vec<(u64, u32)> = (0..9).map_while(|at| rung.turn(at)).collect();
-    assert_eq!(turns, [(7, 1), (7, 2), (3, 1), (3, 2)]);
-    assert_eq!(rung.len(), Some(4));
+    let mut test = test_case("a", "flood", &[7, 3]);
+    test.repeat = 2;
+    let runs: Vec<(u64, u32)> = (0..9).map_while(|index| test.nth_run(index)).collect();
+    assert_eq!(runs, [(7, 1), (7, 2), (3, 1), (3, 2)]);
+    assert_eq!(test.len(), Some(4));
 }
 
 #[test]
-fn seeds_are_shown_as_ranges_and_many_pieces_are_cut() {
-    assert_eq!(seed_list([33, 4, 19]), "4, 19, 33");
-    assert_eq!(seed_list(1..=20), "1…20");
+fn seeds_format_as_truncated_ranges() {
+    assert_eq!(format_seeds([33, 4, 19]), "4, 19, 33");
+    assert_eq!(format_seeds(1..=20), "1…20");
     assert_eq!(
-        seed_list([1, 2, 5, 6, 7, u64::MAX]),
+        format_seeds([1, 2, 5, 6, 7, u64::MAX]),
         "1, 2, 5…7, 18446744073709551615"
     );
     assert_eq!(
-        seed_list((0..20).map(|n| n * 2)),
+        format_seeds((0..20).map(|n| n * 2)),
         "0, 2, 4, 6, 8, 10, 12, 14 and 12 more"
     );
 }
 
 #[test]
-fn the_cases_are_the_same_for_any_number_of_jobs() {
-    let rungs = [
-        rung("easy", "flood-retry", &[1, 2, 3, 4, 5]),
-        rung("hard", "broken-never-gossip", &[9, 8, 7]),
+fn results_are_independent_of_job_count() {
+    let tests = [
+        test_case("easy", "flood-retry", &[1, 2, 3, 4, 5]),
+        test_case("hard", "broken-never-gossip", &[9, 8, 7]),
     ];
-    let told = |jobs| {
-        let cases = play(&rungs, &limits(jobs), &mut ());
-        let mut json = json(&results(&rungs, &cases));
-        for case in json["rungs"].as_array_mut().expect("rungs").iter_mut() {
-            for case in case["cases"].as_array_mut().expect("cases") {
-                case["run"]["wall_s"].take();
+    let json_with_jobs = |jobs| {
+        let runs = run_suite(&tests, &limits(jobs), &mut ());
+        let mut json = json(&results(&tests, &runs));
+        for test in json["tests"].as_array_mut().unwrap() {
+            for run in test["runs"].as_array_mut().unwrap() {
+                run["run"]["wall_s"].take();
             }
         }
         json.to_string()
     };
-    let alone = told(1);
+    let sequential = json_with_jobs(1);
     assert!(
-        alone.contains("passed") && alone.contains("failed"),
-        "{alone}"
+        sequential.contains("passed") && sequential.contains("failed"),
+        "{sequential}"
     );
     for jobs in [2, 7] {
-        assert_eq!(told(jobs), alone, "{jobs} jobs");
+        assert_eq!(json_with_jobs(jobs), sequential, "{jobs} jobs");
     }
 }
 
 #[test]
-fn after_the_first_failure_nothing_counts_whatever_was_under_way() {
-    let rungs = [
-        rung("easy", "flood", &[1, 2]),
-        rung("hard", "broken-never-gossip", &[5, 6, 7, 8]),
-        rung("later", "flood", &[1]),
+fn fail_fast_skips_all_later_runs() {
+    let tests = [
+        test_case("easy", "flood", &[1, 2]),
+        test_case("hard", "broken-never-gossip", &[5, 6, 7, 8]),
+        test_case("later", "flood", &[1]),
     ];
     for jobs in [1, 4] {
         let limits = SuiteLimits {
             fail_fast: true,
             ..limits(jobs)
         };
-        let cases = play(&rungs, &limits, &mut ());
+        let runs = run_suite(&tests, &limits, &mut ());
         assert_eq!(
-            told(&rungs, &cases),
+            outcomes(&tests, &runs),
             [
                 "easy 1 passed",
                 "easy 2 passed",
@@ -140,24 +140,27 @@ fn after_the_first_failure_nothing_counts_whatever_was_under_way() {
                 "later 1 skipped"
             ]
         );
-        assert_eq!(skipped(&cases[6]), "`hard`, seed 5 failed before");
+        assert_eq!(
+            skip_reason(&runs[6]),
+            "an earlier run failed (`hard`, seed 5)"
+        );
     }
 }
 
 #[test]
-fn a_rung_is_skipped_if_what_it_needs_failed_or_was_skipped() {
-    let mut rungs = [
-        rung("easy", "flood", &[1]),
-        rung("hard", "broken-never-gossip", &[1]),
-        rung("harder", "flood", &[1]),
-        rung("hardest", "flood", &[1]),
-        rung("beside", "flood", &[1]),
+fn unmet_dependency_skips_the_test() {
+    let mut tests = [
+        test_case("easy", "flood", &[1]),
+        test_case("hard", "broken-never-gossip", &[1]),
+        test_case("harder", "flood", &[1]),
+        test_case("hardest", "flood", &[1]),
+        test_case("beside", "flood", &[1]),
     ];
-    (rungs[1].needs, rungs[2].needs, rungs[3].needs) = (Some(0), Some(1), Some(2));
-    rungs[4].needs = Some(0);
-    let cases = play(&rungs, &limits(2), &mut ());
+    (tests[1].needs, tests[2].needs, tests[3].needs) = (Some(0), Some(1), Some(2));
+    tests[4].needs = Some(0);
+    let runs = run_suite(&tests, &limits(2), &mut ());
     assert_eq!(
-        told(&rungs, &cases),
+        outcomes(&tests, &runs),
         [
             "easy 1 passed",
             "hard 1 failed",
@@ -166,13 +169,13 @@ fn a_rung_is_skipped_if_what_it_needs_failed_or_was_skipped() {
             "beside 1 passed"
         ]
     );
-    assert_eq!(skipped(&cases[2]), "it needs `hard`, which failed");
-    assert_eq!(skipped(&cases[3]), "it needs `harder`, which was skipped");
-    assert_eq!(exit_status(&cases, None), 1);
+    assert_eq!(skip_reason(&runs[2]), "dependency `hard` failed");
+    assert_eq!(skip_reason(&runs[3]), "dependency `harder` was skipped");
+    assert_eq!(exit_status(&runs, None), 1);
 }
 
 #[test]
-fn a_broken_node_that_is_caught_passes_and_one_that_is_not_fails() {
+fn expectation_decides_whether_a_run_passes() {
     let expect = |validity, kinds: &[&str]| Expectation {
         validity,
         kinds: kinds.iter().map(|&kind| kind.to_owned()).collect(),
@@ -185,159 +188,165 @@ fn a_broken_node_that_is_caught_passes_and_one_that_is_not_fails() {
         ),
         (
             "broken-never-gossip",
-            expect(Validity::Invalid, &["phantom", "lost"]),
+            expect(Validity::Invalid, &["unexpected", "lost"]),
             0,
         ),
         (
             "broken-never-gossip",
-            expect(Validity::Invalid, &["phantom"]),
+            expect(Validity::Invalid, &["unexpected"]),
             1,
         ),
         ("broken-never-gossip", expect(Validity::Valid, &[]), 1),
         ("flood", expect(Validity::Invalid, &[]), 1),
         ("flood", expect(Validity::Unknown, &[]), 1),
     ] {
-        let mut rung = rung("one", builtin, &[1]);
-        rung.expect = expected;
-        let cases = play(std::slice::from_ref(&rung), &limits(1), &mut ());
-        assert_eq!(exit_status(&cases, None), status, "{builtin}, {rung:?}");
-        let reported = ci_case(&rung, &cases[0]);
-        let failed = (reported.as_ref()).is_some_and(|case| case.status() == ci::Status::Failed);
+        let mut test = test_case("one", builtin, &[1]);
+        test.expect = expected;
+        let runs = run_suite(std::slice::from_ref(&test), &limits(1), &mut ());
+        assert_eq!(exit_status(&runs, None), status, "{builtin}, {test:?}");
+        let reported = ci_case(&test, &runs[0]);
+        let failed = (reported.as_ref()).is_some_and(|run| run.status() == ci::Status::Failed);
         assert_eq!(failed, status == 1, "{reported:?}");
     }
 }
 
 #[test]
-fn a_run_that_cannot_be_planned_is_a_case_that_failed_and_the_others_are_played() {
-    let mut rungs = [rung("wrong", "flood", &[1]), rung("right", "flood", &[1])];
-    rungs[0].options.target = Target::Builtin("no-such-node".to_owned());
-    let cases = play(&rungs, &limits(1), &mut ());
-    assert_eq!(told(&rungs, &cases), ["wrong 1 failed", "right 1 passed"]);
-    assert_eq!(exit_status(&cases, None), 254);
-    assert_eq!(evidence(&cases)[0].kind, "not-run");
+fn planning_error_fails_only_its_run() {
+    let mut tests = [
+        test_case("wrong", "flood", &[1]),
+        test_case("right", "flood", &[1]),
+    ];
+    tests[0].options.target = Target::Builtin("no-such-node".to_owned());
+    let runs = run_suite(&tests, &limits(1), &mut ());
+    assert_eq!(
+        outcomes(&tests, &runs),
+        ["wrong 1 failed", "right 1 passed"]
+    );
+    assert_eq!(exit_status(&runs, None), 254);
+    assert_eq!(group_anomalies(&runs)[0].kind, "not-run");
 }
 
 #[test]
-fn the_exit_status_is_the_gravest_and_a_signal_goes_before_all() {
-    let rungs = [
-        rung("easy", "flood", &[1]),
-        rung("hard", "broken-never-gossip", &[1]),
+fn exit_status_is_the_most_severe() {
+    let tests = [
+        test_case("easy", "flood", &[1]),
+        test_case("hard", "broken-never-gossip", &[1]),
     ];
-    let mut cases = play(&rungs, &limits(1), &mut ());
-    assert_eq!(exit_status(&cases[..1], None), 0);
-    assert_eq!(exit_status(&cases, None), 1);
-    assert_eq!(exit_status(&cases, Some(2)), 130);
+    let mut runs = run_suite(&tests, &limits(1), &mut ());
+    assert_eq!(exit_status(&runs[..1], None), 0);
+    assert_eq!(exit_status(&runs, None), 1);
+    assert_eq!(exit_status(&runs, Some(2)), 130);
     assert_eq!(exit_status(&[], None), 2);
-    cases[0].end = End::Skipped("the time was up".to_owned());
-    assert_eq!(exit_status(&cases[..1], None), 2);
-    assert_eq!(exit_status(&cases, None), 1);
-    cases[0].end = End::NotRun {
-        why: "the disk is full".to_owned(),
+    runs[0].outcome = RunOutcome::Skipped("the budget was exhausted".to_owned());
+    assert_eq!(exit_status(&runs[..1], None), 2);
+    assert_eq!(exit_status(&runs, None), 1);
+    runs[0].outcome = RunOutcome::Error {
+        reason: "the disk is full".to_owned(),
         exit_status: 255,
     };
-    assert_eq!(exit_status(&cases, None), 255);
+    assert_eq!(exit_status(&runs, None), 255);
 }
 
 #[test]
-fn a_signal_ends_the_run_that_goes_on_and_skips_the_rest() {
-    let mut rungs = [
-        rung("long", "flood-retry", &[1, 2]),
-        rung("next", "flood", &[1]),
+fn signal_cancels_current_and_remaining_runs() {
+    let mut tests = [
+        test_case("long", "flood-retry", &[1, 2]),
+        test_case("next", "flood", &[1]),
     ];
-    // It would take minutes.
-    rungs[0].options.time_limit = Duration::from_secs(1_000_000);
-    rungs[1].needs = Some(0);
-    let asked = AtomicU64::new(0);
-    let stop = || (asked.fetch_add(1, Ordering::Relaxed) > 10).then_some(15);
+    // This run would take minutes of wall time.
+    tests[0].options.time_limit = Duration::from_secs(1_000_000);
+    tests[1].needs = Some(0);
+    let polls = AtomicU64::new(0);
+    let stop = || (polls.fetch_add(1, Ordering::Relaxed) > 10).then_some(15);
     let limits = SuiteLimits {
         stop: &stop,
         ..limits(2)
     };
-    let cases = play(&rungs, &limits, &mut ());
+    let runs = run_suite(&tests, &limits, &mut ());
     assert_eq!(
-        told(&rungs, &cases),
+        outcomes(&tests, &runs),
         ["long 1 skipped", "long 2 skipped", "next 1 skipped"]
     );
-    let why = "the suite was interrupted (signal 15)";
-    assert!(skipped(&cases[0]).starts_with(why), "{cases:?}");
-    assert_eq!(skipped(&cases[2]), why);
+    let reason = "the suite was interrupted (signal 15)";
+    assert!(skip_reason(&runs[0]).starts_with(reason), "{runs:?}");
+    assert_eq!(skip_reason(&runs[2]), reason);
 }
 
 #[test]
-fn a_comparison_counts_the_runs_that_were_played_and_not_those_that_were_skipped() {
-    let rungs = [rung("hard", "broken-never-gossip", &[5, 6, 7])];
-    let mut cases = play(&rungs, &limits(1), &mut ());
-    cases[2].end = End::Skipped("the suite was interrupted".to_owned());
-    let comparison = Ranking::new(results(&rungs, &cases), "msgs", false);
+fn comparison_excludes_skipped_runs() {
+    let tests = [test_case("hard", "broken-never-gossip", &[5, 6, 7])];
+    let mut runs = run_suite(&tests, &limits(1), &mut ());
+    runs[2].outcome = RunOutcome::Skipped("the suite was interrupted".to_owned());
+    let comparison = Ranking::new(results(&tests, &runs), "msgs", false);
     let node = &comparison.json()["nodes"][0];
     assert_eq!((&node["runs"], &node["failed"]), (&2.into(), &2.into()));
     assert_eq!(comparison.json()["counts"]["skipped"], 1);
 }
 
 #[test]
-fn a_billion_runs_that_do_not_get_a_turn_are_not_listed_one_by_one() {
-    let mut rung = rung("many", "flood", &[]);
-    rung.seeds = Seeds::From {
+fn list_of_skipped_runs_is_capped() {
+    let mut test = test_case("many", "flood", &[]);
+    test.seeds = Seeds::Consecutive {
         first: 1,
         count: Some(1_000_000_000),
-        during: None,
+        duration: None,
     };
     let limits = SuiteLimits {
         stop: &|| Some(2),
         ..limits(2)
     };
-    let cases = play(&[rung], &limits, &mut ());
-    assert_eq!(cases.len(), 10_000);
-    let last = skipped(&cases[9_999]);
+    let runs = run_suite(&[test], &limits, &mut ());
+    assert_eq!(runs.len(), 10_000);
+    let last = skip_reason(&runs[9_999]);
     assert!(
-        last.ends_with("(and 999990000 runs more, which are not listed)"),
+        last.ends_with("(and 999990000 more runs, not listed)"),
         "{last}"
     );
 }
 
 #[test]
-fn a_budget_that_is_used_up_ends_a_run_and_says_whose_it_was() {
+fn exhausted_budget_cancels_runs() {
     let long = |name| {
-        let mut rung = rung(name, "flood-retry", &[1, 2]);
-        rung.options.time_limit = Duration::from_secs(1_000_000);
-        rung
+        let mut test = test_case(name, "flood-retry", &[1, 2]);
+        test.options.time_limit = Duration::from_secs(1_000_000);
+        test
     };
-    let mut rungs = [long("slow"), rung("quick", "flood", &[1])];
-    rungs[0].budget = Some(Duration::from_millis(300));
-    let cases = play(&rungs, &limits(1), &mut ());
-    let outcomes = ["slow 1 skipped", "slow 2 skipped", "quick 1 passed"];
-    assert_eq!(told(&rungs, &cases), outcomes);
-    let why = "`slow` used up its budget of 300ms";
-    assert!(skipped(&cases[0]).starts_with(why), "{cases:?}");
-    assert_eq!(skipped(&cases[1]), why);
-    assert_eq!(exit_status(&cases, None), 2);
+    let mut tests = [long("slow"), test_case("quick", "flood", &[1])];
+    tests[0].budget = Some(Duration::from_millis(300));
+    let runs = run_suite(&tests, &limits(1), &mut ());
+    let expected = ["slow 1 skipped", "slow 2 skipped", "quick 1 passed"];
+    assert_eq!(outcomes(&tests, &runs), expected);
+    let reason = "`slow` exhausted its budget of 300ms";
+    assert!(skip_reason(&runs[0]).starts_with(reason), "{runs:?}");
+    assert_eq!(skip_reason(&runs[1]), reason);
+    assert_eq!(exit_status(&runs, None), 2);
 
-    let rungs = [long("slow")];
+    let tests = [long("slow")];
     let limits = SuiteLimits {
         budget: Some(Duration::from_millis(300)),
         ..limits(1)
     };
-    let cases = play(&rungs, &limits, &mut ());
-    let why = "the suite's budget of 300ms was used up";
-    assert!(skipped(&cases[0]).starts_with(why), "{cases:?}");
-    assert_eq!(skipped(&cases[1]), why);
+    let runs = run_suite(&tests, &limits, &mut ());
+    let reason = "the suite's budget of 300ms was exhausted";
+    assert!(skip_reason(&runs[0]).starts_with(reason), "{runs:?}");
+    assert_eq!(skip_reason(&runs[1]), reason);
 }
 
 #[test]
-fn evidence_is_grouped_by_kind_with_the_seeds_that_have_it() {
-    let rungs = [rung("hard", "broken-never-gossip", &[33, 4, 19])];
-    let cases = play(&rungs, &limits(2), &mut ());
-    let grouped = evidence(&cases);
+fn anomalies_are_grouped_by_kind() {
+    let tests = [test_case("hard", "broken-never-gossip", &[33, 4, 19])];
+    let runs = run_suite(&tests, &limits(2), &mut ());
+    let grouped = group_anomalies(&runs);
     assert_eq!(grouped.len(), 1, "{grouped:?}");
     assert_eq!(grouped[0].to_string(), "lost ×3 (seeds 4, 19, 33)");
-    let json = json(&results(&rungs, &cases));
-    let rate = &json["rungs"][0]["failure_share"];
+    let json = json(&results(&tests, &runs));
+    let rate = &json["tests"][0]["failure_rate"];
     assert_eq!(
         (&rate["estimate"], &rate["high"]),
         (&1.0.into(), &1.0.into())
     );
     assert!(
-        (rate["low"].as_f64().expect("a number") - 0.29).abs() < 0.01,
+        (rate["low"].as_f64().unwrap() - 0.29).abs() < 0.01,
         "{rate}"
     );
 }
@@ -345,31 +354,31 @@ fn evidence_is_grouped_by_kind_with_the_seeds_that_have_it() {
 #[test]
 fn results_table() {
     let mut tests = [
-        rung("passes", "flood", &[1, 2, 3]),
-        rung("fails", "broken-never-gossip", &[4]),
-        rung("dependent", "flood", &[1]),
+        test_case("passes", "flood", &[1, 2, 3]),
+        test_case("fails", "broken-never-gossip", &[4]),
+        test_case("dependent", "flood", &[1]),
     ];
     tests[2].needs = Some(1);
-    let mut cases = play(&tests, &limits(2), &mut ());
-    for case in &mut cases {
-        case.command = "swelkie test …".to_owned();
-        if let End::Judged(run) = &mut case.end {
-            run.wall_s = 1.0;
+    let mut runs = run_suite(&tests, &limits(2), &mut ());
+    for run in &mut runs {
+        run.command = "swelkie test …".to_owned();
+        if let RunOutcome::Completed(summary) = &mut run.outcome {
+            summary.wall_s = 1.0;
         }
     }
-    let mut page = SummaryWriter::new(false);
-    write_suite(&mut page, &results(&tests, &cases));
-    insta::assert_snapshot!(page.text());
+    let mut out = SummaryWriter::new(false);
+    write_suite(&mut out, &results(&tests, &runs));
+    insta::assert_snapshot!(out.into_text());
 }
 
 #[test]
 fn shards_are_disjoint_complete_and_balanced() {
     let runs = |shard: Option<Shard>| {
         let mut tests = [
-            rung("a", "flood", &[1]),
-            rung("b", "flood", &[1]),
-            rung("c", "flood", &[7, 3, 9]),
-            rung("d", "flood", &[1, 2, 3, 4, 5]),
+            test_case("a", "flood", &[1]),
+            test_case("b", "flood", &[1]),
+            test_case("c", "flood", &[7, 3, 9]),
+            test_case("d", "flood", &[1, 2, 3, 4, 5]),
         ];
         tests[2].repeat = 2;
         if let Some(shard) = shard {
@@ -377,9 +386,9 @@ fn shards_are_disjoint_complete_and_balanced() {
         }
         let mut runs = Vec::new();
         for test in &tests {
-            let turns: Vec<_> = (0..).map_while(|index| test.turn(index)).collect();
-            assert_eq!(test.len(), Some(turns.len() as u64));
-            runs.extend(turns.into_iter().map(|turn| (test.name.clone(), turn)));
+            let test_runs: Vec<_> = (0..).map_while(|index| test.nth_run(index)).collect();
+            assert_eq!(test.len(), Some(test_runs.len() as u64));
+            runs.extend(test_runs.into_iter().map(|run| (test.name.clone(), run)));
         }
         runs
     };
@@ -387,7 +396,12 @@ fn shards_are_disjoint_complete_and_balanced() {
     all.sort();
     for of in 1..=all.len() + 2 {
         let shards: Vec<_> = (1..=of)
-            .map(|part| runs(Some(Shard { of, part })))
+            .map(|part| {
+                runs(Some(Shard {
+                    count: of,
+                    index: part,
+                }))
+            })
             .collect();
         assert!(
             shards
@@ -401,24 +415,24 @@ fn shards_are_disjoint_complete_and_balanced() {
 }
 
 #[test]
-fn the_worst_of_figures_are_those_asserted_or_the_usual_two() {
-    let mut one = rung("one", "flood", &[1, 2, 3]);
-    one.options.assertions = vec!["ops.ok>=1".to_owned(), "ops.read.ok < 99".to_owned()];
-    let cases = play(std::slice::from_ref(&one), &limits(2), &mut ());
-    let of = |seed: u64, name: &str| {
-        let case = cases.iter().find(|case| case.seed == seed).expect("played");
-        case.judged().expect("judged").figures[name].as_f64()
+fn worst_tracks_asserted_or_default_metrics() {
+    let mut test = test_case("one", "flood", &[1, 2, 3]);
+    test.options.assertions = vec!["ops.ok>=1".to_owned(), "ops.read.ok < 99".to_owned()];
+    let runs = run_suite(std::slice::from_ref(&test), &limits(2), &mut ());
+    let metric = |seed: u64, name: &str| {
+        let run = runs.iter().find(|run| run.seed == seed).unwrap();
+        run.summary().unwrap().metrics[name].as_f64()
     };
-    let found = worst(&one.options, &cases);
+    let found = worst(&test.options, &runs);
     let names: Vec<&str> = found.keys().map(String::as_str).collect();
     assert_eq!(names, ["ops.ok", "ops.read.ok"]);
     for seed in [1, 2, 3] {
-        assert!(found["ops.ok"].figure.as_f64() <= of(seed, "ops.ok"));
-        assert!(found["ops.read.ok"].figure.as_f64() >= of(seed, "ops.read.ok"));
+        assert!(found["ops.ok"].value.as_f64() <= metric(seed, "ops.ok"));
+        assert!(found["ops.read.ok"].value.as_f64() >= metric(seed, "ops.read.ok"));
     }
-    one.options.assertions.clear();
+    test.options.assertions.clear();
     assert_eq!(
-        worst::watched(&one.options)
+        worst::tracked_metrics(&test.options)
             .into_iter()
             .map(|(name, _)| name)
             .collect::<Vec<_>>(),
@@ -430,26 +444,32 @@ fn the_worst_of_figures_are_those_asserted_or_the_usual_two() {
 }
 
 #[test]
-fn a_verdict_does_not_depend_on_what_is_kept() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+fn verdict_is_independent_of_retention() {
+    let directory = tempfile::tempdir().unwrap();
     for builtin in ["flood", "broken-never-gossip"] {
-        let told = [Keep::All, Keep::Failed, Keep::None].map(|keep| {
-            let mut options = rung("one", builtin, &[1]).options;
+        let reports = [Keep::All, Keep::Failed, Keep::None].map(|keep| {
+            let mut options = test_case("one", builtin, &[1]).options;
             options.no_store = false;
             options.keep = keep;
             options.store = directory.path().to_owned();
-            let mut report = options.run().expect("it runs");
-            let kept = report.run.directory.take().expect("kept");
+            let mut report = options.run().unwrap();
+            let run_directory = report.run.directory.take().unwrap();
             assert_eq!(
-                kept.join("messages.jsonl").exists(),
+                run_directory.join("messages.jsonl").exists(),
                 keep.keeps(report.exit_status)
             );
-            assert!(kept.join("results.json").exists() && kept.join("faults.toml").exists());
-            assert_eq!(report.run.dropped, !keep.keeps(report.exit_status));
+            assert!(
+                run_directory.join("results.json").exists()
+                    && run_directory.join("faults.toml").exists()
+            );
+            assert_eq!(
+                report.run.records_discarded,
+                !keep.keeps(report.exit_status)
+            );
             report.run = Default::default();
-            serde_json::to_string(&report).expect("it serialises")
+            serde_json::to_string(&report).unwrap()
         });
-        assert_eq!(told[0], told[1], "{builtin}");
-        assert_eq!(told[0], told[2], "{builtin}");
+        assert_eq!(reports[0], reports[1], "{builtin}");
+        assert_eq!(reports[0], reports[2], "{builtin}");
     }
 }

@@ -1,4 +1,4 @@
-//! A thread that plays cases: whatever happens in a run, the case ends.
+//! Worker threads that execute runs. Every run produces a result, even if it panics.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,61 +13,61 @@ use swelkie_protocol::units::short_duration;
 use swelkie_protocol::{Seed, Time};
 use swelkie_store::report::Report;
 
-use super::clock::{Cancellation, used_up};
+use super::cancellation::{Cancellation, budget_exhausted};
 use super::queue::{Job, RunQueue};
-use super::{Case, End, Executor, Judged, Rung};
+use super::{Executor, RunOutcome, RunResult, RunSummary, TestCase};
 use crate::options::Options;
 use crate::run::{self, RunError};
 
-/// So many whole reports of failed cases are remembered if not all are.
-const WHOLE: u64 = 200;
+/// The maximum number of full reports of failed runs to keep, unless all reports are requested.
+const MAX_KEPT_REPORTS: u64 = 200;
 
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What a worker tells.
+/// An event sent from a worker to the scheduler.
 pub enum WorkerEvent {
-    /// A case has ended; its place in the order of the wave.
-    Ended(u64, Box<Case>),
-    /// A real run stands so.
-    Live(Job, Progress),
-    /// A line for people.
+    /// A run finished. The number is its position in the wave's start order.
+    Finished(u64, Box<RunResult>),
+    /// A live run made progress.
+    Progress(Job, Progress),
+    /// A run produced a log line.
     Line(String),
 }
 
-/// What every worker shares.
+/// The state shared by all worker threads of a wave.
 pub struct Worker<'a, 'r> {
-    pub rungs: &'a [Rung],
+    pub tests: &'a [TestCase],
     pub executor: &'a dyn Executor,
     pub queue: &'a Mutex<RunQueue<'r>>,
-    pub clock: &'a Cancellation<'a>,
-    /// How many whole reports there are.
-    pub whole: &'a AtomicU64,
+    pub cancellation: &'a Cancellation<'a>,
+    /// The number of full reports kept so far.
+    pub kept_reports: &'a AtomicU64,
 }
 
 impl Worker<'_, '_> {
-    /// Plays what the queue gives until there is nothing more.
+    /// Executes runs until the queue is empty or the suite is canceled.
     pub fn work(&self, sender: &Sender<WorkerEvent>) {
-        while self.clock.signal(false).is_none() && !self.executor.is_finished() {
+        while self.cancellation.signal(false).is_none() && !self.executor.is_finished() {
             let Some(job) = lock(self.queue).next() else {
                 return;
             };
-            let case = Case {
-                rung: job.rung,
+            let run = RunResult {
+                test: job.test,
                 seed: job.seed,
                 repetition: job.repetition,
-                command: (self.rungs[job.rung].again)(job.seed),
-                end: self.run(&job, sender),
+                command: (self.tests[job.test].reproduce)(job.seed),
+                outcome: self.execute(&job, sender),
             };
-            if matches!(case.end, End::Skipped(_)) && self.executor.is_finished() {
+            if matches!(run.outcome, RunOutcome::Skipped(_)) && self.executor.is_finished() {
                 return;
             }
-            if case.failed() && self.clock.limits.fail_fast {
+            if run.failed() && self.cancellation.limits.fail_fast {
                 lock(self.queue).close();
             }
             if sender
-                .send(WorkerEvent::Ended(job.order, Box::new(case)))
+                .send(WorkerEvent::Finished(job.order, Box::new(run)))
                 .is_err()
             {
                 return;
@@ -75,61 +75,64 @@ impl Worker<'_, '_> {
         }
     }
 
-    /// Runs a case, whatever happens.
-    fn run(&self, job: &Job, sender: &Sender<WorkerEvent>) -> End {
-        let rung = &self.rungs[job.rung];
+    /// Executes one run, converting errors and panics into an outcome.
+    fn execute(&self, job: &Job, sender: &Sender<WorkerEvent>) -> RunOutcome {
+        let test = &self.tests[job.test];
         let options = Options {
             seed: Seed(job.seed),
-            command: (rung.again)(job.seed),
-            ..rung.options.clone()
+            command: (test.reproduce)(job.seed),
+            ..test.options.clone()
         };
         let mut watcher = RunWatcher {
-            clock: self.clock,
+            cancellation: self.cancellation,
             executor: self.executor,
             job,
             live: !options.sim,
             sender,
         };
-        let run = || self.executor.execute(job.rung, options, &mut watcher);
-        let (why, exit_status) = match catch_unwind(AssertUnwindSafe(run)) {
-            Ok(Ok(report)) => return self.judged(report, job),
+        let execute = || self.executor.execute(job.test, options, &mut watcher);
+        let (reason, exit_status) = match catch_unwind(AssertUnwindSafe(execute)) {
+            Ok(Ok(report)) => return self.summarize(report, job),
             Ok(Err(RunError::Usage(error))) => (error.to_string(), 254),
             Ok(Err(failed @ RunError::Failed(_))) => (failed.to_string(), 255),
             Err(panic) => (format!("swelkie failed: {}", panic_message(&*panic)), 255),
         };
-        End::NotRun { why, exit_status }
+        RunOutcome::Error {
+            reason,
+            exit_status,
+        }
     }
 
-    fn judged(&self, report: Report, job: &Job) -> End {
-        let rung = &self.rungs[job.rung];
+    fn summarize(&self, report: Report, job: &Job) -> RunOutcome {
+        let test = &self.tests[job.test];
         let interrupted = matches!(report.exit_status, 130 | 143);
-        // What an interrupted run shows to be broken is broken, unless the result is not needed.
+        // An anomaly found in an interrupted run still counts, unless the result is not needed.
         if interrupted && (report.validity != Validity::Invalid || self.executor.is_finished()) {
-            let after = Duration::from_secs_f64(report.run.wall_s.max(0.0));
-            let after = short_duration(after);
-            let why = match (self.clock.halt(), job.deadline) {
-                (Some(why), _) => why,
-                (None, Some((_, budget))) => used_up(rung, budget),
+            let elapsed = Duration::from_secs_f64(report.run.wall_s.max(0.0));
+            let elapsed = short_duration(elapsed);
+            let reason = match (self.cancellation.stop_reason(), job.deadline) {
+                (Some(reason), _) => reason,
+                (None, Some((_, budget))) => budget_exhausted(test, budget),
                 (None, None) => report.headline,
             };
-            return End::Skipped(format!("{why}; the run was ended after {after}"));
+            return RunOutcome::Skipped(format!("{reason}; the run was canceled after {elapsed}"));
         }
-        let remembered = self.whole.fetch_add(1, Ordering::Relaxed);
-        let all = self.clock.limits.reports;
-        let mut judged = Judged::of(report, rung, all);
-        if !all && remembered >= WHOLE {
-            judged.report = None;
+        let kept = self.kept_reports.fetch_add(1, Ordering::Relaxed);
+        let keep_all = self.cancellation.limits.reports;
+        let mut summary = RunSummary::new(report, test, keep_all);
+        if !keep_all && kept >= MAX_KEPT_REPORTS {
+            summary.report = None;
         }
-        if judged.report.is_none() {
-            self.whole.fetch_sub(1, Ordering::Relaxed);
+        if summary.report.is_none() {
+            self.kept_reports.fetch_sub(1, Ordering::Relaxed);
         }
-        End::Judged(Box::new(judged))
+        RunOutcome::Completed(Box::new(summary))
     }
 }
 
-/// Ends a run when its time is up, and passes on how a real one stands.
+/// A watcher that cancels a run when its budget is exhausted, and forwards live progress.
 struct RunWatcher<'a> {
-    clock: &'a Cancellation<'a>,
+    cancellation: &'a Cancellation<'a>,
     executor: &'a dyn Executor,
     job: &'a Job,
     live: bool,
@@ -138,11 +141,11 @@ struct RunWatcher<'a> {
 
 impl run::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
-        // Nobody looks any more: so be it.
+        // A send fails only if the scheduler has stopped listening, which is harmless.
         if self.live {
             let _ = self
                 .sender
-                .send(WorkerEvent::Live(*self.job, progress.clone()));
+                .send(WorkerEvent::Progress(*self.job, progress.clone()));
         }
     }
 
@@ -153,10 +156,11 @@ impl run::Watcher for RunWatcher<'_> {
     }
 
     fn stop(&mut self) -> Option<i32> {
-        let spent = self
+        let is_expired = self
             .job
             .deadline
-            .is_some_and(|(begun, budget)| begun.elapsed() >= budget);
-        self.clock.signal(spent || self.executor.is_finished())
+            .is_some_and(|(start, budget)| start.elapsed() >= budget);
+        self.cancellation
+            .signal(is_expired || self.executor.is_finished())
     }
 }

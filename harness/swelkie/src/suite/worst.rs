@@ -1,89 +1,92 @@
-//! The worst values of a rung's figures: of those it asserts something about, or of two
-//! that most people want to know.
+//! The worst value of each tracked metric over the runs of a test.
+//!
+//! A test tracks the metrics in its assertions, or else messages per operation and stable latency.
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::Figure;
-use swelkie_workloads::registry::spreads;
+use swelkie_checkers::Metric;
+use swelkie_workloads::registry::propagates;
 
-use super::Case;
+use super::RunResult;
 use crate::options::Options;
 
-/// The worst value of a figure and the run that had it.
+/// The worst value of a metric, and the run in which it occurred.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Worst {
-    /// The value.
-    pub figure: Figure,
+    /// The value of the metric.
+    pub value: Metric,
     /// The seed of the run.
     pub seed: u64,
 }
 
-/// Whether small values are bad.
+/// The direction in which a metric gets worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WorstEnd {
-    /// Latencies, messages per operation.
-    Large,
-    /// Availability.
-    Small,
+pub enum Worse {
+    /// Higher is worse, as for latency.
+    Higher,
+    /// Lower is worse, as for availability.
+    Lower,
 }
 
-/// The figures that are watched in runs with these options.
-pub fn watched(options: &Options) -> Vec<(String, WorstEnd)> {
-    let mut watched: Vec<(String, WorstEnd)> = Vec::new();
-    let mut watch = |name: &str, bad| {
-        if !watched.iter().any(|(known, _)| known == name) {
-            watched.push((name.to_owned(), bad));
+/// Returns the metrics that are tracked for runs with these options.
+pub fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
+    let mut tracked: Vec<(String, Worse)> = Vec::new();
+    let mut track = |name: &str, direction| {
+        if !tracked.iter().any(|(known, _)| known == name) {
+            tracked.push((name.to_owned(), direction));
         }
     };
     if options.availability.is_some() {
-        watch("availability", WorstEnd::Small);
+        track("availability", Worse::Lower);
     }
-    for assertion in &options.conditions() {
+    for assertion in &options.effective_assertions() {
         let comparison = assertion.find(['<', '>', '=', '!']);
         let name = assertion[..comparison.unwrap_or(assertion.len())].trim();
-        let small = comparison.is_some_and(|at| assertion[at..].starts_with('>'));
-        watch(
+        let is_lower_bound = comparison.is_some_and(|index| assertion[index..].starts_with('>'));
+        track(
             name,
-            if small {
-                WorstEnd::Small
+            if is_lower_bound {
+                Worse::Lower
             } else {
-                WorstEnd::Large
+                Worse::Higher
             },
         );
     }
     if options.assertions.is_empty() {
-        watch("net.until-recovery.msgs-per-op", WorstEnd::Large);
-        if spreads(&options.workload) {
+        track("net.until-recovery.msgs-per-op", Worse::Higher);
+        if propagates(&options.workload) {
             let latency = format!("{}.stable-latency.max", options.workload);
-            watch(&latency, WorstEnd::Large);
+            track(&latency, Worse::Higher);
         }
     }
-    watched
+    tracked
 }
 
-/// The worst values in some runs of these options. A run that has no such figure (nothing
-/// was sent, nothing became stable) is passed over.
+/// Returns the worst value of each tracked metric in `runs`.
+///
+/// A run that lacks a metric, for example because no value became stable, is ignored for that
+/// metric.
 pub fn worst<'c>(
     options: &Options,
-    cases: impl IntoIterator<Item = &'c Case>,
+    runs: impl IntoIterator<Item = &'c RunResult>,
 ) -> BTreeMap<String, Worst> {
-    let watched = watched(options);
+    let tracked = tracked_metrics(options);
     let mut found: BTreeMap<String, Worst> = BTreeMap::new();
-    for case in cases {
-        let Some(judged) = case.judged() else {
+    for run in runs {
+        let Some(summary) = run.summary() else {
             continue;
         };
-        for (name, bad) in &watched {
-            let Some(&figure) = judged.figures.get(name) else {
+        for (name, direction) in &tracked {
+            let Some(&value) = summary.metrics.get(name) else {
                 continue;
             };
-            let worse = |known: &Worst| match bad {
-                WorstEnd::Large => figure.as_f64() > known.figure.as_f64(),
-                WorstEnd::Small => figure.as_f64() < known.figure.as_f64(),
+            let is_worse = |known: &Worst| match direction {
+                Worse::Higher => value.as_f64() > known.value.as_f64(),
+                Worse::Lower => value.as_f64() < known.value.as_f64(),
             };
-            if found.get(name).is_none_or(worse) {
-                let seed = case.seed;
-                found.insert(name.clone(), Worst { figure, seed });
+            if found.get(name).is_none_or(is_worse) {
+                let seed = run.seed;
+                found.insert(name.clone(), Worst { value, seed });
             }
         }
     }

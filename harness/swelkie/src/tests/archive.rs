@@ -1,141 +1,167 @@
-//! A run that was written is read back as it was.
+//! Tests that a stored run can be read back.
 
 use std::time::Duration;
 
 use swelkie_network::Latency;
 use swelkie_protocol::Time;
 use swelkie_store::archive::*;
-use swelkie_store::propagation::Follow;
+use swelkie_store::propagation::Selection;
 use swelkie_store::report::Report;
 
 use crate::options::{Options, Target};
 
-fn run(change: impl FnOnce(&mut Options)) -> (tempfile::TempDir, Archive) {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+fn run(configure: impl FnOnce(&mut Options)) -> (tempfile::TempDir, Archive) {
+    let directory = tempfile::tempdir().unwrap();
     let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
     options.sim = true;
     options.latency = Latency::constant(Duration::from_millis(20));
     options.store = directory.path().join("store");
-    change(&mut options);
-    options.run().expect("it runs");
-    let archive = Archive::open(&options.store.join("latest")).expect("a run");
+    configure(&mut options);
+    options.run().unwrap();
+    let archive = Archive::open(&options.store.join("latest")).unwrap();
     (directory, archive)
 }
 
 #[test]
-fn rows_agree_with_what_the_network_counted() {
-    let (_keep, archive) = run(|options| {
+fn rows_match_network_metrics() {
+    let (_directory, archive) = run(|options| {
         options.nemesis = ["partition", "loss", "duplicate", "kill"]
             .map(str::to_owned)
             .into();
     });
-    let messages = archive.messages(&Window::ALL).expect("read");
-    let count = |name: &str| archive.report.figures.get(name).map_or(0.0, |f| f.as_f64()) as usize;
-    let dropped = |row: &&Row| matches!(row.fate, MessageOutcome::Dropped { .. });
+    let messages = archive.messages(&Window::ALL).unwrap();
+    let count = |name: &str| {
+        archive
+            .report
+            .metrics
+            .get(name)
+            .map_or(0.0, |metric| metric.as_f64()) as usize
+    };
+    let dropped = |row: &&Row| matches!(row.outcome, MessageOutcome::Dropped { .. });
     assert_eq!(
         messages.rows.iter().filter(dropped).count(),
         count("net.dropped")
     );
-    let copies = messages.rows.iter().filter(|row| row.copy).count();
+    let copies = messages.rows.iter().filter(|row| row.is_duplicate).count();
     assert_eq!(copies, count("net.duplicates"));
-    assert!(count("net.dropped") > 0 && copies > 0, "the run had both");
-    let is_node = |end: u32| messages.roles[end as usize] == Role::Node;
-    let between = |row: &&Row| is_node(row.src) && is_node(row.dest) && !row.copy;
+    assert!(
+        count("net.dropped") > 0 && copies > 0,
+        "expected both drops and duplicates"
+    );
+    let is_node = |endpoint: u32| messages.roles[endpoint as usize] == Role::Node;
+    let is_between_nodes = |row: &&Row| is_node(row.src) && is_node(row.dest) && !row.is_duplicate;
     assert_eq!(
-        messages.rows.iter().filter(between).count(),
+        messages.rows.iter().filter(is_between_nodes).count(),
         count("net.servers.msgs")
     );
 }
 
 #[test]
-fn a_reply_knows_its_request_and_bodies_are_as_they_were_sent() {
-    let (_keep, archive) = run(|_| ());
-    let messages = archive.messages(&Window::ALL).expect("read");
-    let replies = messages.rows.iter().filter(|row| row.cause != NONE);
-    let mut counted = 0;
+fn replies_link_to_requests_and_keep_bodies() {
+    let (_directory, archive) = run(|_| ());
+    let messages = archive.messages(&Window::ALL).unwrap();
+    let replies = messages.rows.iter().filter(|row| row.request != NONE);
+    let mut reply_count = 0;
     for reply in replies {
-        let request = &messages.rows[reply.cause as usize];
+        let request = &messages.rows[reply.request as usize];
         assert_eq!((request.src, request.dest), (reply.dest, reply.src));
         let kind = |row: &Row| messages.kinds[row.kind as usize].clone();
         assert_eq!(kind(reply), format!("{}_ok", kind(request)));
-        let body = messages.body(reply).expect("read").expect("recorded");
+        let body = messages
+            .body(reply)
+            .unwrap()
+            .expect("the body was not recorded");
         assert!(body.starts_with('{') && body.ends_with('}') && body.contains(&kind(reply)));
-        counted += 1;
+        reply_count += 1;
     }
-    assert!(counted > 100);
+    assert!(reply_count > 100);
 }
 
 #[test]
-fn a_window_has_what_was_sent_in_it_and_how_that_ended_and_a_limit_says_what_is_missing() {
-    let (_keep, archive) = run(|_| ());
-    let all = archive.messages(&Window::ALL).expect("read");
+fn window_and_limit_select_messages() {
+    let (_directory, archive) = run(|_| ());
+    let all = archive.messages(&Window::ALL).unwrap();
     let second = 1_000_000_000;
     let window = Window {
         from: 5 * second,
         to: 6 * second,
         limit: usize::MAX,
     };
-    let some = archive.messages(&window).expect("read");
+    let windowed = archive.messages(&window).unwrap();
     let inside: Vec<(u64, MessageOutcome)> = (all.rows.iter())
         .filter(|row| (window.from..window.to).contains(&row.sent))
-        .map(|row| (row.id, row.fate))
+        .map(|row| (row.id, row.outcome))
         .collect();
-    let found: Vec<(u64, MessageOutcome)> =
-        some.rows.iter().map(|row| (row.id, row.fate)).collect();
+    let found: Vec<(u64, MessageOutcome)> = windowed
+        .rows
+        .iter()
+        .map(|row| (row.id, row.outcome))
+        .collect();
     assert!(!inside.is_empty() && found == inside);
-    let first = archive.messages(&Window::first(10)).expect("read");
+    let first = archive.messages(&Window::first(10)).unwrap();
     assert_eq!(first.rows.len(), 10);
-    assert_eq!(first.left_out.since, Some(all.rows[10].sent));
+    assert_eq!(first.omissions.since, Some(all.rows[10].sent));
 }
 
 #[test]
-fn operations_and_the_way_of_every_element_are_read_back() {
-    let (_keep, archive) = run(|_| ());
-    let operations = archive.operations().expect("read");
-    let count = |name: &str| archive.report.figures.get(name).map_or(0.0, |f| f.as_f64()) as usize;
-    let main = operations.all.iter().filter(|one| !one.recovery);
-    // The judged round of final reads, one per node, counts; those before it do not.
+fn operations_and_propagation_are_read_back() {
+    let (_directory, archive) = run(|_| ());
+    let operations = archive.operations().unwrap();
+    let count = |name: &str| {
+        archive
+            .report
+            .metrics
+            .get(name)
+            .map_or(0.0, |metric| metric.as_f64()) as usize
+    };
+    let main = operations
+        .all
+        .iter()
+        .filter(|operation| !operation.recovery);
+    // Only the last round of final reads, one per node, is counted.
     assert_eq!(main.count() + 5, count("ops.count"));
-    let read = operations.all.iter().rfind(|one| one.f == "read");
-    let read = read.expect("final reads");
+    let read = operations
+        .all
+        .iter()
+        .rfind(|operation| operation.f == "read");
+    let read = read.expect("no final read");
     assert!(operations.output(read).starts_with('[') && operations.input(read) == "null");
-    let propagation = archive.propagation(&operations, Follow::All, 1 << 30);
-    let propagation = propagation.expect("read");
-    let path = propagation.path(0).expect("it is followed");
-    assert!(path.places[4].has_it() && path.exact);
+    let propagation = archive.propagation(&operations, Selection::All, 1 << 30);
+    let propagation = propagation.unwrap();
+    let path = propagation.path(0).expect("the value has no path");
+    assert!(path.endpoints[4].has_value() && path.exact);
 }
 
 #[test]
-fn a_directory_without_a_run_says_what_was_expected() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let error = Archive::open(directory.path()).expect_err("there is none");
-    assert!(
-        error
-            .to_string()
-            .contains("expected the directory of a run")
-    );
-    std::fs::write(directory.path().join("results.json"), "{}").expect("written");
-    let error = Archive::open(directory.path()).expect_err("that is none");
-    assert!(error.to_string().contains("no report of a run"), "{error}");
+fn directory_without_a_run_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let error = Archive::open(directory.path()).expect_err("the directory is empty");
+    insta::assert_snapshot!(error.to_string().replace(&*directory.path().to_string_lossy(), "DIR"), @"");
+    std::fs::write(directory.path().join("results.json"), "{}").unwrap();
+    let error = Archive::open(directory.path()).expect_err("`{}` is not a report");
+    insta::assert_snapshot!(error.to_string().replace(&*directory.path().to_string_lossy(), "DIR"), @"");
 }
 
 #[test]
-fn a_report_that_was_written_and_read_again_is_the_same() {
+fn report_round_trips() {
     let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
     options.sim = true;
     options.nemesis = vec!["partition".to_owned(), "kill".to_owned()];
-    options.store = tempfile::tempdir().expect("a temporary directory").keep();
-    let report = options.run().expect("it runs");
+    options.store = tempfile::tempdir().unwrap().keep();
+    let report = options.run().unwrap();
     assert!(!report.anomalies.is_empty() && !report.causes.is_empty());
-    let written = std::fs::read(options.store.join("latest/results.json")).expect("written");
-    let read = Report::from_json(&written).expect("a report");
-    // Indices, what time could mend, the time limit and the nodes hit are not in the file.
+    let written = std::fs::read(options.store.join("latest/results.json")).unwrap();
+    let read = Report::from_json(&written).unwrap();
+    // Clear the fields that are not serialized.
     let strip = |report: &Report| {
         let mut report = report.clone();
         for anomaly in &mut report.anomalies {
-            (anomaly.node, anomaly.mendable) = (None, false);
+            (anomaly.node, anomaly.provisional) = (None, false);
         }
-        report.faults.iter_mut().for_each(|one| one.hit.clear());
+        report
+            .faults
+            .iter_mut()
+            .for_each(|fault| fault.affected_nodes.clear());
         report.milestones.limit = Time::ZERO;
         format!("{report:#?}")
     };
@@ -144,5 +170,5 @@ fn a_report_that_was_written_and_read_again_is_the_same() {
         assert_eq!(read, written);
     }
     assert_eq!(read.len(), report.len());
-    std::fs::remove_dir_all(&options.store).expect("removed");
+    std::fs::remove_dir_all(&options.store).unwrap();
 }

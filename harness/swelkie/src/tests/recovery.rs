@@ -1,4 +1,4 @@
-//! Nodes of our own under the whole engine, in virtual time.
+//! Tests of the recovery phase, with purpose-built counter nodes in simulation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,27 +10,31 @@ use swelkie_engine::{Engine, FinishedRun, Rate};
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
-use swelkie_store::judge::{Demands, JournalFacts, judge};
+use swelkie_store::check::{JournalAnalysis, Requirements, check_run};
 
 use crate::options::{Options, Target};
 
-/// A minute-long test of counters would say no more than five seconds.
-const LIMIT: Duration = Duration::from_secs(5);
+/// The time limit. A longer run would not cover anything more.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// A simulated g-counter run of these nodes.
-fn count(nodes: usize, seed: u64, mut make: impl FnMut(usize) -> Box<dyn Node>) -> FinishedRun {
+/// Simulates a `g-counter` run with nodes created by `make_node`.
+fn run_counter(
+    nodes: usize,
+    seed: u64,
+    mut make_node: impl FnMut(usize) -> Box<dyn Node>,
+) -> FinishedRun {
     let mut options = Options::new("g-counter", Target::Builtin("g-counter".to_owned()));
     (options.sim, options.no_store, options.seed) = (true, true, Seed(seed));
     options.nodes = node_names(nodes);
-    options.time_limit = LIMIT;
+    options.time_limit = TIME_LIMIT;
     options.rate = Rate::PerSecond(20.0);
     options.latency = Latency::constant(Duration::from_millis(2));
-    let plan = options.plan().expect("a plan");
+    let plan = options.plan().unwrap();
     let names = plan.config.nodes.clone();
     let mut engine = Engine::new(plan.config);
     let simulation = Simulation::new(
         &mut engine,
-        &mut make,
+        &mut make_node,
         options.seed,
         &names,
         Limits::default(),
@@ -40,107 +44,118 @@ fn count(nodes: usize, seed: u64, mut make: impl FnMut(usize) -> Box<dyn Node>) 
 }
 
 fn validity(outcome: &FinishedRun) -> Validity {
-    judge(outcome, &Demands::default(), |_| JournalFacts::default())
-        .verdict
-        .validity
+    check_run(outcome, &Requirements::default(), |_| {
+        JournalAnalysis::default()
+    })
+    .verdict
+    .validity
 }
 
-/// A counter that keeps nothing: it reads `seq-kv`, and adds by cas.
+/// A stateless counter that reads from `seq-kv` and adds with compare-and-set.
 #[derive(Default)]
-struct Reader {
-    /// By the question to the service: which client waits, and what it adds.
-    open: BTreeMap<u64, (Message, Option<i64>)>,
+struct KvCounter {
+    /// The client's request and its delta, keyed by the id of the pending request to the service.
+    pending: BTreeMap<u64, (Message, Option<i64>)>,
 }
 
-impl Reader {
-    fn ask(&mut self, body: &Value, client: Message, delta: Option<i64>, cx: &mut Context) {
-        let question = cx.request(&NodeId::from("seq-kv"), body);
-        self.open.insert(question, (client, delta));
+impl KvCounter {
+    fn request_kv(&mut self, body: &Value, client: Message, delta: Option<i64>, cx: &mut Context) {
+        let request_id = cx.request(&NodeId::from("seq-kv"), body);
+        self.pending.insert(request_id, (client, delta));
     }
 }
 
-impl Node for Reader {
+impl Node for KvCounter {
     fn init(&mut self, _: &[NodeId], _: &mut Context) {}
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         let read = json!({"type": "read", "key": "sum"});
-        let body: Value = message.body.parse().expect("JSON");
-        let Some(question) = body["in_reply_to"].as_u64() else {
-            return self.ask(&read, message.clone(), body["delta"].as_i64(), cx);
+        let body: Value = message.body.parse().unwrap();
+        let Some(request_id) = body["in_reply_to"].as_u64() else {
+            return self.request_kv(&read, message.clone(), body["delta"].as_i64(), cx);
         };
-        let (client, delta) = self.open.remove(&question).expect("an open question");
+        let (client, delta) = self
+            .pending
+            .remove(&request_id)
+            .expect("reply to an unknown request");
         let sum = body["value"].as_i64().unwrap_or(0);
         match delta {
             None => cx.reply(&client, &json!({"type": "read_ok", "value": sum})),
             Some(_) if body["type"] == "cas_ok" => cx.reply(&client, &json!({"type": "add_ok"})),
-            // What it had read was out of date.
-            Some(_) if body["code"] == 22 => self.ask(&read, client, delta, cx),
-            Some(more) => {
-                let cas = json!({"type": "cas", "key": "sum", "from": sum, "to": sum + more, "create_if_not_exists": true});
-                self.ask(&cas, client, delta, cx);
+            // Precondition failed: the read was stale.
+            Some(_) if body["code"] == 22 => self.request_kv(&read, client, delta, cx),
+            Some(amount) => {
+                let cas = json!({"type": "cas", "key": "sum", "from": sum, "to": sum + amount, "create_if_not_exists": true});
+                self.request_kv(&cas, client, delta, cx);
             }
         }
     }
 }
 
 #[test]
-fn a_counter_that_only_reads_seq_kv_and_adds_by_cas_is_valid_at_any_seed() {
+fn seq_kv_counter_is_valid() {
     for seed in 0..40 {
-        let outcome = count(5, seed, |_| Box::new(Reader::default()));
+        let outcome = run_counter(5, seed, |_| Box::new(KvCounter::default()));
         assert_eq!(validity(&outcome), Validity::Valid, "seed {seed}");
     }
 }
 
-/// Counts right but for some time after operations have ended.
-struct Wavering {
+/// A counter that is off by one during the interval `wrong` after the time limit.
+struct FlappingCounter {
     sum: i64,
-    /// When the run began, by the node's own clock.
-    began: Time,
+    /// The start of the run, on the node's clock.
+    start: Time,
     wrong: std::ops::Range<Duration>,
 }
 
-impl Node for Wavering {
+impl Node for FlappingCounter {
     fn init(&mut self, _: &[NodeId], cx: &mut Context) {
-        self.began = cx.now();
+        self.start = cx.now();
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let body: Value = message.body.parse().expect("JSON");
+        let body: Value = message.body.parse().unwrap();
         if let Some(delta) = body["delta"].as_i64() {
             self.sum += delta;
             cx.reply(message, &json!({"type": "add_ok"}));
         } else {
-            let wrong = self.wrong.contains(&cx.now().since(self.began + LIMIT));
+            let wrong = self
+                .wrong
+                .contains(&cx.now().since(self.start + TIME_LIMIT));
             let value = self.sum + i64::from(wrong);
             cx.reply(message, &json!({"type": "read_ok", "value": value}));
         }
     }
 }
 
-/// A run of one such node, and when it had recovered, since operations ended.
-fn wavering(from: u64, to: u64) -> (Validity, Option<Duration>) {
+/// Runs one node that is wrong from `from` to `to` seconds after the time limit. Returns the
+/// verdict and the recovery time, measured from the time limit.
+fn run_flapping(from: u64, to: u64) -> (Validity, Option<Duration>) {
     let wrong = Duration::from_secs(from)..Duration::from_secs(to);
-    let outcome = count(1, 1, |_| {
-        Box::new(Wavering {
+    let outcome = run_counter(1, 1, |_| {
+        Box::new(FlappingCounter {
             sum: 0,
-            began: Time::ZERO,
+            start: Time::ZERO,
             wrong: wrong.clone(),
         })
     });
     let recovered = outcome.milestones.recovered;
     (
         validity(&outcome),
-        recovered.map(|at| at.since(Time::ZERO + LIMIT)),
+        recovered.map(|time| time.since(Time::ZERO + TIME_LIMIT)),
     )
 }
 
 #[test]
-fn nodes_have_recovered_when_their_agreement_lasts_not_when_it_begins() {
-    assert_eq!(wavering(20, 20), (Validity::Valid, Some(Duration::ZERO)));
-    assert_eq!(wavering(9, 20), (Validity::Invalid, None));
-    let (validity, recovered) = wavering(2, 3);
+fn recovery_requires_lasting_agreement() {
+    assert_eq!(
+        run_flapping(20, 20),
+        (Validity::Valid, Some(Duration::ZERO))
+    );
+    assert_eq!(run_flapping(9, 20), (Validity::Invalid, None));
+    let (validity, recovered) = run_flapping(2, 3);
     assert_eq!(validity, Validity::Valid);
-    let recovered = recovered.expect("it ends well");
+    let recovered = recovered.expect("the node should recover");
     assert!(
         (3000..3600).contains(&recovered.as_millis()),
         "{recovered:?}"

@@ -50,7 +50,7 @@ with tempfile.TemporaryDirectory() as temporary:
         "GITHUB_ACTIONS": "true",
         "CI": "true",
     }
-    moved = run("Move it out of the way", checkout, **env)
+    moved = run("Move Swelkie out of the workspace", checkout, **env)
     assert moved.returncode == 0, moved
     assert re.fullmatch(r"commit=[0-9a-f]{40}\n", output.read_text()), output.read_text()
     assert not (checkout / ".swelkie-source").exists()
@@ -73,5 +73,5 @@ with tempfile.TemporaryDirectory() as temporary:
     hunt = "hunt -w broadcast --builtin flood --seed 1 --stress-count 1 --shard 2/99"
     found = run("Test the nodes", checkout / "sub", ARGUMENTS=hunt, **env)
     assert found.returncode == 1, found
-    assert 'name="lost/forgotten"' in (checkout / "swelkie-junit.xml").read_text()
+    assert 'name="lost/lost-on-restart"' in (checkout / "swelkie-junit.xml").read_text()
 print("the workflow's shell steps do what they say")

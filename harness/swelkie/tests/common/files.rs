@@ -11,24 +11,24 @@ use swelkie_network::faults::{self, Participants, Schedule};
 use swelkie_protocol::{NodeId, Seed};
 
 /// The client that speaks `init` and `topology`.
-pub const CONTROL: &str = "c0";
+pub(crate) const CONTROL: &str = "c0";
 
 /// One line of `messages.jsonl`.
 #[derive(Debug, Deserialize)]
-pub struct Record {
+pub(crate) struct Record {
     pub time: u64,
     pub event: String,
     pub id: u64,
     pub src: Option<String>,
     pub dest: Option<String>,
     pub body: Option<Box<RawValue>>,
-    pub why: Option<String>,
+    pub reason: Option<String>,
     pub fault: Option<String>,
 }
 
 /// One line of `history.jsonl`.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Line {
+pub(crate) struct Line {
     pub time: u64,
     pub process: serde_json::Value,
     #[serde(rename = "type")]
@@ -45,14 +45,14 @@ pub struct Line {
 }
 
 impl Line {
-    pub fn of_nemesis(&self) -> bool {
+    pub(crate) fn of_nemesis(&self) -> bool {
         self.process == "nemesis"
     }
 }
 
 /// A message and what became of it.
 #[derive(Debug)]
-pub struct Message {
+pub(crate) struct Message {
     pub id: u64,
     pub at: u64,
     pub src: String,
@@ -69,42 +69,42 @@ pub struct Message {
 
 impl Message {
     /// Whether neither end is a client.
-    pub fn between_servers(&self) -> bool {
+    pub(crate) fn between_servers(&self) -> bool {
         !is_client(&self.src) && !is_client(&self.dest)
     }
 
     /// Whether both ends are nodes called n and a number.
-    pub fn between_nodes(&self) -> bool {
+    pub(crate) fn between_nodes(&self) -> bool {
         self.src.starts_with('n') && self.dest.starts_with('n')
     }
 
     /// When it was delivered, once or twice.
-    pub fn deliveries(&self) -> impl Iterator<Item = u64> {
-        let delivered = self.fates.iter().filter(|fate| fate.why.is_none());
+    pub(crate) fn deliveries(&self) -> impl Iterator<Item = u64> {
+        let delivered = self.fates.iter().filter(|fate| fate.reason.is_none());
         delivered.map(|fate| fate.at)
     }
 
     /// How often it was dropped for this reason.
-    pub fn drops(&self, why: &str) -> usize {
+    pub(crate) fn drops(&self, why: &str) -> usize {
         let drops = self
             .fates
             .iter()
-            .filter(|fate| fate.why.as_deref() == Some(why));
+            .filter(|fate| fate.reason.as_deref() == Some(why));
         drops.count()
     }
 }
 
 /// The end of a message's way, or of its copy's.
 #[derive(Debug)]
-pub struct MessageOutcome {
+pub(crate) struct MessageOutcome {
     pub at: u64,
     /// Why it was dropped; none if it was delivered.
-    pub why: Option<String>,
+    pub reason: Option<String>,
     pub fault: Option<String>,
 }
 
 /// What a run left on disk.
-pub struct Files {
+pub(crate) struct Files {
     pub records: Vec<Record>,
     pub lines: Vec<Line>,
     pub schedule: Schedule,
@@ -118,7 +118,7 @@ pub struct Files {
 
 impl Files {
     /// Reads the directory of a run.
-    pub fn read(directory: &Path) -> Files {
+    pub(crate) fn read(directory: &Path) -> Files {
         let text = |name: &str| {
             let file = directory.join(name);
             std::fs::read_to_string(&file).unwrap_or_else(|err| panic!("{}: {err}", file.display()))
@@ -147,17 +147,17 @@ impl Files {
     }
 
     /// A figure in the unit it is written in; 0 if it is not there.
-    pub fn figure(&self, name: &str) -> f64 {
-        self.results["figures"][name].as_f64().unwrap_or(0.0)
+    pub(crate) fn figure(&self, name: &str) -> f64 {
+        self.results["metrics"][name].as_f64().unwrap_or(0.0)
     }
 
     /// A time of the schedule as a time of the run.
-    pub fn at(&self, since_zero: Duration) -> u64 {
+    pub(crate) fn at(&self, since_zero: Duration) -> u64 {
         self.zero + since_zero.as_nanos() as u64
     }
 
     /// The operations that clients invoked before recovery: what and with which argument.
-    pub fn generated(&self) -> Vec<(String, String)> {
+    pub(crate) fn generated(&self) -> Vec<(String, String)> {
         let invoked = self
             .lines
             .iter()
@@ -168,7 +168,7 @@ impl Files {
     }
 
     /// Deliveries to a node in the order of the file.
-    pub fn delivered_to(&self, node: &str) -> Vec<(u64, &Message)> {
+    pub(crate) fn delivered_to(&self, node: &str) -> Vec<(u64, &Message)> {
         let deliveries = self
             .records
             .iter()
@@ -180,7 +180,7 @@ impl Files {
     }
 
     /// Messages between nodes, in the order of sending.
-    pub fn gossip(&self) -> impl Iterator<Item = &Message> {
+    pub(crate) fn gossip(&self) -> impl Iterator<Item = &Message> {
         self.messages
             .values()
             .filter(|message| message.between_nodes())
@@ -188,7 +188,7 @@ impl Files {
 }
 
 /// Whether this is the name of a client.
-pub fn is_client(name: &str) -> bool {
+pub(crate) fn is_client(name: &str) -> bool {
     let digits = name.strip_prefix('c');
     digits.is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()))
 }
@@ -244,7 +244,7 @@ fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
         } else {
             message.fates.push(MessageOutcome {
                 at: record.time,
-                why: record.why.clone(),
+                reason: record.reason.clone(),
                 fault: record.fault.clone(),
             });
         }

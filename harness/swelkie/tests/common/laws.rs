@@ -56,7 +56,7 @@ const LAWS: [(&str, Law); 11] = [
 const SIMULATED: [(&str, Law); 1] = [("what is killed or paused says and hears nothing", silence)];
 
 /// Checks every law; the message names the one that is broken.
-pub fn check(files: &Files) -> Result<(), String> {
+pub(crate) fn check(files: &Files) -> Result<(), String> {
     let simulated = files.results["plan"]["mode"] == "sim";
     let more = SIMULATED.iter().filter(|_| simulated);
     for (sentence, law) in LAWS.iter().chain(more) {
@@ -125,12 +125,12 @@ fn figures_of_the_network(files: &Files) -> Result<(), String> {
         if message.between_servers() {
             count("net.servers.delivered", message.deliveries().count());
         }
-        for why in message.fates.iter().filter_map(|fate| fate.why.as_ref()) {
+        for why in message.fates.iter().filter_map(|fate| fate.reason.as_ref()) {
             count("net.dropped", 1);
             count(&format!("net.dropped.{why}"), 1);
         }
     }
-    let figures = files.results["figures"].as_object().expect("figures");
+    let figures = files.results["metrics"].as_object().expect("figures");
     let named = figures
         .keys()
         .filter(|name| name.starts_with("net.dropped."));
@@ -162,7 +162,7 @@ fn messages_per_operation(files: &Files) -> Result<(), String> {
     hold((least - 1e-6..=most + 1e-6).contains(&said), || {
         format!("{said} messages until recovery, not {least} to {most}")
     })?;
-    let whole = files.results["figures"]["net.servers.msgs-per-op"].as_f64();
+    let whole = files.results["metrics"]["net.servers.msgs-per-op"].as_f64();
     let per_op = files.figure("net.servers.msgs") / operations;
     hold(
         whole.is_none_or(|said| (per_op - said).abs() < 1e-9),
@@ -469,8 +469,8 @@ fn faults(files: &Files) -> impl Iterator<Item = (&Fault, u64, u64)> {
     let times = records.iter().map(|record| {
         (
             record["name"].as_str(),
-            record["began_ns"].as_u64(),
-            record["ended_ns"].as_u64(),
+            record["start_ns"].as_u64(),
+            record["end_ns"].as_u64(),
         )
     });
     times.filter_map(|(name, began, ended)| {

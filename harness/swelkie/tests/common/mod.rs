@@ -2,9 +2,9 @@
 //! node programs under `tests/nodes`.
 #![allow(dead_code, reason = "each test file uses its part")]
 
-pub mod files;
-pub mod laws;
-pub mod runtimes;
+pub(crate) mod files;
+pub(crate) mod laws;
+pub(crate) mod runtimes;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
@@ -17,13 +17,13 @@ use swelkie_network::node_names;
 use swelkie_store::report::Report;
 
 /// A run that keeps its files in a temporary directory.
-pub struct Run {
+pub(crate) struct Run {
     pub options: Options,
     directory: tempfile::TempDir,
 }
 
 impl Run {
-    pub fn new(workload: &str, target: Target) -> Run {
+    pub(crate) fn new(workload: &str, target: Target) -> Run {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let mut options = Options::new(workload, target);
         options.store = directory.path().join("store");
@@ -36,14 +36,14 @@ impl Run {
     }
 
     /// A simulation of built-in nodes.
-    pub fn sim(workload: &str, spec: &str) -> Run {
+    pub(crate) fn sim(workload: &str, spec: &str) -> Run {
         let mut run = Run::new(workload, Target::Builtin(spec.to_owned()));
         run.options.sim = true;
         run
     }
 
     /// Real processes of a program under `tests/nodes`, for a short time.
-    pub fn script(workload: &str, script: &str, args: &[&str]) -> Run {
+    pub(crate) fn script(workload: &str, script: &str, args: &[&str]) -> Run {
         let binary = Binary {
             program: nodes_directory().join(script),
             args: args.iter().map(OsString::from).collect(),
@@ -51,22 +51,22 @@ impl Run {
         };
         let mut run = Run::new(workload, Target::Binary(binary));
         run.options.time_limit = Duration::from_secs(1);
-        run.options.recovery.bound = Duration::from_secs(3);
+        run.options.recovery.timeout = Duration::from_secs(3);
         run
     }
 
-    pub fn nodes(mut self, count: usize) -> Run {
+    pub(crate) fn nodes(mut self, count: usize) -> Run {
         self.options.nodes = node_names(count);
         self
     }
 
-    pub fn with(mut self, change: impl FnOnce(&mut Options)) -> Run {
+    pub(crate) fn with(mut self, change: impl FnOnce(&mut Options)) -> Run {
         change(&mut self.options);
         self
     }
 
     /// Runs it. Whatever the nodes do, the files keep every law.
-    pub fn report(&self) -> Report {
+    pub(crate) fn report(&self) -> Report {
         let report = self.unchecked();
         if self.options.journal_messages
             && let Err(broken) = laws::check(&self.files())
@@ -78,32 +78,32 @@ impl Run {
     }
 
     /// Runs it without a look at its files.
-    pub fn unchecked(&self) -> Report {
+    pub(crate) fn unchecked(&self) -> Report {
         let report = self.options.run().unwrap_or_else(|err| panic!("{err}"));
         assert!(self.file("results.json").exists(), "results are on disk");
         report
     }
 
     /// A file of the newest run.
-    pub fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.options.store.join("latest").join(name)
     }
 
-    pub fn bytes(&self, name: &str) -> Vec<u8> {
+    pub(crate) fn bytes(&self, name: &str) -> Vec<u8> {
         std::fs::read(self.file(name)).unwrap_or_else(|err| panic!("{name}: {err}"))
     }
 
-    pub fn directory(&self) -> &Path {
+    pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
     /// The files of the newest run.
-    pub fn files(&self) -> files::Files {
+    pub(crate) fn files(&self) -> files::Files {
         files::Files::read(&self.options.store.join("latest"))
     }
 
     /// Puts a schedule into a file and has the run carry it out.
-    pub fn schedule(mut self, toml: &str) -> Run {
+    pub(crate) fn schedule(mut self, toml: &str) -> Run {
         let file = self.directory.path().join("faults.toml");
         std::fs::write(&file, toml).expect("a file");
         self.options.faults = Some(swelkie::InputFile::new(file));
@@ -112,7 +112,7 @@ impl Run {
 }
 
 /// The program as a log sees it: no terminal, no colours, no CI system.
-pub fn program() -> Command {
+pub(crate) fn program() -> Command {
     let mut program = bounded(Command::new(env!("CARGO_BIN_EXE_swelkie")));
     for variable in [
         "CLICOLOR_FORCE",
@@ -130,26 +130,26 @@ pub fn program() -> Command {
 }
 
 /// `swelkie …` in a directory.
-pub fn command(directory: &Path, arguments: &[&str]) -> Command {
+pub(crate) fn command(directory: &Path, arguments: &[&str]) -> Command {
     let mut command = program();
     command.args(arguments).current_dir(directory);
     command
 }
 
 /// What comes of it.
-pub fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
+pub(crate) fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
     let output = command(directory, arguments).output();
     output.expect("the program starts")
 }
 
 /// What a process wrote.
-pub fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// Should the process hang, the system ends it after five minutes: so long does a test
 /// wait for it, or for what it writes, at most.
-pub fn bounded(mut command: Command) -> Command {
+pub(crate) fn bounded(mut command: Command) -> Command {
     let alarm = || {
         // SAFETY: alarm(2) takes a number and touches no memory.
         unsafe { libc::alarm(300) };
@@ -161,7 +161,7 @@ pub fn bounded(mut command: Command) -> Command {
 }
 
 /// Waits for a condition; panics after a while.
-pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..12_000 {
         if condition() {
             return;
@@ -171,12 +171,12 @@ pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     panic!("{what}: not within a minute");
 }
 
-pub fn nodes_directory() -> PathBuf {
+pub(crate) fn nodes_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes")
 }
 
 /// What a failing test prints so that a person can see the run again.
-pub fn story(report: &Report) -> String {
+pub(crate) fn story(report: &Report) -> String {
     let mut report = report.clone();
     report.links.clear();
     serde_json::to_string_pretty(&report).expect("reports serialise")

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The same node in each runtime, under `tests/nodes/ticking`.
-pub const TICKING: [&str; 12] = [
+pub(crate) const TICKING: [&str; 12] = [
     "node.c",
     "node.rs",
     "threads.py",
@@ -20,7 +20,7 @@ pub const TICKING: [&str; 12] = [
 ];
 
 /// The command line of a node under `tests/nodes`, built in `directory`; none if its runtime is not here.
-pub fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
+pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
     let source = format!("{}/tests/nodes/{name}", env!("CARGO_MANIFEST_DIR"));
     let (build, run) = match name.rsplit('.').next().expect("an ending") {
         "c" => ("cc -O1 -w -pthread -o node SOURCE", "HERE/node"),

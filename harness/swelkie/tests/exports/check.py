@@ -151,7 +151,7 @@ def facts_of(run, cut):
     sent = {line["id"] for line in messages if line["event"] == "send"}
     # A full journal records deliveries and drops without their send; the trace omits those.
     count = lambda event: sum(line["event"] == event and line["id"] in sent for line in messages)
-    begun = {fault["name"] for fault in results["faults"] if fault["began_ns"] is not None}
+    begun = {fault["name"] for fault in results["faults"] if fault["start_ns"] is not None}
     if cut:
         begun = {line["fault"] for line in history if line["f"] == "begin"}
     return {

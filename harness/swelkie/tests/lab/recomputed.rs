@@ -36,7 +36,7 @@ fn agree(home: &Path, experiment: &str, recomputed: &Figures<f64>) {
     let expect: Vec<String> = expect.collect();
     let expect = format!("[all.expect]\n{}\n", expect.join("\n"));
     fs::write(home.join("cell.toml"), format!("{experiment}\n{expect}")).expect("a file");
-    let output = lab(home, &["cell.toml", "--anew"]);
+    let output = lab(home, &["cell.toml", "--from-scratch"]);
     // 2 if all trials gave the same: what is always so has no interval.
     assert!([0, 2].contains(&status(&output)), "{}", said(&output));
 }

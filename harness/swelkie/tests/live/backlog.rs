@@ -1,4 +1,4 @@
-//! Nodes that do not read what others write.
+//! Tests of backpressure and the queue limit.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use super::script::*;
 
 const MIB: u64 = 1 << 20;
 
-/// Writes messages of 1 KiB as fast as it can.
+/// Returns a shell command that writes 1 KiB messages as fast as possible.
 fn flood() -> String {
     format!(r#"yes '{{"type":"flood","text":"{}"}}'"#, "x".repeat(997))
 }
 
-/// Starts the next node, up to `count`, when one has started.
+/// Starts the next of `count` nodes whenever a node has started.
 fn start_all(engine: &mut Engine, input: &Input, count: usize) {
     if let Input::Started { node, .. } = input
         && node + 1 < count
@@ -28,7 +28,7 @@ fn body(line: &[u8]) -> String {
 }
 
 #[test]
-fn a_node_that_never_reads_slows_its_writer_and_ends_the_run_at_the_queue_limit() {
+fn throttles_sender_until_queue_limit() {
     let rule = |engine: &mut Engine, _: Time, input: &Input| {
         start_all(engine, input, 2);
         match input {
@@ -39,24 +39,27 @@ fn a_node_that_never_reads_slows_its_writer_and_ends_the_run_at_the_queue_limit(
     };
     let nodes = vec![sh(&flood()), sh("exec sleep 1000")];
     let outcome = run_core(scripted_without_lines(rule), nodes, |settings| {
-        settings.backlog = MIB;
+        settings.backlog_limit = MIB;
         settings.queue_limit = 12 * MIB;
     });
-    let Some((at, Input::Overload { story })) = outcome.log.last() else {
-        panic!("{:?}", outcome.words());
+    let Some((time, Input::Overload { description })) = outcome.log.last() else {
+        panic!("{:?}", outcome.events());
     };
-    assert!(story.contains("n1 does not read fast enough"), "{story}");
-    assert!(story.contains("written by n0 ("), "{story}");
     assert!(
-        story.starts_with("12."),
-        "hardly more than the limit waits: {story}"
+        description.contains("n1 is not reading fast enough"),
+        "{description}"
     );
-    // At 64 KiB per 10 ms eleven MiB take 1.7 s; unslowed they take a tenth of that.
-    assert!(*at - Time::ZERO > Duration::from_secs(1), "{at}");
+    assert!(description.contains("sent by n0 ("), "{description}");
+    assert!(
+        description.starts_with("12."),
+        "the queue should barely exceed the limit: {description}"
+    );
+    // At 64 KiB per 10 ms, 11 MiB take 1.7 s. Without throttling, they take a tenth of that.
+    assert!(*time - Time::ZERO > Duration::from_secs(1), "{time}");
 }
 
 #[test]
-fn a_slow_reader_gets_everything_in_the_end() {
+fn slow_reader_receives_every_message() {
     let lines = 8_000;
     let writer = format!("{} | head -n {lines}; exec cat > /dev/null", flood());
     let reader = format!("read first; sleep 1; head -n {} | wc -l", lines - 1);
@@ -69,14 +72,16 @@ fn a_slow_reader_gets_everything_in_the_end() {
         }
     };
     let nodes = vec![sh(&writer), sh(&reader)];
-    let outcome = run_core(scripted(rule), nodes, |settings| settings.backlog = MIB);
-    let counted = outcome.words().pop().unwrap();
+    let outcome = run_core(scripted(rule), nodes, |settings| {
+        settings.backlog_limit = MIB
+    });
+    let counted = outcome.events().pop().unwrap();
     assert_eq!(counted.trim(), (lines - 1).to_string());
 }
 
 #[test]
-fn two_nodes_that_write_before_they_read_do_not_wait_for_each_other_for_ever() {
-    // Each writes 8 MiB, blocking, and reads only then.
+fn mutual_writers_do_not_deadlock() {
+    // Each node writes 8 MiB with blocking writes before it starts to read.
     let script = r#"
 import sys
 line = b'{"text":"%s"}\n' % (b"x" * 1011)
@@ -109,23 +114,26 @@ sys.stdin.buffer.read()
         scripted_without_lines(rule),
         vec![python(script), python(script)],
         |settings| {
-            settings.backlog = MIB;
+            settings.backlog_limit = MIB;
         },
     );
-    assert_eq!(outcome.words(), ["n0/0 started", "n1/0 started"]);
+    assert_eq!(outcome.events(), ["n0/0 started", "n1/0 started"]);
 }
 
 #[test]
-fn bytes_in_the_network_slow_everybody_and_count_towards_the_limit() {
+fn in_flight_bytes_count_toward_limits() {
     let mut read = 0;
     let rule = |engine: &mut Engine, now: Time, input: &Input| match input {
         Input::Line { line, .. } => {
             read += line.len();
             engine.in_flight += line.len() as u64;
-            engine.wake(now + Duration::from_millis(50));
+            engine.set_deadline(now + Duration::from_millis(50));
         }
-        Input::Overload { story } => {
-            assert!(story.contains("in flight in the network"), "{story}");
+        Input::Overload { description } => {
+            assert!(
+                description.contains("in flight in the network"),
+                "{description}"
+            );
             engine.finish();
         }
         _ => {}
@@ -134,7 +142,7 @@ fn bytes_in_the_network_slow_everybody_and_count_towards_the_limit() {
         scripted_without_lines(rule),
         vec![sh(&flood())],
         |settings| {
-            settings.backlog = MIB;
+            settings.backlog_limit = MIB;
             settings.queue_limit = 12 * MIB;
         },
     );
@@ -142,14 +150,14 @@ fn bytes_in_the_network_slow_everybody_and_count_towards_the_limit() {
 }
 
 #[test]
-fn a_backlog_dies_with_its_node() {
+fn kill_discards_backlog() {
     let mut killed = false;
     let rule = |engine: &mut Engine, now: Time, input: &Input| {
         start_all(engine, input, 2);
-        engine.wake(now + Duration::from_millis(100));
+        engine.set_deadline(now + Duration::from_millis(100));
         match input {
             Input::Line { node: 0, line, .. } => engine.deliver(1, "n0", &body(line)),
-            Input::Overload { story } => panic!("{story}"),
+            Input::Overload { description } => panic!("{description}"),
             Input::Exited {
                 node: 1,
                 incarnation,
@@ -163,9 +171,9 @@ fn a_backlog_dies_with_its_node() {
             }
             Input::Deadline if !killed && now.nanos() > 1_000_000_000 => {
                 killed = true;
-                engine.put(Output::Kill {
+                engine.push_output(Output::Kill {
                     node: 1,
-                    power: false,
+                    power_loss: false,
                 });
             }
             _ => {}
@@ -173,7 +181,7 @@ fn a_backlog_dies_with_its_node() {
     };
     let nodes = vec![sh(&flood()), sh("exec sleep 1000")];
     run_core(scripted_without_lines(rule), nodes, |settings| {
-        settings.backlog = MIB;
+        settings.backlog_limit = MIB;
         settings.queue_limit = 256 * MIB;
     });
 }

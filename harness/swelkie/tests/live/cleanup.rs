@@ -1,4 +1,4 @@
-//! Whatever ends the harness leaves no process behind.
+//! Tests that no node process survives the harness, however the harness exits.
 
 use std::fs;
 use std::io;
@@ -17,31 +17,32 @@ use swelkie_protocol::Time;
 use super::script::*;
 use crate::common::{bounded, eventually};
 
-/// A node that ignores EOF and SIGTERM, with a child in its group, one in a session of its
-/// own, and one that forked twice and has lost its environment as well; writes the numbers.
+/// A node that ignores EOF and SIGTERM. It starts three children: one in its process group, one in
+/// a new session, and one that is double-forked with an empty environment. It then prints the four
+/// PIDs.
 const STUBBORN: &str = "trap '' TERM INT HUP; sleep 1000 & a=$!; setsid sleep 1000 & b=$!
     (env -i setsid sleep 1000 & echo $! > c); echo $$ $a $b $(cat c); while :; do sleep 1; done";
 
-/// Not a test: the harness that the tests below end in every way.
+/// Not a test itself, but the harness process that the tests below spawn and terminate.
 #[test]
-#[ignore = "the harness that other tests run and kill"]
-fn a_harness() {
+#[ignore = "helper process that other tests spawn and kill"]
+fn harness_process() {
     let Some(dir) = std::env::var_os("HARNESS_DIR") else {
         return;
     };
     let dir = Path::new(&dir);
     let settings = settings(vec![sh(STUBBORN)], dir);
-    let came = Arc::new(AtomicUsize::new(0));
+    let received = Arc::new(AtomicUsize::new(0));
     if std::env::var_os("HARNESS_CATCHES").is_some() {
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-            let came = Arc::clone(&came);
-            signal_hook::flag::register_usize(signal, came, signal as usize).unwrap();
+            let received = Arc::clone(&received);
+            signal_hook::flag::register_usize(signal, received, signal as usize).unwrap();
         }
     }
-    let numbers = |engine: &mut Engine, _: Time, input: &Input| match input {
+    let rule = |engine: &mut Engine, _: Time, input: &Input| match input {
         Input::Line { line, .. } => {
-            fs::write(dir.join("numbers.new"), line).unwrap();
-            fs::rename(dir.join("numbers.new"), dir.join("numbers")).unwrap();
+            fs::write(dir.join("pids.new"), line).unwrap();
+            fs::rename(dir.join("pids.new"), dir.join("pids")).unwrap();
         }
         Input::Interrupt { signal } => {
             fs::write(dir.join("signal"), signal.to_string()).unwrap();
@@ -50,7 +51,7 @@ fn a_harness() {
         _ => {}
     };
     let mut tick = |core: &mut _, now: Time| {
-        let signal = came.swap(0, Ordering::Relaxed) as i32;
+        let signal = received.swap(0, Ordering::Relaxed) as i32;
         if signal != 0 {
             live::Core::handle(core, now, Input::Interrupt { signal });
         }
@@ -64,7 +65,7 @@ fn a_harness() {
         tick: &mut tick,
         stderr: None,
     };
-    let result = live::run(&mut scripted(numbers), &settings, hooks);
+    let result = live::run(&mut scripted(rule), &settings, hooks);
     if let Err(error) = result {
         fs::write(dir.join("error"), error.to_string()).unwrap();
     }
@@ -72,37 +73,41 @@ fn a_harness() {
 
 struct Harness {
     child: Child,
-    family: Vec<i32>,
+    node_pids: Vec<i32>,
     dir: tempfile::TempDir,
 }
 
-/// Starts the harness above and waits until its node runs.
-fn harness(catches: bool) -> Harness {
+/// Spawns [`harness_process`] and waits until its node is running.
+fn spawn_harness(catches_signals: bool) -> Harness {
     let dir = tempfile::tempdir().unwrap();
-    // Whoever runs the tests in the background may have SIGINT ignored, which is inherited.
+    // A test runner in the background may ignore SIGINT, and children would inherit that.
     let mut command = bounded(Command::new("env"));
     command
         .arg("--default-signal")
         .arg(std::env::current_exe().unwrap())
         .args([
             "--exact",
-            "live::cleanup::a_harness",
+            "live::cleanup::harness_process",
             "--ignored",
             "--nocapture",
         ])
         .env("HARNESS_DIR", dir.path())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    if catches {
+    if catches_signals {
         command.env("HARNESS_CATCHES", "1");
     }
     let child = command.spawn().unwrap();
-    let numbers = dir.path().join("numbers");
-    eventually("the harness's node runs", || numbers.exists());
-    let family = pids(&fs::read(&numbers).unwrap());
-    assert_eq!(family.len(), 4);
-    assert!(family.iter().all(|pid| !gone(*pid)));
-    Harness { child, family, dir }
+    let pid_file = dir.path().join("pids");
+    eventually("the node is running", || pid_file.exists());
+    let node_pids = pids(&fs::read(&pid_file).unwrap());
+    assert_eq!(node_pids.len(), 4);
+    assert!(node_pids.iter().all(|pid| !has_exited(*pid)));
+    Harness {
+        child,
+        node_pids,
+        dir,
+    }
 }
 
 impl Harness {
@@ -117,18 +122,18 @@ impl Harness {
         );
     }
 
-    fn expect_nothing_left(&self) {
-        for pid in &self.family {
+    fn assert_nodes_exit(&self) {
+        for pid in &self.node_pids {
             eventually(
-                &format!("process {pid} of {:?} is gone", self.family),
-                || gone(*pid),
+                &format!("process {pid} of {:?} has exited", self.node_pids),
+                || has_exited(*pid),
             );
         }
     }
 }
 
 #[test]
-fn a_harness_that_is_killed_leaves_nothing_behind() {
+fn killed_harness_leaves_no_processes() {
     for (signal, number) in [
         ("-KILL", 9),
         ("-INT", 2),
@@ -136,60 +141,63 @@ fn a_harness_that_is_killed_leaves_nothing_behind() {
         ("-HUP", 1),
         ("-ABRT", 6),
     ] {
-        let mut harness = harness(false);
+        let mut harness = spawn_harness(false);
         harness.signal(signal);
         assert_eq!(harness.child.wait().unwrap().signal(), Some(number));
-        harness.expect_nothing_left();
+        harness.assert_nodes_exit();
     }
 }
 
 #[test]
-fn a_harness_that_panics_or_fails_leaves_nothing_behind() {
-    for way in ["panic", "fail"] {
-        let mut harness = harness(false);
-        fs::write(harness.dir.path().join(way), "").unwrap();
+fn failed_harness_leaves_no_processes() {
+    for mode in ["panic", "fail"] {
+        let mut harness = spawn_harness(false);
+        fs::write(harness.dir.path().join(mode), "").unwrap();
         let status = harness.child.wait().unwrap();
-        assert_eq!(status.success(), way == "fail", "{way}: {status}");
-        // It waited for the end of its nodes.
-        assert!(harness.family.iter().all(|pid| gone(*pid)));
+        assert_eq!(status.success(), mode == "fail", "{mode}: {status}");
+        // The harness waited for its nodes to exit.
+        assert!(harness.node_pids.iter().all(|pid| has_exited(*pid)));
         let error = fs::read_to_string(harness.dir.path().join("error"));
         assert_eq!(
             error.is_ok_and(|error| error.contains("asked to fail")),
-            way == "fail"
+            mode == "fail"
         );
     }
 }
 
 #[test]
-fn a_caught_signal_is_an_input_and_the_run_ends_in_order() {
+fn caught_signal_causes_clean_shutdown() {
     for (signal, number) in [("-INT", "2"), ("-TERM", "15")] {
-        let mut harness = harness(true);
+        let mut harness = spawn_harness(true);
         harness.signal(signal);
         assert!(harness.child.wait().unwrap().success());
-        let told = fs::read_to_string(harness.dir.path().join("signal")).unwrap();
-        assert_eq!(told, number);
-        assert!(harness.family.iter().all(|pid| gone(*pid)));
+        let reported = fs::read_to_string(harness.dir.path().join("signal")).unwrap();
+        assert_eq!(reported, number);
+        assert!(harness.node_pids.iter().all(|pid| has_exited(*pid)));
     }
 }
 
 #[test]
-fn a_run_ends_soon_although_a_node_ignores_everything_and_nothing_is_left() {
-    let mut family = Vec::new();
+fn shutdown_kills_node_that_ignores_eof() {
+    let mut node_pids = Vec::new();
     let mut finished = Time::ZERO;
     let outcome = run(vec![sh(STUBBORN)], |engine, now, input| {
         if let Input::Line { line, .. } = input {
-            family = pids(line);
+            node_pids = pids(line);
             finished = now;
             engine.finish();
         }
     });
     assert_eq!(outcome.report.survivors, [0]);
     assert!(outcome.report.finished >= finished);
-    assert!(family.iter().all(|pid| gone(*pid)), "{family:?}");
+    assert!(
+        node_pids.iter().all(|pid| has_exited(*pid)),
+        "{node_pids:?}"
+    );
 }
 
 #[test]
-fn nodes_that_end_at_the_end_of_their_stdin_are_not_waited_for() {
+fn shutdown_returns_once_nodes_exit() {
     let cat = || sh("echo ready; exec cat");
     let shortest = (0..5).map(|_| {
         let dir = tempfile::tempdir().unwrap();

@@ -1,12 +1,11 @@
-//! The live driver with real processes and a scripted engine.
+//! Tests of the live driver, with real processes and a scripted engine.
 //!
-//! Nothing here sleeps to wait for something: tests wait for events, with bounds far
-//! beyond what they take.
+//! The tests wait for events instead of sleeping, with timeouts far above the expected durations.
 
-mod above;
+mod ancestors;
 mod backlog;
 mod cleanup;
-mod lives;
+mod lifecycle;
 mod output;
 mod scale;
 mod script;

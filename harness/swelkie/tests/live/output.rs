@@ -1,4 +1,4 @@
-//! What nodes read and write.
+//! Tests of the standard streams and environment of nodes.
 
 use swelkie_drivers::live;
 use swelkie_drivers::programs::{self, Hooks, NodeCommand};
@@ -7,7 +7,7 @@ use swelkie_engine::{Input, Output};
 use super::script::*;
 
 #[test]
-fn a_message_reaches_a_node_as_one_line_and_its_lines_come_back() {
+fn messages_round_trip_as_lines() {
     let cat = NodeCommand {
         program: "/bin/cat".into(),
         ..NodeCommand::default()
@@ -25,21 +25,21 @@ fn a_message_reaches_a_node_as_one_line_and_its_lines_come_back() {
         r#"{"id":1,"src":"c1","dest":"n0","body":{"type":"a", "n":1.00}}"#,
         r#"{"id":2,"src":"c\"2","dest":"n0","body":{}}"#,
     ];
-    assert_eq!(outcome.words(), expected);
+    assert_eq!(outcome.events(), expected);
     assert_eq!(outcome.report.survivors, Vec::<usize>::new());
 }
 
 #[test]
-fn all_a_node_wrote_is_handed_in_before_its_exit() {
+fn output_precedes_exit() {
     let outcome = run(vec![sh("seq 1 200000; exit 3")], until_exit);
-    let words = outcome.words();
-    assert_eq!(words.len(), 200_002);
-    assert_eq!(words[200_000], "200000");
-    assert_eq!(words[200_001], "n0/0 exited 3");
+    let events = outcome.events();
+    assert_eq!(events.len(), 200_002);
+    assert_eq!(events[200_000], "200000");
+    assert_eq!(events[200_001], "n0/0 exited 3");
 }
 
 #[test]
-fn a_line_without_a_newline_is_a_fragment_and_nul_bytes_are_bytes() {
+fn handles_binary_and_unterminated_lines() {
     let outcome = run(vec![sh(r"printf 'a\0b\n\n\377\nhalf'")], until_exit);
     let expected = [
         "n0/0 started",
@@ -49,11 +49,11 @@ fn a_line_without_a_newline_is_a_fragment_and_nul_bytes_are_bytes() {
         "fragment half of 4",
         "n0/0 exited 0",
     ];
-    assert_eq!(outcome.words(), expected);
+    assert_eq!(outcome.events(), expected);
 }
 
 #[test]
-fn a_line_of_100_megabytes_is_one_fragment_and_the_next_line_is_read() {
+fn recovers_after_overlong_line() {
     let script = "head -c 100000000 /dev/zero | tr '\\0' x; echo; echo next";
     let outcome = run(vec![sh(script)], until_exit);
     let expected = [
@@ -62,11 +62,11 @@ fn a_line_of_100_megabytes_is_one_fragment_and_the_next_line_is_read() {
         "next",
         "n0/0 exited 0",
     ];
-    assert_eq!(outcome.words(), expected);
+    assert_eq!(outcome.events(), expected);
 }
 
 #[test]
-fn a_line_below_the_limit_is_whole_however_long() {
+fn long_line_below_limit_is_intact() {
     let script = "head -c 20000000 /dev/zero | tr '\\0' x; echo";
     let mut length = 0;
     run(vec![sh(script)], |engine, now, input| {
@@ -79,10 +79,10 @@ fn a_line_below_the_limit_is_whole_however_long() {
 }
 
 #[test]
-fn a_node_that_closes_its_stdout_and_lives_is_told_from_one_that_exits() {
+fn reports_closed_stdout_of_running_node() {
     let script = "echo a; printf half; exec >&-; read line; exit 4";
     let outcome = run(vec![sh(script)], |engine, now, input| {
-        if let Input::Closed { .. } = input {
+        if let Input::StdoutClosed { .. } = input {
             engine.deliver(0, "c1", "{}");
         }
         until_exit(engine, now, input);
@@ -91,34 +91,34 @@ fn a_node_that_closes_its_stdout_and_lives_is_told_from_one_that_exits() {
         "n0/0 started",
         "a",
         "fragment half of 4",
-        "closed",
+        "stdout closed",
         "n0/0 exited 4",
     ];
-    assert_eq!(outcome.words(), expected);
+    assert_eq!(outcome.events(), expected);
 }
 
 #[test]
-fn a_node_that_closes_its_stdin_and_lives_is_reported_when_it_is_written_to() {
+fn reports_closed_stdin_on_write() {
     let script = "exec <&-; echo ready; exec sleep 1000";
     let outcome = run(vec![sh(script)], |engine, now, input| {
         match input {
             Input::Line { .. } => engine.deliver(0, "c1", "{}"),
-            Input::Deaf { .. } => engine.put(Output::Kill {
+            Input::StdinClosed { .. } => engine.push_output(Output::Kill {
                 node: 0,
-                power: false,
+                power_loss: false,
             }),
             _ => {}
         }
         until_exit(engine, now, input);
     });
     assert_eq!(
-        outcome.words(),
-        ["n0/0 started", "ready", "deaf", "n0/0 killed by 9"]
+        outcome.events(),
+        ["n0/0 started", "ready", "stdin closed", "n0/0 killed by 9"]
     );
 }
 
 #[test]
-fn a_node_that_exits_before_it_is_written_to_is_only_an_exit() {
+fn write_after_exit_reports_only_exit() {
     let outcome = run(vec![sh("exit 0")], |engine, now, input| {
         if let Input::Started { .. } = input {
             for _ in 0..1000 {
@@ -127,11 +127,11 @@ fn a_node_that_exits_before_it_is_written_to_is_only_an_exit() {
         }
         until_exit(engine, now, input);
     });
-    assert_eq!(outcome.words(), ["n0/0 started", "n0/0 exited 0"]);
+    assert_eq!(outcome.events(), ["n0/0 started", "n0/0 exited 0"]);
 }
 
 #[test]
-fn stderr_is_logged_its_end_is_evidence_and_its_lines_reach_the_hook() {
+fn stderr_reaches_log_excerpt_and_hook() {
     let script = "echo first >&2; head -c 3000000 /dev/zero | tr '\\0' e >&2; printf 'the end' >&2";
     let dir = tempfile::tempdir().unwrap();
     let settings = settings(vec![sh(script)], dir.path());
@@ -154,7 +154,7 @@ fn stderr_is_logged_its_end_is_evidence_and_its_lines_reach_the_hook() {
 }
 
 #[test]
-fn a_node_finds_its_directory_its_name_and_its_seed_and_nothing_of_the_supervisor() {
+fn node_receives_expected_environment() {
     let script = r#"pwd; echo "$SWELKIE_DATA"; echo "$HOME"; echo "$SWELKIE_NODE $SWELKIE_INCARNATION"
         echo "${SWELKIE_SUPERVISOR-unset} $K"; echo "$SWELKIE_SEED"; ulimit -n"#;
     let node = NodeCommand {
@@ -167,24 +167,24 @@ fn a_node_finds_its_directory_its_name_and_its_seed_and_nothing_of_the_superviso
         .output()
         .unwrap();
     let outcome = run(vec![node], until_exit);
-    let words = outcome.words();
+    let events = outcome.events();
     let data = outcome
         .dir
         .path()
         .join("nodes/n0/data")
         .canonicalize()
         .unwrap();
-    for place in &words[1..4] {
-        assert_eq!(std::path::Path::new(place).canonicalize().unwrap(), data);
+    for path in &events[1..4] {
+        assert_eq!(std::path::Path::new(path).canonicalize().unwrap(), data);
     }
-    assert_eq!(words[4..6], ["n0 0", "unset v"]);
+    assert_eq!(events[4..6], ["n0 0", "unset v"]);
     let seed = programs::node_seed(swelkie_protocol::Seed(7), &"n0".into(), 0);
-    assert_eq!(words[6], seed.0.to_string());
-    // Another test may have raised this process's own limit by now: the node's is the lower one.
+    assert_eq!(events[6], seed.0.to_string());
+    // Another test may have raised this process's limit by now, so the node's may be lower.
     let limit: u64 = String::from_utf8(limit.stdout)
         .unwrap()
         .trim()
         .parse()
         .unwrap();
-    assert!(words[7].parse::<u64>().unwrap() <= limit);
+    assert!(events[7].parse::<u64>().unwrap() <= limit);
 }

@@ -1,4 +1,4 @@
-//! Many processes, many lines.
+//! Tests of large clusters and of timer precision.
 
 use std::time::Duration;
 
@@ -7,9 +7,9 @@ use swelkie_protocol::Time;
 
 use super::script::*;
 
-/// Starts them, sends each a message, waits for all answers, kills every tenth, ends.
-fn many(count: usize) {
-    let (mut answers, mut exits) = (0, 0);
+/// Starts `count` nodes, exchanges a message with each, kills every tenth, and shuts down.
+fn run_cluster(count: usize) {
+    let (mut replies, mut exits) = (0, 0);
     let rule = |engine: &mut Engine, _: Time, input: &Input| match input {
         Input::Started { node, .. } => {
             engine.deliver(*node, "c1", r#"{"type":"init"}"#);
@@ -19,11 +19,14 @@ fn many(count: usize) {
         }
         Input::Line { line, .. } => {
             assert!(line.ends_with(b"{\"type\":\"init\"}}"));
-            answers += 1;
-            if answers == count {
-                (0..count)
-                    .step_by(10)
-                    .for_each(|node| engine.put(Output::Kill { node, power: false }));
+            replies += 1;
+            if replies == count {
+                (0..count).step_by(10).for_each(|node| {
+                    engine.push_output(Output::Kill {
+                        node,
+                        power_loss: false,
+                    })
+                });
             }
         }
         Input::Exited { .. } => {
@@ -37,50 +40,50 @@ fn many(count: usize) {
     };
     let nodes = (0..count).map(|_| sh("exec cat")).collect();
     let outcome = run_core(scripted_without_lines(rule), nodes, |_| {});
-    let at = |word: &str| {
+    let last_event = |pattern: &str| {
         outcome
             .log
             .iter()
             .rev()
-            .find(|(_, input)| super::script::word(input).contains(word))
+            .find(|(_, input)| super::script::describe(input).contains(pattern))
     };
     println!(
-        "{count} processes: all started at {}, killed ones gone at {}, the rest at {}; \
-         {} survivors of EOF",
-        at("started").unwrap().0,
-        at("killed").unwrap().0,
-        outcome.gone,
+        "{count} processes: all started at {}, killed nodes exited at {}, the rest at {}; \
+         {} still running after EOF",
+        last_event("started").unwrap().0,
+        last_event("killed").unwrap().0,
+        outcome.shutdown_time,
         outcome.report.survivors.len(),
     );
 }
 
 #[test]
-fn fifty_processes_start_answer_and_end() {
-    many(50);
+fn runs_fifty_processes() {
+    run_cluster(50);
 }
 
 #[test]
 #[ignore = "1,000 processes"]
-fn a_thousand_processes_start_answer_and_end() {
-    many(1000);
+fn runs_a_thousand_processes() {
+    run_cluster(1000);
 }
 
 #[test]
-fn deadlines_are_met_between_milliseconds() {
-    let mut asked: Vec<(Time, Time)> = Vec::new();
+fn deadlines_have_submillisecond_precision() {
+    let mut samples: Vec<(Time, Time)> = Vec::new();
     let mut due = None;
     run(vec![sh("exec cat")], |engine, now, _| {
         if let Some(due) = due.take_if(|due| *due <= now) {
-            asked.push((due, now));
+            samples.push((due, now));
         }
-        if asked.len() == 200 {
+        if samples.len() == 200 {
             return engine.finish();
         }
         let next = *due.get_or_insert(now + Duration::from_micros(1_370));
-        engine.wake(next);
+        engine.set_deadline(next);
     });
-    let mut late: Vec<Duration> = asked.iter().map(|(due, met)| *met - *due).collect();
-    late.sort_unstable();
-    println!("late: median {:?}, p99 {:?}", late[100], late[198]);
-    assert!(late[0] < Duration::from_micros(500), "{late:?}");
+    let mut delays: Vec<Duration> = samples.iter().map(|(due, actual)| *actual - *due).collect();
+    delays.sort_unstable();
+    println!("late: median {:?}, p99 {:?}", delays[100], delays[198]);
+    assert!(delays[0] < Duration::from_micros(500), "{delays:?}");
 }

@@ -1,4 +1,4 @@
-//! A scripted engine: a rule that answers inputs with outputs.
+//! A scripted engine, in which a closure (the rule) responds to each input with outputs.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -13,35 +13,35 @@ use swelkie_drivers::programs::{
 use swelkie_engine::{Exit, Input, Output};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 
-/// No test takes this long unless the driver hangs.
-const BOUND: Duration = Duration::from_secs(60);
+/// The time after which a test assumes that the driver has hung.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a rule can do.
+/// The state that a rule uses to issue outputs.
 #[derive(Default)]
-pub struct Engine {
+pub(super) struct Engine {
     outputs: VecDeque<Output>,
     deadline: Option<Time>,
     pub in_flight: u64,
     delivered: u64,
-    /// All that was handed in, what is about time alone excepted.
+    /// All inputs so far, except deadlines and harness stalls.
     pub log: Vec<(Time, Input)>,
 }
 
 impl Engine {
-    pub fn start(&mut self, node: usize, incarnation: u32) {
+    pub(super) fn start(&mut self, node: usize, incarnation: u32) {
         let wipe = false;
-        self.put(Output::Start {
+        self.push_output(Output::Start {
             node,
             incarnation,
             wipe,
         });
     }
 
-    pub fn deliver(&mut self, node: usize, src: &str, body: &str) {
+    pub(super) fn deliver(&mut self, node: usize, src: &str, body: &str) {
         self.delivered += 1;
         let body = Body::from_json(Bytes::copy_from_slice(body.as_bytes()));
         let (id, src) = (self.delivered, NodeId::from(src));
-        self.put(Output::Deliver {
+        self.push_output(Output::Deliver {
             node,
             id,
             src,
@@ -49,40 +49,40 @@ impl Engine {
         });
     }
 
-    pub fn put(&mut self, output: Output) {
+    pub(super) fn push_output(&mut self, output: Output) {
         self.outputs.push_back(output);
     }
 
-    pub fn finish(&mut self) {
-        self.put(Output::Finished);
+    pub(super) fn finish(&mut self) {
+        self.push_output(Output::Finished);
     }
 
-    /// Asks for a deadline.
-    pub fn wake(&mut self, at: Time) {
-        self.deadline = Some(self.deadline.map_or(at, |earlier| earlier.min(at)));
+    /// Requests a deadline input at or before `time`.
+    pub(super) fn set_deadline(&mut self, time: Time) {
+        self.deadline = Some(self.deadline.map_or(time, |earlier| earlier.min(time)));
     }
 }
 
-/// The engine that a rule makes.
-pub struct Scripted<F> {
+/// A [`Core`] that passes each input to a rule.
+pub(super) struct Scripted<F> {
     pub engine: Engine,
     rule: F,
-    begun: bool,
+    started: bool,
     keep_lines: bool,
 }
 
 impl<F: FnMut(&mut Engine, Time, &Input)> Core for Scripted<F> {
     fn handle(&mut self, now: Time, input: Input) {
-        if now - Time::ZERO >= BOUND {
+        if now - Time::ZERO >= TIMEOUT {
             let log = &self.engine.log;
             let last: Vec<String> = log
                 .iter()
                 .rev()
                 .take(5)
-                .map(|(_, input)| word(input))
+                .map(|(_, input)| describe(input))
                 .collect();
             panic!(
-                "the run hangs after {} inputs, the last ones {last:?}",
+                "the run hung after {} inputs; most recent inputs: {last:?}",
                 log.len()
             );
         }
@@ -90,18 +90,18 @@ impl<F: FnMut(&mut Engine, Time, &Input)> Core for Scripted<F> {
             self.engine.outputs.is_empty(),
             "outputs are drained before the next input"
         );
-        if !std::mem::replace(&mut self.begun, true) {
+        if !std::mem::replace(&mut self.started, true) {
             self.engine.start(0, 0);
-            self.engine.wake(Time::ZERO + BOUND);
+            self.engine.set_deadline(Time::ZERO + TIMEOUT);
         }
         if self.engine.deadline.is_some_and(|deadline| deadline <= now) {
-            self.engine.deadline = Some(Time::ZERO + BOUND);
+            self.engine.deadline = Some(Time::ZERO + TIMEOUT);
         }
         (self.rule)(&mut self.engine, now, &input);
-        let line = matches!(input, Input::Line { .. });
-        // A busy machine may keep us waiting.
-        let time = matches!(input, Input::Deadline | Input::Away { .. });
-        if !time && (self.keep_lines || !line) {
+        let is_line = matches!(input, Input::Line { .. });
+        // A busy machine can stall the harness at any time, so stalls are not logged.
+        let is_timing = matches!(input, Input::Deadline | Input::Suspended { .. });
+        if !is_timing && (self.keep_lines || !is_line) {
             self.engine.log.push((now, input));
         }
     }
@@ -120,40 +120,40 @@ impl<F: FnMut(&mut Engine, Time, &Input)> Core for Scripted<F> {
 }
 
 /// A finished run.
-pub struct Outcome {
+pub(super) struct Outcome {
     pub log: Vec<(Time, Input)>,
     pub report: LiveReport,
-    /// When nothing was left of the nodes.
-    pub gone: Time,
+    /// The time at which all nodes had exited.
+    pub shutdown_time: Time,
     pub dir: tempfile::TempDir,
 }
 
 impl Outcome {
-    /// What happened, without times, a word per input.
-    pub fn words(&self) -> Vec<String> {
-        self.log.iter().map(|(_, input)| word(input)).collect()
+    /// Returns a short description of each logged input, without timestamps.
+    pub(super) fn events(&self) -> Vec<String> {
+        self.log.iter().map(|(_, input)| describe(input)).collect()
     }
 }
 
-pub fn word(input: &Input) -> String {
+pub(super) fn describe(input: &Input) -> String {
     match input {
         Input::Started { node, incarnation } => format!("n{node}/{incarnation} started"),
         Input::SpawnFailed { error, .. } => format!("failed: {error}"),
         Input::Line { line, .. } => String::from_utf8_lossy(line).into_owned(),
-        Input::Fragment {
-            start,
+        Input::DiscardedLine {
+            prefix,
             len,
             too_long,
             ..
         } => {
-            let start = String::from_utf8_lossy(&start[..start.len().min(10)]).into_owned();
+            let prefix = String::from_utf8_lossy(&prefix[..prefix.len().min(10)]).into_owned();
             format!(
-                "fragment {start} of {len}{}",
+                "fragment {prefix} of {len}{}",
                 if *too_long { ", too long" } else { "" }
             )
         }
-        Input::Closed { .. } => "closed".into(),
-        Input::Deaf { .. } => "deaf".into(),
+        Input::StdoutClosed { .. } => "stdout closed".into(),
+        Input::StdinClosed { .. } => "stdin closed".into(),
         Input::Exited {
             node,
             incarnation,
@@ -169,7 +169,7 @@ pub fn word(input: &Input) -> String {
     }
 }
 
-pub fn sh(script: &str) -> NodeCommand {
+pub(super) fn sh(script: &str) -> NodeCommand {
     NodeCommand {
         program: "/bin/sh".into(),
         args: vec!["-c".into(), script.into()],
@@ -177,10 +177,10 @@ pub fn sh(script: &str) -> NodeCommand {
     }
 }
 
-pub fn python(script: &str) -> NodeCommand {
+pub(super) fn python(script: &str) -> NodeCommand {
     let path = std::env::var_os("PATH");
-    let here = std::env::current_dir().unwrap();
-    let program = resolve_program("python3".as_ref(), &here, path.as_deref()).unwrap();
+    let cwd = std::env::current_dir().unwrap();
+    let program = resolve_program("python3".as_ref(), &cwd, path.as_deref()).unwrap();
     let args: Vec<OsString> = vec!["-c".into(), script.into()];
     NodeCommand {
         program,
@@ -189,8 +189,8 @@ pub fn python(script: &str) -> NodeCommand {
     }
 }
 
-/// Settings for nodes `n0`, `n1`, … in a directory.
-pub fn settings(commands: Vec<NodeCommand>, dir: &Path) -> ProgramSettings {
+/// Returns settings for nodes `n0`, `n1`, … with `dir` as the run directory.
+pub(super) fn settings(commands: Vec<NodeCommand>, dir: &Path) -> ProgramSettings {
     let node = |(index, command): (usize, NodeCommand)| NodeSettings {
         name: format!("n{index}").into(),
         command,
@@ -199,36 +199,36 @@ pub fn settings(commands: Vec<NodeCommand>, dir: &Path) -> ProgramSettings {
     ProgramSettings::new(nodes, PathBuf::from(dir), Seed(7))
 }
 
-/// A core that starts `n0` and then follows the rule.
-pub fn scripted<F: FnMut(&mut Engine, Time, &Input)>(rule: F) -> Scripted<F> {
+/// Returns a core that starts `n0` and then follows `rule`.
+pub(super) fn scripted<F: FnMut(&mut Engine, Time, &Input)>(rule: F) -> Scripted<F> {
     Scripted {
         engine: Engine::default(),
         rule,
-        begun: false,
+        started: false,
         keep_lines: true,
     }
 }
 
-/// As [`scripted`], for floods: lines do not go into the log.
-pub fn scripted_without_lines<F: FnMut(&mut Engine, Time, &Input)>(rule: F) -> Scripted<F> {
+/// Like [`scripted`], but does not log lines. Use this for nodes that flood stdout.
+pub(super) fn scripted_without_lines<F: FnMut(&mut Engine, Time, &Input)>(rule: F) -> Scripted<F> {
     Scripted {
         keep_lines: false,
         ..scripted(rule)
     }
 }
 
-/// Runs the core, checking that nothing is left of the nodes.
-pub fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
+/// Runs `core` with the live driver, after applying `configure` to the default settings.
+pub(super) fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
     mut core: Scripted<F>,
     commands: Vec<NodeCommand>,
-    change: impl FnOnce(&mut ProgramSettings),
+    configure: impl FnOnce(&mut ProgramSettings),
 ) -> Outcome {
     let dir = tempfile::tempdir().unwrap();
     let mut settings = settings(commands, dir.path());
-    change(&mut settings);
-    let mut gone = Time::ZERO;
+    configure(&mut settings);
+    let mut shutdown_time = Time::ZERO;
     let mut tick = |_: &mut _, now| {
-        gone = now;
+        shutdown_time = now;
         Ok(())
     };
     let hooks = Hooks {
@@ -237,37 +237,40 @@ pub fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
     };
     let report = live::run(&mut core, &settings, hooks).unwrap();
     Outcome {
-        gone,
+        shutdown_time,
         log: core.engine.log,
         report,
         dir,
     }
 }
 
-pub fn run(commands: Vec<NodeCommand>, rule: impl FnMut(&mut Engine, Time, &Input)) -> Outcome {
+pub(super) fn run(
+    commands: Vec<NodeCommand>,
+    rule: impl FnMut(&mut Engine, Time, &Input),
+) -> Outcome {
     run_core(scripted(rule), commands, |_| {})
 }
 
-/// Ends the run when n0 has exited.
-pub fn until_exit(engine: &mut Engine, _now: Time, input: &Input) {
+/// A rule that finishes the run when a node exits or fails to start.
+pub(super) fn until_exit(engine: &mut Engine, _now: Time, input: &Input) {
     if matches!(input, Input::Exited { .. } | Input::SpawnFailed { .. }) {
         engine.finish();
     }
 }
 
-/// Its state as in `ps`; none if it is gone.
-pub fn state(pid: i32) -> Option<char> {
+/// Returns the state code of a process, as in `ps`, or `None` if the process does not exist.
+pub(super) fn process_state(pid: i32) -> Option<char> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     stat[stat.rfind(')')? + 1..].trim_start().chars().next()
 }
 
-/// Whether it is gone, or only waits to be reaped.
-pub fn gone(pid: i32) -> bool {
-    matches!(state(pid), None | Some('Z' | 'X'))
+/// Returns `true` if a process does not exist or is a zombie.
+pub(super) fn has_exited(pid: i32) -> bool {
+    matches!(process_state(pid), None | Some('Z' | 'X'))
 }
 
-/// The process numbers in a line.
-pub fn pids(line: &[u8]) -> Vec<i32> {
+/// Parses the whitespace-separated PIDs in a line.
+pub(super) fn pids(line: &[u8]) -> Vec<i32> {
     let text = String::from_utf8_lossy(line);
     text.split_whitespace()
         .map(|pid| pid.parse().unwrap())

@@ -53,7 +53,7 @@ def misbehave(msg):
         raw(b"debug: got an echo\n")
     elif mode == "blank" and first:
         raw(b"\n")
-    elif mode == "half-line" and echoes == 2:
+    elif mode == "incomplete-line" and echoes == 2:
         raw(b'{"src": "n0", "de')
         os._exit(0)
     elif mode == "no-newline" and echoes > 1:

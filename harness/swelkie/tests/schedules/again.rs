@@ -84,8 +84,8 @@ fn a_fault_more_changes_neither_the_operations_nor_the_other_faults() {
             (
                 fault.name.clone(),
                 fault.summary.clone(),
-                fault.began,
-                fault.ended,
+                fault.start,
+                fault.end,
             )
         })
         .collect::<Vec<_>>()

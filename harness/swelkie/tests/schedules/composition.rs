@@ -33,7 +33,7 @@ fn a_node_is_down_while_any_of_two_overlapping_kills_lasts() {
     );
     let (first, second) = (fault(&report, "first"), fault(&report, "second"));
     assert_eq!(
-        (first.touched, second.touched),
+        (first.affected, second.affected),
         (1, 1),
         "the second one meets n1 alone"
     );
@@ -128,7 +128,7 @@ fn cuts_that_overlap_each_end_for_themselves() {
                 && message.dest == b
                 && (since..since + 1_000_000_000).contains(&(message.at + LATENCY))
         });
-        let due: Vec<bool> = due.map(|message| message.drops("cut") == 0).collect();
+        let due: Vec<bool> = due.map(|message| message.drops("partition") == 0).collect();
         assert!(
             !due.is_empty() && due.iter().all(|passed| *passed == due[0]),
             "{a} to {b}, {second} s: {due:?}"
@@ -166,7 +166,7 @@ fn a_node_killed_for_ever_is_not_started_again_and_not_judged() {
         );
         assert_eq!(inits(&files, "n4"), [0], "{kind}");
         assert_eq!(
-            (fault(&report, "gone").touched, fault(&report, "gone").ended),
+            (fault(&report, "gone").affected, fault(&report, "gone").end),
             (1, None),
             "{kind}"
         );
@@ -254,7 +254,7 @@ fn commands_without_effect_are_recorded_and_said_aloud() {
     ] {
         let fault = fault(&report, name);
         assert_eq!(
-            (fault.touched, &*fault.notes),
+            (fault.affected, &*fault.notes),
             (0, &[note.to_owned()][..]),
             "{name}"
         );
@@ -263,7 +263,7 @@ fn commands_without_effect_are_recorded_and_said_aloud() {
         assert!(toml.contains(note), "{toml}");
     }
     let cut = fault(&report, "cut off what is down");
-    assert_eq!((cut.began.is_some(), cut.touched), (true, 0));
+    assert_eq!((cut.start.is_some(), cut.affected), (true, 0));
 }
 
 #[test]
@@ -306,7 +306,7 @@ fn what_still_lasts_at_the_time_limit_ends_then() {
     assert_eq!(report.milestones.healed.map(|at| at.nanos()), Some(limit));
     for name in ["kill", "pause", "cut", "hold"] {
         assert_eq!(
-            fault(&report, name).ended.map(|at| at.nanos()),
+            fault(&report, name).end.map(|at| at.nanos()),
             Some(limit),
             "{name}"
         );
@@ -380,6 +380,6 @@ fn a_node_that_starts_while_it_is_paused_gets_its_init_when_the_pause_ends() {
         .iter()
         .find(|fault| fault.name.starts_with("pause"))
         .expect("the pause");
-    assert_eq!(pause.touched, 1, "it kept the new life paused: {pause:?}");
+    assert_eq!(pause.affected, 1, "it kept the new life paused: {pause:?}");
     assert!(report.warnings.is_empty(), "{:?}", report.warnings);
 }

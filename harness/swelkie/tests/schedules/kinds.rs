@@ -37,7 +37,10 @@ fn keys(kind: FaultKind) -> &'static str {
 #[test]
 fn every_kind_of_fault_acts_begins_and_ends_as_planned() {
     // The others are for programs.
-    for kind in FaultKind::ALL.into_iter().filter(|kind| !kind.is_virtual()) {
+    for kind in FaultKind::ALL
+        .into_iter()
+        .filter(|kind| !kind.requires_simulation())
+    {
         Acted::new(kind);
     }
 }
@@ -69,7 +72,7 @@ impl Acted {
             story(&report)
         );
         let fault = report.faults[0].clone();
-        assert!(fault.touched > 0, "{fault:?}");
+        assert!(fault.affected > 0, "{fault:?}");
         assert!(report.warnings.is_empty(), "{kind}: {:?}", report.warnings);
         let (begin, end) = (files.at(BEGIN), files.at(END));
         let ended = if kind == FaultKind::Restart {
@@ -78,8 +81,8 @@ impl Acted {
             end
         };
         let times = (
-            fault.began.map(|at| at.nanos()),
-            fault.ended.map(|at| at.nanos()),
+            fault.start.map(|at| at.nanos()),
+            fault.end.map(|at| at.nanos()),
         );
         assert_eq!(times, (Some(begin), Some(ended)), "{fault:?}");
         Acted {
@@ -107,7 +110,7 @@ fn a_killed_or_stopped_node_is_down_until_the_end_and_then_starts_again() {
     for kind in [FaultKind::Kill, FaultKind::Stop] {
         let acted = Acted::new(kind);
         assert_eq!(
-            (acted.fault.touched, acted.figure("nodes.restarts")),
+            (acted.fault.affected, acted.figure("nodes.restarts")),
             (1, 1)
         );
         let heard = acted.files.delivered_to("n1");
@@ -149,7 +152,7 @@ fn a_paused_node_hears_and_says_nothing_and_then_everything_in_order() {
     let acted = Acted::new(FaultKind::Pause);
     assert_eq!(
         (
-            acted.fault.touched,
+            acted.fault.affected,
             acted.figure("nodes.restarts"),
             acted.figure("net.dropped")
         ),
@@ -180,7 +183,7 @@ fn a_paused_node_hears_and_says_nothing_and_then_everything_in_order() {
 fn a_restarted_node_is_up_again_at_once() {
     let acted = Acted::new(FaultKind::Restart);
     assert_eq!(
-        (acted.fault.touched, acted.figure("nodes.restarts")),
+        (acted.fault.affected, acted.figure("nodes.restarts")),
         (1, 1)
     );
     let inits = acted
@@ -191,7 +194,7 @@ fn a_restarted_node_is_up_again_at_once() {
         .map(|(at, _)| *at)
         .collect::<Vec<_>>();
     assert_eq!(inits, [0, acted.begin]);
-    assert_eq!(acted.report.figures.get("net.dropped.node-down"), None);
+    assert_eq!(acted.report.metrics.get("net.dropped.node-down"), None);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::common::program;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// `swelkie serve`, ended when it is dropped.
-pub struct Server {
+pub(super) struct Server {
     pub child: Child,
     pub address: SocketAddr,
     pub token: String,
@@ -28,18 +28,18 @@ impl Drop for Server {
 
 /// An answer, taken apart.
 #[derive(Debug)]
-pub struct Answer {
+pub(super) struct Answer {
     pub status: u16,
     pub head: String,
     pub body: Vec<u8>,
 }
 
 impl Answer {
-    pub fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         String::from_utf8(self.body.clone()).expect("UTF-8")
     }
 
-    pub fn header(&self, name: &str) -> Option<&str> {
+    pub(super) fn header(&self, name: &str) -> Option<&str> {
         let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
         lines
             .find(|line| line.0.eq_ignore_ascii_case(name))
@@ -48,12 +48,12 @@ impl Answer {
 }
 
 impl Server {
-    pub fn start(store: &Path) -> Server {
+    pub(super) fn start(store: &Path) -> Server {
         Server::start_as(program(), store)
     }
 
     /// Starts the program in a way of its own.
-    pub fn start_as(mut program: Command, store: &Path) -> Server {
+    pub(super) fn start_as(mut program: Command, store: &Path) -> Server {
         let mut child = program
             .args(["serve", "--listen", "127.0.0.1:0", "--store"])
             .arg(store)
@@ -78,25 +78,25 @@ impl Server {
         }
     }
 
-    pub fn connect(&self) -> TcpStream {
+    pub(super) fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.address).expect("it listens");
         stream.set_read_timeout(Some(PATIENCE)).expect("set");
         stream
     }
 
     /// The header of a browser that was let in.
-    pub fn cookie(&self) -> String {
+    pub(super) fn cookie(&self) -> String {
         format!("Cookie: swelkie-{}={}\r\n", self.address.port(), self.token)
     }
 
     /// Sends bytes as they are, and the cookie.
-    pub fn raw(&self, request: &str) -> Answer {
+    pub(super) fn raw(&self, request: &str) -> Answer {
         let (head, body) = request.split_once("\r\n\r\n").expect("a head");
         self.stranger(&format!("{head}\r\n{}\r\n{body}", self.cookie()))
     }
 
     /// Sends bytes as they are.
-    pub fn stranger(&self, request: &str) -> Answer {
+    pub(super) fn stranger(&self, request: &str) -> Answer {
         let mut stream = self.connect();
         stream.write_all(request.as_bytes()).expect("sent");
         let mut bytes = Vec::new();
@@ -112,19 +112,19 @@ impl Server {
         }
     }
 
-    pub fn request(&self, method: &str, path: &str, headers: &str) -> Answer {
+    pub(super) fn request(&self, method: &str, path: &str, headers: &str) -> Answer {
         let host = self.address;
         self.raw(&format!(
             "{method} {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n{headers}\r\n"
         ))
     }
 
-    pub fn get(&self, path: &str) -> Answer {
+    pub(super) fn get(&self, path: &str) -> Answer {
         self.request("GET", path, "")
     }
 
     /// The text of a page that must be there.
-    pub fn page(&self, path: &str) -> String {
+    pub(super) fn page(&self, path: &str) -> String {
         let answer = self.get(path);
         assert_eq!(answer.status, 200, "{path}: {}", answer.text());
         answer.text()
@@ -132,7 +132,7 @@ impl Server {
 }
 
 /// Tries again until something is there.
-pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub(super) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     for _ in 0..3000 {
         if let Some(found) = look() {
             return found;
@@ -143,7 +143,7 @@ pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 }
 
 /// The only directory of a run below a store's workload.
-pub fn only_run(store: &Path, workload: &str) -> Option<PathBuf> {
+pub(super) fn only_run(store: &Path, workload: &str) -> Option<PathBuf> {
     let entries = std::fs::read_dir(store.join(workload)).ok()?;
     let mut runs = entries.filter_map(Result::ok).filter(|entry| {
         entry.file_type().is_ok_and(|kind| kind.is_dir())

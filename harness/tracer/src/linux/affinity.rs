@@ -1,47 +1,49 @@
-//! The core that a run keeps to. A stop costs several times as much if tracer and node are on two.
+//! Pins the tracer and its tracees to one CPU. A ptrace stop is several times as expensive if they
+//! run on different CPUs.
 
 use std::sync::{Mutex, PoisonError};
 
 use crate::system::sys::{self, Tid};
 
-/// The cores that runs of this process are on, once for each run.
-static TAKEN: Mutex<Vec<usize>> = Mutex::new(Vec::new());
+/// The CPUs that are in use by this process, with one entry per run.
+static CPUS_IN_USE: Mutex<Vec<usize>> = Mutex::new(Vec::new());
 
-/// While it exists, the thread that took it stays on one core.
-pub(crate) struct Core {
-    number: usize,
-    /// Where the thread was allowed to be before.
+/// A guard that pins the calling thread to one CPU.
+pub(crate) struct PinnedCpu {
+    cpu: usize,
+    /// The thread's previous affinity mask.
     allowed: Vec<usize>,
 }
 
-impl Core {
-    /// One with the fewest runs; if possible the one that the kernel chose, which knows of other processes.
-    pub(crate) fn take() -> Core {
-        let (allowed, here) = (sys::cores(), sys::core());
-        let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-        let runs = |core: usize| taken.iter().filter(|&&one| one == core).count();
+impl PinnedCpu {
+    /// Pins the calling thread to the CPU with the fewest runs. Prefers the current CPU, because
+    /// the kernel chose it with knowledge of other processes.
+    pub(crate) fn acquire() -> PinnedCpu {
+        let (allowed, current) = (sys::allowed_cpus(), sys::current_cpu());
+        let mut in_use = CPUS_IN_USE.lock().unwrap_or_else(PoisonError::into_inner);
+        let run_count = |cpu: usize| in_use.iter().filter(|&&used| used == cpu).count();
         let best = allowed
             .iter()
-            .min_by_key(|&&core| (runs(core), core != here));
-        let number = best.copied().unwrap_or(here);
-        taken.push(number);
-        sys::pin(0, &[number]);
-        Core { number, allowed }
+            .min_by_key(|&&cpu| (run_count(cpu), cpu != current));
+        let cpu = best.copied().unwrap_or(current);
+        in_use.push(cpu);
+        sys::set_affinity(0, &[cpu]);
+        PinnedCpu { cpu, allowed }
     }
 
-    /// Keeps a process, and what it starts, on it as well.
-    pub(crate) fn share(&self, process: Tid) {
-        sys::pin(process, &[self.number]);
+    /// Pins a process and its future children to the same CPU.
+    pub(crate) fn pin_process(&self, process: Tid) {
+        sys::set_affinity(process, &[self.cpu]);
     }
 }
 
-impl Drop for Core {
+impl Drop for PinnedCpu {
     fn drop(&mut self) {
-        let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(at) = taken.iter().position(|&one| one == self.number) {
-            taken.swap_remove(at);
+        let mut in_use = CPUS_IN_USE.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(index) = in_use.iter().position(|&used| used == self.cpu) {
+            in_use.swap_remove(index);
         }
-        sys::pin(0, &self.allowed);
+        sys::set_affinity(0, &self.allowed);
     }
 }
 
@@ -50,13 +52,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_side_by_side_have_a_core_each_and_leave_their_threads_free() {
-        let all = sys::cores();
-        let one = std::thread::spawn(Core::take).join().unwrap();
-        let other = Core::take();
-        assert_eq!(sys::cores(), [other.number]);
-        assert!(one.number != other.number || all.len() == 1);
-        drop(other);
-        assert_eq!(sys::cores(), all);
+    fn concurrent_runs_use_different_cpus() {
+        let allowed = sys::allowed_cpus();
+        let first = std::thread::spawn(PinnedCpu::acquire).join().unwrap();
+        let second = PinnedCpu::acquire();
+        assert_eq!(sys::allowed_cpus(), [second.cpu]);
+        assert!(first.cpu != second.cpu || allowed.len() == 1);
+        drop(second);
+        assert_eq!(sys::allowed_cpus(), allowed);
     }
 }

@@ -1,8 +1,8 @@
-//! The system calls that the tracer answers itself, or has a look at: one table for the filter, the
-//! dispatcher and whoever wants to know. All others run natively, at full speed.
+//! The table of system calls that the tracer emulates or inspects. Both the seccomp filter and the
+//! dispatcher use the table. All other system calls run natively.
 //!
-//! A handler says what becomes of the call. It changes the state of the node, never that of the thread:
-//! that follows from its [`CallAction`].
+//! A handler may change the state of the node, but never the state of the calling thread. It
+//! returns a [`CallAction`], which determines how the thread continues.
 
 mod disk;
 mod files;
@@ -15,17 +15,17 @@ mod timer;
 use libc::*;
 
 use crate::system::Tracer;
-use crate::system::clock::{Clock, Moment, NEVER};
+use crate::system::clock::{Clock, Deadline, NEVER};
 use crate::system::machine;
 use crate::system::sys::{self, Registers, Tid};
 use crate::system::thread::{CallAction, ThreadId};
 
 pub(crate) use disk::sync_file;
-pub(crate) use process::{clone_arguments, found_child, tell_host_name};
-pub(crate) use sleep::{has_rest, tell_rest};
-pub(crate) use timer::{Alarm, made};
+pub(crate) use process::{clone_arguments, found_child, write_hostname};
+pub(crate) use sleep::{reports_remaining_time, write_remaining_time};
+pub(crate) use timer::{TimerAction, register_timer};
 
-/// A call that a thread is about to make.
+/// A system call at which a thread is stopped.
 pub(crate) struct Call {
     pub(crate) thread: ThreadId,
     pub(crate) tid: Tid,
@@ -34,7 +34,7 @@ pub(crate) struct Call {
     pub(crate) registers: Registers,
 }
 
-/// An entry of the table.
+/// An entry of [`TABLE`].
 pub(crate) struct Syscall {
     pub(crate) number: c_long,
     pub(crate) name: &'static str,
@@ -43,10 +43,10 @@ pub(crate) struct Syscall {
 
 macro_rules! table {
     ($($number:ident $handler:path,)*) => {
-        /// The table.
+        /// The intercepted system calls.
         pub(crate) const TABLE: &[Syscall] = &[$(Syscall {
             number: $number,
-            // Without "SYS_".
+            // Strip the `SYS_` prefix.
             name: stringify!($number).split_at(4).1,
             handler: $handler,
         }),*];
@@ -103,9 +103,9 @@ table! {
     SYS_pwritev2 disk::pwritev2,
 
     SYS_futex futex::futex,
-    SYS_futex_waitv not_there,
-    SYS_io_uring_setup not_there,
-    SYS_rseq not_there,
+    SYS_futex_waitv unsupported,
+    SYS_io_uring_setup unsupported,
+    SYS_rseq unsupported,
 
     SYS_timerfd_settime timer::timerfd_settime,
     SYS_timerfd_gettime timer::timerfd_gettime,
@@ -140,13 +140,13 @@ table! {
     SYS_sched_setaffinity process::sched_setaffinity,
 }
 
-/// Every program has a way to do without these.
-fn not_there(_: &mut Tracer, _: &Call) -> CallAction {
+/// Fails with `ENOSYS`. Programs have fallbacks for these system calls.
+fn unsupported(_: &mut Tracer, _: &Call) -> CallAction {
     CallAction::Return(-i64::from(ENOSYS))
 }
 
-/// The entry of a call; none if the program is not for this kind of machine.
-pub(crate) fn entry(number: i64) -> Option<&'static Syscall> {
+/// Looks up a system call. Returns `None` if it is not in the table, as for an i386 or x32 call.
+pub(crate) fn lookup(number: i64) -> Option<&'static Syscall> {
     TABLE.iter().find(|entry| entry.number == number)
 }
 
@@ -157,15 +157,16 @@ impl Call {
         self.registers.argument(index)
     }
 
-    /// Returns whether the call writes to a standard stream. Such output is charged by the line.
+    /// Returns `true` if the call writes to a standard stream. Such output is charged by the line.
     pub(crate) fn is_output(&self) -> bool {
-        [SYS_write, SYS_writev].contains(&self.registers.call()) && self.number(0) <= STDERR_FILENO
+        [SYS_write, SYS_writev].contains(&self.registers.syscall_number())
+            && self.int_argument(0) <= STDERR_FILENO
     }
 
-    /// For people: `openat("/etc/hosts", 0x0)`
-    pub(crate) fn told(&self, name: &str) -> String {
+    /// Formats the call for the system call log, for example `openat("/etc/hosts", 0x0)`.
+    pub(crate) fn describe(&self, name: &str) -> String {
         let [first, second, third] = [0, 1, 2].map(|index| self.argument(index));
-        let path = |address, flags| format!("{name}({:?}, {flags:#x})", self.text(address));
+        let path = |address, flags| format!("{name}({:?}, {flags:#x})", self.read_string(address));
         match name {
             "open" => path(first, second),
             "openat" => path(second, third),
@@ -173,28 +174,28 @@ impl Call {
         }
     }
 
-    /// A text that ends with a zero.
-    fn text(&self, address: u64) -> String {
+    /// Reads a NUL-terminated string from the tracee's memory.
+    fn read_string(&self, address: u64) -> String {
         const PAGE: u64 = 4096;
-        let mut text = Vec::new();
-        // It may end just before memory that is not there, and is no longer than a page.
+        let mut bytes = Vec::new();
+        // Read page by page, as the next page may be unmapped. A path spans at most two pages.
         for _ in 0..2 {
-            let at = address + text.len() as u64;
-            let mut part = vec![0; (PAGE - at % PAGE) as usize];
-            let end = match sys::read(self.tid, at, &mut part) {
-                true => part.iter().position(|&byte| byte == 0),
+            let position = address + bytes.len() as u64;
+            let mut chunk = vec![0; (PAGE - position % PAGE) as usize];
+            let end = match sys::read(self.tid, position, &mut chunk) {
+                true => chunk.iter().position(|&byte| byte == 0),
                 false => Some(0),
             };
-            text.extend_from_slice(&part[..end.unwrap_or(part.len())]);
+            bytes.extend_from_slice(&chunk[..end.unwrap_or(chunk.len())]);
             if end.is_some() {
                 break;
             }
         }
-        String::from_utf8_lossy(&text).into_owned()
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// An argument that is an `int`.
-    fn number(&self, index: usize) -> i32 {
+    /// Returns an argument of type `int`.
+    fn int_argument(&self, index: usize) -> i32 {
         self.argument(index) as i32
     }
 
@@ -203,25 +204,27 @@ impl Call {
         sys::read(self.tid, address, &mut bytes).then_some(bytes)
     }
 
-    fn word(&self, address: u64) -> Option<u32> {
+    fn read_u32(&self, address: u64) -> Option<u32> {
         self.read(address).map(u32::from_le_bytes)
     }
 
-    /// A span or a moment in nanoseconds; `unit` is what the second number counts.
-    fn time(&self, address: u64, unit: u64) -> u64 {
+    /// Reads a `timespec` or `timeval` as nanoseconds. `unit` is the number of nanoseconds per unit
+    /// of the second field.
+    fn read_time(&self, address: u64, unit: u64) -> u64 {
         let bytes: [u8; 16] = self.read(address).unwrap_or([0; 16]);
-        let [seconds, parts] =
-            [0, 8].map(|at| i64::from_le_bytes(bytes[at..at + 8].try_into().expect("8 bytes")));
-        let whole = (seconds.max(0) as u64).saturating_mul(SECOND);
-        whole.saturating_add(parts.max(0) as u64 * unit)
+        let [seconds, fraction] = [0, 8].map(|offset| {
+            i64::from_le_bytes(bytes[offset..offset + 8].try_into().expect("8 bytes"))
+        });
+        let nanos = (seconds.max(0) as u64).saturating_mul(SECOND);
+        nanos.saturating_add(fraction.max(0) as u64 * unit)
     }
 
-    fn timespec(&self, address: u64) -> u64 {
-        self.time(address, 1)
+    fn read_timespec(&self, address: u64) -> u64 {
+        self.read_time(address, 1)
     }
 
-    fn timeval(&self, address: u64) -> u64 {
-        self.time(address, 1_000)
+    fn read_timeval(&self, address: u64) -> u64 {
+        self.read_time(address, 1_000)
     }
 
     fn write(&self, address: u64, bytes: &[u8]) {
@@ -231,26 +234,26 @@ impl Call {
     }
 }
 
-/// A time as programs read it.
-fn time_bytes(time: u64, unit: u64) -> [u8; 16] {
+/// Encodes nanoseconds as a `timespec` (if `unit` is 1) or a `timeval` (if `unit` is 1,000).
+fn encode_time(time: u64, unit: u64) -> [u8; 16] {
     let mut bytes = [0; 16];
     bytes[..8].copy_from_slice(&(time / SECOND).to_le_bytes());
     bytes[8..].copy_from_slice(&(time % SECOND / unit).to_le_bytes());
     bytes
 }
 
-/// Whether a clock tells the time of day.
-fn is_wall(clock: i32) -> bool {
+/// Returns `true` if `clock` measures wall-clock time.
+fn is_wall_clock(clock: i32) -> bool {
     matches!(
         clock,
         CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_REALTIME_ALARM | CLOCK_TAI
     )
 }
 
-/// The moment when a clock shows this.
-fn at(clock: i32, time: u64) -> Moment {
-    Moment {
+/// Returns the deadline at which `clock` reads `time`.
+fn absolute_deadline(clock: i32, time: u64) -> Deadline {
+    Deadline {
         time,
-        wall: is_wall(clock),
+        is_wall: is_wall_clock(clock),
     }
 }

@@ -1,156 +1,161 @@
-//! The time that one node's processes see.
+//! The virtual clock of one node.
 //!
 //! ```text
-//!   run ──┬────────┬───────┬──────────────►  stands still while a node runs
-//!   node  └─ reads ┘ waits └─ reads … limit  each look at the clock takes a while
+//!   run ──┬────────┬────────┬──────────────►  does not advance while a node runs
+//!   node  └─ reads ┘ blocks └─ reads … limit  each read advances the node's clock
 //! ```
 //!
-//! A clock that stood still while a program runs would give equal time stamps, and a program that
-//! waits for it to move would wait for ever. So each look moves it on, and by more than a microsecond: .NET
-//! does something twice as often again and again until that takes so long.
-//! What else a program could do for ever takes no time at first, and after more of it than any program
-//! needs to start ever more: so an endless loop gets through a minute in some 200,000 steps, and in a third
-//! of them once it has started. Who comes to rest in between may begin anew.
-//! At [`Clock::LEAD`] ahead of the run the node has to stop and let the others catch up.
+//! A frozen clock would return duplicate timestamps, and a program that polls it would never make
+//! progress. Each read therefore advances the clock. The step exceeds 1 µs, because .NET calibrates
+//! a loop by doubling its length until it takes that long.
+//!
+//! Other operations that a program could repeat forever count as units of *work*. Work is free up
+//! to an allowance that exceeds what any program needs to start, and then costs exponentially more
+//! time. An infinite loop thus covers a virtual minute in about 200,000 steps during startup, and
+//! in a third of that afterward. The count is reset whenever the node becomes idle.
+//!
+//! A node that is [`Clock::MAX_LEAD`] ahead of the run must stop until the other nodes have caught
+//! up.
 
-/// What a node's clocks show, in nanoseconds. Times here are the node's own.
+/// The clocks of one node. Times are in nanoseconds on the node's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
-    /// The time at the first look since the last wait.
+    /// The time excluding the cost of `reads`.
     pub(crate) base: u64,
-    /// The looks since then.
-    pub(crate) looks: u64,
-    /// What it did since it last came to rest, but for what clients asked for.
+    /// The number of clock reads since the node was last woken.
+    pub(crate) reads: u64,
+    /// The units of work since the node was last idle, minus the credit for client requests.
     work: i64,
-    /// How much of that takes no time.
-    free: i64,
-    /// Whether it once did so much that it had to be slowed down.
-    pub(crate) is_endless: bool,
-    /// Past this the node lets others go on.
+    /// The units of work that take no time.
+    free_work: i64,
+    /// `true` if the node has ever done enough work to be throttled.
+    pub(crate) is_throttled: bool,
+    /// The time after which the node must yield to other nodes.
     pub(crate) limit: u64,
-    /// How much more a wall clock shows.
-    pub(crate) wall: u64,
-    pace: Pace,
+    /// The offset of the wall clock from the monotonic clock.
+    pub(crate) wall_offset: u64,
+    rate: Rate,
 }
 
-/// How the node's time follows the run's: from this moment on, this much faster.
+/// A linear mapping from run time to node time: a reference point on both clocks, and a drift.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Pace {
+struct Rate {
     run: u64,
     node: u64,
-    /// Nanoseconds per millisecond.
-    gain: i64,
+    /// The drift in parts per million.
+    drift_ppm: i64,
 }
 
-/// When something ends, by one of a node's clocks.
+/// An absolute time on one of a node's clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Moment {
+pub(crate) struct Deadline {
     pub(crate) time: u64,
-    /// The time of day, which may be set meanwhile.
-    pub(crate) wall: bool,
+    /// `true` for the wall clock, which may be stepped before the deadline is reached.
+    pub(crate) is_wall: bool,
 }
 
-/// Later than everything.
-pub(crate) const NEVER: Moment = Moment {
+/// A deadline that is never reached.
+pub(crate) const NEVER: Deadline = Deadline {
     time: u64::MAX,
-    wall: false,
+    is_wall: false,
 };
 
 impl Clock {
-    /// What a steady clock shows when the run begins: a machine is up for a while already.
+    /// The monotonic time at the start of the run, as if the machine had been up for 1,000 s.
     pub(crate) const START: u64 = 1_000_000_000_000;
-    /// A wall clock shows 14 November 2023 then, if it is not set.
-    const WALL: u64 = 1_700_000_000_000_000_000 - Clock::START;
-    /// How far a node may be ahead of the run.
-    const LEAD: u64 = 1_000_000;
-    /// What one look takes. It is also written down in the functions that run in the node.
-    const LOOK: u64 = 1_100;
-    /// How many pieces of work are free while a program starts, and later. Each tenth of that more, the
-    /// next ones take twice as long, up to a millisecond.
-    const FREE: i64 = 100_000;
-    const FREE_LATER: i64 = 30_000;
-    /// After so many times twice as long a piece takes longer than natively.
-    const SLOW: i64 = 4;
-    /// Who waits for so long has come to rest.
-    const REST: u64 = 1_000_000;
-    /// How many pieces each request of a client may cost every node, and each byte more than a request has
-    /// that is for one thing: it may ask for thousands.
-    const REQUEST: i64 = 200;
-    const BYTE: i64 = 20;
-    const USUAL: usize = 250;
+    /// The default wall-clock offset, with which the run starts on November 14, 2023.
+    const WALL_OFFSET: u64 = 1_700_000_000_000_000_000 - Clock::START;
+    /// The maximum time by which a node may be ahead of the run.
+    const MAX_LEAD: u64 = 1_000_000;
+    /// The time that one clock read takes. The assembly in `vdso.rs` duplicates this value.
+    const READ_COST: u64 = 1_100;
+    /// The units of work that are free during startup, and after startup. Beyond the allowance, the
+    /// cost of a unit doubles with every tenth of the allowance, up to about 1 ms.
+    const FREE_STARTUP_WORK: i64 = 100_000;
+    const FREE_WORK: i64 = 30_000;
+    /// The number of doublings after which a unit of work takes longer than it would natively.
+    const THROTTLED_DOUBLINGS: i64 = 4;
+    /// The minimum wait after which a node counts as idle.
+    const IDLE_THRESHOLD: u64 = 1_000_000;
+    /// The work credit that every node gets per client request, and per byte beyond the size of a
+    /// typical request. A large request may ask for thousands of items.
+    const CREDIT_PER_REQUEST: i64 = 200;
+    const CREDIT_PER_BYTE: i64 = 20;
+    const TYPICAL_REQUEST_BYTES: usize = 250;
 
     pub(crate) fn new() -> Clock {
-        let pace = Pace {
+        let rate = Rate {
             run: 0,
             node: Clock::START,
-            gain: 0,
+            drift_ppm: 0,
         };
         Clock {
             base: Clock::START,
-            looks: 0,
+            reads: 0,
             work: 0,
-            free: Clock::FREE,
-            is_endless: false,
+            free_work: Clock::FREE_STARTUP_WORK,
+            is_throttled: false,
             limit: 0,
-            wall: Clock::WALL,
-            pace,
+            wall_offset: Clock::WALL_OFFSET,
+            rate,
         }
     }
 
-    /// The time now, without a look.
+    /// Returns the current time without advancing the clock.
     pub(crate) fn now(&self) -> u64 {
-        self.base + Clock::LOOK * self.looks
+        self.base + Clock::READ_COST * self.reads
     }
 
-    /// A look at the clock.
-    pub(crate) fn look(&mut self) -> u64 {
-        self.looks += 1;
+    /// Advances the clock by the cost of one read and returns the new time.
+    pub(crate) fn read(&mut self) -> u64 {
+        self.reads += 1;
         self.now()
     }
 
-    /// Something that nobody does without end, unless it is in a loop that has none.
-    pub(crate) fn work(&mut self, pieces: u64) {
-        self.work += pieces as i64;
-        let late = self.work - self.free;
-        if late >= 0 {
-            let slower = late / (self.free / 10);
-            self.is_endless |= slower >= Clock::SLOW;
-            self.base += pieces * (1_000 << slower.min(10));
+    /// Charges for work that a program could repeat forever in an infinite loop.
+    pub(crate) fn charge_work(&mut self, units: u64) {
+        self.work += units as i64;
+        let excess = self.work - self.free_work;
+        if excess >= 0 {
+            let doublings = excess / (self.free_work / 10);
+            self.is_throttled |= doublings >= Clock::THROTTLED_DOUBLINGS;
+            self.base += units * (1_000 << doublings.min(10));
         }
     }
 
-    /// It has started: it says something.
-    pub(crate) fn speak(&mut self) {
-        self.free = Clock::FREE_LATER;
+    /// Marks the end of startup, which is the node's first write to stdout.
+    pub(crate) fn mark_started(&mut self) {
+        self.free_work = Clock::FREE_WORK;
     }
 
-    /// Returns whether the node has written to stdout.
+    /// Returns `true` if the node has written to stdout.
     pub(crate) fn has_started(&self) -> bool {
-        self.free == Clock::FREE_LATER
+        self.free_work == Clock::FREE_WORK
     }
 
-    /// A client asked for something, here or elsewhere: what follows has an end.
-    pub(crate) fn request(&mut self, bytes: usize) {
-        let more = Clock::BYTE * bytes.saturating_sub(Clock::USUAL) as i64;
-        self.work = (self.work - Clock::REQUEST).max(self.work.min(0)) - more;
+    /// Credits the work that a client request of `bytes` bytes to any node may cause.
+    pub(crate) fn credit_request(&mut self, bytes: usize) {
+        let size_credit =
+            Clock::CREDIT_PER_BYTE * bytes.saturating_sub(Clock::TYPICAL_REQUEST_BYTES) as i64;
+        self.work = (self.work - Clock::CREDIT_PER_REQUEST).max(self.work.min(0)) - size_credit;
     }
 
-    /// Something took this long.
-    pub(crate) fn spend(&mut self, span: u64) {
-        self.base += span;
+    /// Advances the clock by `duration` nanoseconds.
+    pub(crate) fn advance(&mut self, duration: u64) {
+        self.base += duration;
     }
 
-    /// The run has come so far, and the node may go on. Tells whether it had `waited` for that, or could
-    /// have gone on before.
-    pub(crate) fn reach(&mut self, run: u64, waited: bool) {
+    /// Advances the clock to the run time `run`, and allows the node to continue. `was_blocked` is
+    /// `true` if the node had no runnable threads until then.
+    pub(crate) fn catch_up(&mut self, run: u64, was_blocked: bool) {
         let time = self.node_time(run);
-        self.limit = time + Clock::LEAD;
+        self.limit = time + Clock::MAX_LEAD;
         if time > self.now() {
-            if waited && time - self.now() >= Clock::REST {
+            if was_blocked && time - self.now() >= Clock::IDLE_THRESHOLD {
                 self.work = 0;
             }
             self.base = time;
-            self.looks = 0;
+            self.reads = 0;
         }
     }
 
@@ -158,62 +163,67 @@ impl Clock {
         self.now() > self.limit
     }
 
-    /// From this moment of the run on, the time of day is ahead by so much, and all clocks gain so many
-    /// nanoseconds per millisecond.
-    pub(crate) fn set(&mut self, run: u64, ahead: u64, gain: i64) {
-        self.wall = Clock::WALL + ahead;
-        self.pace = Pace {
+    /// Sets the wall-clock offset in nanoseconds, and the drift of all clocks in parts per million,
+    /// effective from the run time `run`.
+    pub(crate) fn set_skew(&mut self, run: u64, offset: u64, drift_ppm: i64) {
+        self.wall_offset = Clock::WALL_OFFSET + offset;
+        self.rate = Rate {
             run,
             node: self.node_time(run),
-            gain,
+            drift_ppm,
         };
     }
 
     fn node_time(&self, run: u64) -> u64 {
-        let Pace {
+        let Rate {
             run: since,
             node,
-            gain,
-        } = self.pace;
-        let passed = run.saturating_sub(since);
-        let gained = i128::from(passed) * i128::from(gain) / i128::from(MILLISECOND);
-        node + passed.saturating_add_signed(gained as i64)
+            drift_ppm,
+        } = self.rate;
+        let elapsed = run.saturating_sub(since);
+        let drift = i128::from(elapsed) * i128::from(drift_ppm) / i128::from(MILLISECOND);
+        node + elapsed.saturating_add_signed(drift as i64)
     }
 
-    /// This moment of the run.
-    pub(crate) fn moment(&self, run: u64) -> Moment {
-        Moment {
+    /// Converts a run time to a deadline on the node's monotonic clock.
+    pub(crate) fn deadline_at(&self, run: u64) -> Deadline {
+        Deadline {
             time: self.node_time(run),
-            wall: false,
+            is_wall: false,
         }
     }
 
-    /// When a moment comes, by the run's time.
-    pub(crate) fn run_time(&self, moment: Moment) -> u64 {
-        let Pace { run, node, gain } = self.pace;
-        let passed = u128::from(self.steady(moment).saturating_sub(node)) * MILLISECOND as u128;
-        run + passed.div_ceil((MILLISECOND + gain) as u128) as u64
+    /// Converts a deadline to run time.
+    pub(crate) fn run_time(&self, deadline: Deadline) -> u64 {
+        let Rate {
+            run,
+            node,
+            drift_ppm,
+        } = self.rate;
+        let elapsed =
+            u128::from(self.to_monotonic(deadline).saturating_sub(node)) * MILLISECOND as u128;
+        run + elapsed.div_ceil((MILLISECOND + drift_ppm) as u128) as u64
     }
 
-    /// When a moment comes, by the steady clock.
-    pub(crate) fn steady(&self, moment: Moment) -> u64 {
-        if moment.wall {
-            moment.time.saturating_sub(self.wall)
+    /// Converts a deadline to monotonic time.
+    pub(crate) fn to_monotonic(&self, deadline: Deadline) -> u64 {
+        if deadline.is_wall {
+            deadline.time.saturating_sub(self.wall_offset)
         } else {
-            moment.time
+            deadline.time
         }
     }
 
-    /// How long it is until then.
-    pub(crate) fn rest(&self, moment: Moment) -> u64 {
-        self.steady(moment).saturating_sub(self.now())
+    /// Returns the time remaining until a deadline.
+    pub(crate) fn remaining(&self, deadline: Deadline) -> u64 {
+        self.to_monotonic(deadline).saturating_sub(self.now())
     }
 
-    /// The moment when so much time has passed.
-    pub(crate) fn after(&self, span: u64) -> Moment {
-        Moment {
-            time: self.now().saturating_add(span),
-            wall: false,
+    /// Returns the deadline that is `duration` nanoseconds from now.
+    pub(crate) fn after(&self, duration: u64) -> Deadline {
+        Deadline {
+            time: self.now().saturating_add(duration),
+            is_wall: false,
         }
     }
 }
@@ -225,83 +235,83 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_look_at_the_clock_shows_a_later_time() {
+    fn each_read_advances_the_clock() {
         let mut clock = Clock::new();
-        let looks: Vec<u64> = (0..1_000).map(|_| clock.look()).collect();
-        assert!(looks.windows(2).all(|pair| pair[0] + 1_000 < pair[1]));
+        let reads: Vec<u64> = (0..1_000).map(|_| clock.read()).collect();
+        assert!(reads.windows(2).all(|pair| pair[0] + 1_000 < pair[1]));
     }
 
     #[test]
-    fn who_waits_for_the_clock_to_move_does_not_look_at_it_for_long() {
+    fn polling_the_clock_reaches_the_limit() {
         let mut clock = Clock::new();
-        clock.reach(0, true);
+        clock.catch_up(0, true);
         while !clock.is_ahead() {
-            clock.look();
+            clock.read();
         }
-        assert!(clock.looks < 1_000, "{} looks", clock.looks);
+        assert!(clock.reads < 1_000, "{} reads", clock.reads);
     }
 
     #[test]
-    fn what_never_ends_gets_through_a_minute_in_some_steps_and_what_does_takes_no_time() {
+    fn only_excess_work_takes_time() {
         let mut clock = Clock::new();
-        clock.work(Clock::FREE as u64 - 1);
+        clock.charge_work(Clock::FREE_STARTUP_WORK as u64 - 1);
         assert_eq!(clock.now(), Clock::START);
         let mut steps = 0_u64;
         while clock.now() < Clock::START + 60 * 1_000_000_000 {
-            clock.work(1);
-            // To wait for a moment is no rest.
-            clock.reach(clock.now() - Clock::START + 1_000, true);
+            clock.charge_work(1);
+            // Such a short wait does not count as idle.
+            clock.catch_up(clock.now() - Clock::START + 1_000, true);
             steps += 1;
         }
         assert!((100_000..300_000).contains(&steps), "{steps}");
-        clock.reach(70_000_000_000, true);
-        clock.work(1);
+        clock.catch_up(70_000_000_000, true);
+        clock.charge_work(1);
         assert_eq!(clock.now(), Clock::START + 70_000_000_000);
     }
 
     #[test]
-    fn a_request_for_a_thousand_things_pays_for_the_work_on_each() {
-        for (bytes, slowed) in [(80, true), (8_000, false)] {
+    fn large_request_earns_more_credit() {
+        for (bytes, throttled) in [(80, true), (8_000, false)] {
             let mut clock = Clock::new();
-            clock.speak();
-            clock.request(bytes);
-            clock.work(100_000);
-            assert_eq!(clock.is_endless, slowed, "{bytes} bytes");
+            clock.mark_started();
+            clock.credit_request(bytes);
+            clock.charge_work(100_000);
+            assert_eq!(clock.is_throttled, throttled, "{bytes} bytes");
         }
     }
 
     #[test]
-    fn a_clock_never_goes_back() {
+    fn clock_is_monotonic() {
         let mut clock = Clock::new();
-        clock.reach(100, true);
-        clock.spend(50);
-        clock.reach(120, true);
+        clock.catch_up(100, true);
+        clock.advance(50);
+        clock.catch_up(120, true);
         assert_eq!(clock.now(), Clock::START + 150);
     }
 
     #[test]
-    fn a_clock_that_was_set_and_runs_faster_ends_waits_earlier() {
+    fn skew_and_drift_move_deadlines() {
         let mut clock = Clock::new();
-        clock.reach(1_000, true);
-        let (span, day) = (
+        clock.catch_up(1_000, true);
+        let (monotonic, wall) = (
             clock.after(2_000_000),
-            Moment {
-                time: clock.now() + clock.wall + 2_000_000,
-                wall: true,
+            Deadline {
+                time: clock.now() + clock.wall_offset + 2_000_000,
+                is_wall: true,
             },
         );
         assert_eq!(
-            [span, day].map(|moment| clock.run_time(moment)),
+            [monotonic, wall].map(|deadline| clock.run_time(deadline)),
             [2_001_000; 2]
         );
-        clock.set(1_000, 500_000, 1_000_000);
+        clock.set_skew(1_000, 500_000, 1_000_000);
         assert_eq!(
-            [span, day].map(|moment| clock.run_time(moment)),
+            [monotonic, wall].map(|deadline| clock.run_time(deadline)),
             [1_001_000, 751_000]
         );
-        clock.reach(1_001_000, true);
-        assert_eq!(clock.now(), span.time);
-        clock.set(1_001_000, 0, 0);
+        clock.catch_up(1_001_000, true);
+        assert_eq!(clock.now(), monotonic.time);
+        clock.set_skew(1_001_000, 0, 0);
         assert_eq!(clock.run_time(clock.after(5)), 1_001_005);
     }
 }

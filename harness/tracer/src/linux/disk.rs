@@ -1,13 +1,13 @@
-//! What a node's files are after the power has failed.
+//! Simulates the state of a node's files after a power failure.
 //!
 //! ```text
-//!   write a   write b   fsync a   rename b → c   ╳ power
-//!                          │                      └─► a as it was synced, b empty
-//!                          └─ keeps the content of a, and the names of all files so far
+//!   write a   write b   fsync a   rename b → c   ╳ power failure
+//!                          │                      └─► a has its synced contents, b is empty
+//!                          └─ persists the contents of a, and all directory entries so far
 //! ```
 //!
-//! As on ext4, any sync keeps all names up to then, but the content of its own file alone. Of that it keeps
-//! all, even if less was asked for: a disk may.
+//! As on ext4, any sync persists all directory entries, but only the contents of the synced file.
+//! The entire file is persisted even if only a range was synced, as a real disk may also do.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
@@ -20,54 +20,54 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::system::sys;
 
-/// Which file, whatever it is called: its number, which may be used again, and its birth.
-type Identity = (u64, Option<SystemTime>);
+/// The identity of a file: its inode number, which may be reused, and its creation time.
+type FileId = (u64, Option<SystemTime>);
 
-/// One node's directory, and what of it is safe.
+/// The durable state of one node's data directory.
 pub(crate) struct Disk {
     directory: PathBuf,
-    contents: FxHashMap<Identity, Content>,
-    names: BTreeMap<PathBuf, Named>,
+    contents: FxHashMap<FileId, FileContents>,
+    entries: BTreeMap<PathBuf, Entry>,
 }
 
-/// What is in a file, without its holes: databases map huge ones that are nearly empty.
+/// The contents of a file, excluding holes, because databases map huge sparse files.
 #[derive(Default)]
-struct Content {
+struct FileContents {
     length: u64,
-    parts: Vec<(u64, Vec<u8>)>,
-    /// Whether the file had no name (`O_TMPFILE`), and may get one yet.
-    nameless: bool,
+    extents: Vec<(u64, Vec<u8>)>,
+    /// `true` if the file had no links (`O_TMPFILE`), and may still be linked later.
+    unlinked: bool,
 }
 
-impl Content {
-    fn read(file: &File) -> io::Result<Content> {
-        let (mut parts, mut at) = (Vec::new(), 0);
-        while let Some(data) = sys::next_data(file, at) {
+impl FileContents {
+    fn read(file: &File) -> io::Result<FileContents> {
+        let (mut extents, mut offset) = (Vec::new(), 0);
+        while let Some(data) = sys::next_data(file, offset) {
             let mut bytes = vec![0; (data.end - data.start) as usize];
             file.read_exact_at(&mut bytes, data.start)?;
-            parts.push((data.start, bytes));
-            at = data.end;
+            extents.push((data.start, bytes));
+            offset = data.end;
         }
-        let about = file.metadata()?;
-        Ok(Content {
-            length: about.len(),
-            parts,
-            nameless: about.nlink() == 0,
+        let metadata = file.metadata()?;
+        Ok(FileContents {
+            length: metadata.len(),
+            extents,
+            unlinked: metadata.nlink() == 0,
         })
     }
 
     fn write(&self, file: &File) -> io::Result<()> {
         file.set_len(self.length)?;
-        let mut parts = self.parts.iter();
-        parts.try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))
+        let mut extents = self.extents.iter();
+        extents.try_for_each(|(offset, bytes)| file.write_all_at(bytes, *offset))
     }
 }
 
-/// What a path leads to, and with which rights.
-enum Named {
+/// The target of a directory entry, with its mode.
+enum Entry {
     Directory(u32),
-    File(Identity, u32),
-    Link(PathBuf),
+    File(FileId, u32),
+    Symlink(PathBuf),
 }
 
 impl Disk {
@@ -75,81 +75,80 @@ impl Disk {
         Disk {
             directory,
             contents: FxHashMap::default(),
-            names: BTreeMap::new(),
+            entries: BTreeMap::new(),
         }
     }
 
-    /// A file or a directory has been synced.
+    /// Records a sync of a file or directory.
     pub(crate) fn sync(&mut self, file: File) -> io::Result<()> {
-        let about = file.metadata()?;
-        if about.is_file() {
+        let metadata = file.metadata()?;
+        if metadata.is_file() {
             self.contents
-                .insert(identity(&about), Content::read(&file)?);
+                .insert(file_id(&metadata), FileContents::read(&file)?);
         }
-        self.keep_names()
+        self.sync_entries()
     }
 
-    /// Everything has been synced.
+    /// Records a sync of the whole filesystem.
     pub(crate) fn sync_all(&mut self) -> io::Result<()> {
-        self.keep_names()?;
-        for (path, named) in &self.names {
-            if let Named::File(identity, _) = named {
-                self.contents
-                    .insert(*identity, Content::read(&open(path)?)?);
+        self.sync_entries()?;
+        for (path, entry) in &self.entries {
+            if let Entry::File(id, _) = entry {
+                self.contents.insert(*id, FileContents::read(&open(path)?)?);
             }
         }
         Ok(())
     }
 
-    fn keep_names(&mut self) -> io::Result<()> {
-        let mut names = BTreeMap::new();
-        // The node may have deleted its directory, or replaced it.
+    fn sync_entries(&mut self) -> io::Result<()> {
+        let mut entries = BTreeMap::new();
+        // The node may have deleted or replaced its directory.
         let exists = self
             .directory
             .symlink_metadata()
             .is_ok_and(|root| root.is_dir());
-        let mut open = Vec::from_iter(exists.then(|| self.directory.clone()));
+        let mut pending = Vec::from_iter(exists.then(|| self.directory.clone()));
         let mut files = FxHashSet::default();
-        while let Some(directory) = open.pop() {
+        while let Some(directory) = pending.pop() {
             for entry in fs::read_dir(directory)? {
                 let path = entry?.path();
-                let about = path.symlink_metadata()?;
-                let named = if about.is_dir() {
-                    open.push(path.clone());
-                    Named::Directory(about.mode())
-                } else if about.is_file() {
-                    files.insert(identity(&about));
-                    Named::File(identity(&about), about.permissions().mode())
-                } else if about.is_symlink() {
-                    Named::Link(path.read_link()?)
+                let metadata = path.symlink_metadata()?;
+                let durable_entry = if metadata.is_dir() {
+                    pending.push(path.clone());
+                    Entry::Directory(metadata.mode())
+                } else if metadata.is_file() {
+                    files.insert(file_id(&metadata));
+                    Entry::File(file_id(&metadata), metadata.permissions().mode())
+                } else if metadata.is_symlink() {
+                    Entry::Symlink(path.read_link()?)
                 } else {
                     continue;
                 };
-                names.insert(path, named);
+                entries.insert(path, durable_entry);
             }
         }
-        self.names = names;
+        self.entries = entries;
         self.contents
-            .retain(|identity, content| content.nameless || files.contains(identity));
+            .retain(|id, content| content.unlinked || files.contains(id));
         Ok(())
     }
 
     /// Writes the synced files to the directory, which must be empty.
     pub(crate) fn restore(&mut self) -> io::Result<()> {
-        let mut rebuilt: FxHashMap<Identity, &Path> = FxHashMap::default();
-        // Directories stand before what is in them.
-        for (path, named) in &self.names {
-            match named {
-                Named::Directory(mode) => {
+        let mut rebuilt: FxHashMap<FileId, &Path> = FxHashMap::default();
+        // The map is sorted by path, so each directory precedes its entries.
+        for (path, entry) in &self.entries {
+            match entry {
+                Entry::Directory(mode) => {
                     fs::create_dir(path)?;
-                    // It has yet to be filled.
+                    // Keep the directory writable, since its entries have yet to be created.
                     fs::set_permissions(path, fs::Permissions::from_mode(mode | 0o700))?;
                 }
-                Named::Link(target) => symlink(target, path)?,
-                Named::File(identity, mode) => match rebuilt.insert(*identity, path) {
-                    Some(same) => fs::hard_link(same, path)?,
+                Entry::Symlink(target) => symlink(target, path)?,
+                Entry::File(id, mode) => match rebuilt.insert(*id, path) {
+                    Some(existing) => fs::hard_link(existing, path)?,
                     None => {
-                        let content = self.contents.remove(identity).unwrap_or_default();
+                        let content = self.contents.remove(id).unwrap_or_default();
                         content.write(&File::create(path)?)?;
                         fs::set_permissions(path, fs::Permissions::from_mode(*mode))?;
                     }
@@ -174,8 +173,8 @@ pub(crate) fn open(path: &Path) -> io::Result<File> {
     }
 }
 
-fn identity(about: &Metadata) -> Identity {
-    (about.ino(), about.created().ok())
+fn file_id(metadata: &Metadata) -> FileId {
+    (metadata.ino(), metadata.created().ok())
 }
 
 #[cfg(test)]
@@ -189,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_power_failure_there_is_what_was_synced_and_nothing_later() {
+    fn only_synced_data_survives_power_failure() {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let sync =
@@ -209,7 +208,7 @@ mod tests {
         }
         assert_eq!(fs::read(path("b")).unwrap(), b"");
         assert!(!path("c").exists());
-        // Holes stay holes, and cost nothing.
+        // Holes are preserved and use no memory.
         let huge = File::create(path("huge")).unwrap();
         huge.write_all_at(b"end", 1 << 40).unwrap();
         sync(&mut disk, "huge");
@@ -217,7 +216,7 @@ mod tests {
         let (huge, mut end) = (File::open(path("huge")).unwrap(), [1; 4]);
         huge.read_exact_at(&mut end, (1 << 40) - 1).unwrap();
         assert_eq!(&end, b"\0end");
-        // It is as safe as it was.
+        // Restored files are durable.
         fs::rename(path("sub/log"), path("log")).unwrap();
         sync(&mut disk, "b");
         lose_power(&mut disk);

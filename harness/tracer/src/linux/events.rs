@@ -1,25 +1,26 @@
-//! What a thread does when it is its turn: system calls, children, other programs, signals, its end.
+//! Handlers for the ptrace stops of the running thread: system calls, `clone`, `execve`, signals
+//! and exit. A handler that returns `bool` returns `true` if the thread is still running.
 
 use crate::Exit;
 use crate::system::Tracer;
 use crate::system::calls::{self, Call};
 use crate::system::clock::NEVER;
-use crate::system::futexes::{ANY, FutexKey};
+use crate::system::cpuid;
+use crate::system::futexes::{FutexKey, MATCH_ANY};
 use crate::system::proc;
-use crate::system::processor;
-use crate::system::schedule::{RETRY, TURN};
+use crate::system::schedule::{RETRY_INTERVAL, SYSCALLS_PER_SLICE};
 use crate::system::space;
 use crate::system::sys::{self, StopReason, Tid, Until};
 use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, ThreadState, Wait};
 
 impl Tracer {
-    pub(super) fn call(&mut self, id: ThreadId) -> bool {
-        let thread = self.threads.get_mut(&id).expect("it runs");
+    pub(super) fn handle_syscall_entry(&mut self, id: ThreadId) -> bool {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
         let node = &mut self.nodes[thread.node];
-        thread.calls += 1;
-        let others = thread.calls > TURN && !node.ready.is_empty();
-        if others || node.clock.is_ahead() {
-            self.make_ready(id, Resume::Event(StopReason::Call));
+        thread.slice_syscalls += 1;
+        let should_yield = thread.slice_syscalls > SYSCALLS_PER_SLICE && !node.ready.is_empty();
+        if should_yield || node.clock.is_ahead() {
+            self.make_ready(id, Resume::Event(StopReason::SyscallEntry));
             return false;
         }
         let registers = sys::registers(thread.tid);
@@ -32,97 +33,108 @@ impl Tracer {
             registers,
         };
         if !call.is_output() {
-            self.nodes[node].clock.work(1);
+            self.nodes[node].clock.charge_work(1);
         }
-        let Some(entry) = calls::entry(registers.call()) else {
-            self.disturb("a program made system calls for 32-bit addresses");
-            return self.go_on(id, Until::Event, 0);
+        let Some(entry) = calls::lookup(registers.syscall_number()) else {
+            self.record_nondeterminism("a program made 32-bit system calls");
+            return self.continue_thread(id, Until::Event, 0);
         };
-        if let Some(calls) = &mut self.nodes[node].calls {
-            calls.push(call.told(entry.name));
+        if let Some(calls) = &mut self.nodes[node].syscall_log {
+            calls.push(call.describe(entry.name));
         }
-        if let Some((loads, tries)) = self.nodes[node].loads_cpp
-            && loads == process
+        if let Some((loading_process, attempts)) = self.nodes[node].libstdcxx_patch
+            && loading_process == process
         {
-            let done = tries == 0 || space::prepare_cpp(tid);
-            self.nodes[node].loads_cpp = (!done).then(|| (process, tries - 1));
+            let done = attempts == 0 || space::patch_libstdcxx(tid);
+            self.nodes[node].libstdcxx_patch = (!done).then(|| (process, attempts - 1));
         }
-        let idled = self.nodes[node].idled;
+        let idle_count = self.nodes[node].idle_count;
         let action = (entry.handler)(self, &call);
-        if self.nodes[node].idled == idled {
-            self.nodes[node].idled = 0;
+        if self.nodes[node].idle_count == idle_count {
+            self.nodes[node].idle_count = 0;
         }
-        let thread = self.threads.get_mut(&id).expect("it runs");
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
         thread.call = Some((call, None));
         match action {
-            CallAction::Native => self.go_on(id, Until::Event, 0),
-            CallAction::Then(after) => {
-                thread.call.as_mut().expect("just set").1 = Some(after);
-                self.go_on(id, Until::Return, 0)
+            CallAction::Native => self.continue_thread(id, Until::Event, 0),
+            CallAction::Then(continuation) => {
+                thread.call.as_mut().expect("the call was set above").1 = Some(continuation);
+                self.continue_thread(id, Until::SyscallExit, 0)
             }
-            CallAction::Instead(registers, after) => {
-                thread.call.as_mut().expect("just set").1 = Some(after);
+            CallAction::Rewrite(registers, continuation) => {
+                thread.call.as_mut().expect("the call was set above").1 = Some(continuation);
                 sys::set_registers(tid, &registers);
-                self.go_on(id, Until::Return, 0)
+                self.continue_thread(id, Until::SyscallExit, 0)
             }
             CallAction::Return(result) => self.resume(id, Resume::Return(result)),
-            CallAction::Wait(wait, until) => {
-                thread.state = ThreadState::Waiting(wait, until);
+            CallAction::Wait(wait, deadline) => {
+                thread.state = ThreadState::Waiting(wait, deadline);
                 false
             }
             CallAction::Yield => {
                 self.make_ready(id, Resume::Return(0));
                 false
             }
-            CallAction::Vanish => {
-                self.vanish(id);
+            CallAction::ExitLeader => {
+                self.exit_leader(id);
                 false
             }
         }
     }
 
-    pub(super) fn returned(&mut self, id: ThreadId) -> bool {
-        let thread = self.threads.get_mut(&id).expect("it runs");
-        let Some((call, Some(after))) = thread.call.take() else {
-            return self.go_on(id, Until::Event, 0);
+    pub(super) fn handle_syscall_exit(&mut self, id: ThreadId) -> bool {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        let Some((call, Some(continuation))) = thread.call.take() else {
+            return self.continue_thread(id, Until::Event, 0);
         };
         let mut registers = sys::registers(thread.tid);
         let result = registers.result();
         registers.set_arguments(std::array::from_fn(|index| call.argument(index)));
-        if after == Continuation::Write {
+        if continuation == Continuation::ContinueWrite {
             thread.written += result.max(0).cast_unsigned();
             if result > 0 && thread.written < call.argument(2) {
                 sys::set_registers(thread.tid, &registers);
                 thread.call = Some((call, None));
-                return self.resume(id, Resume::Again);
+                return self.resume(id, Resume::Restart);
             }
             let written = std::mem::take(&mut thread.written).cast_signed();
             registers.set_result(if written > 0 { written } else { result });
         }
         sys::set_registers(thread.tid, &registers);
-        let wait = match after {
-            Continuation::Child if !calls::found_child(&call, result) => (Wait::Child, NEVER),
-            Continuation::Lock if [libc::EAGAIN, libc::EACCES].contains(&(-result as i32)) => (
-                Wait::Retry(Resume::Again),
-                self.nodes[call.node].clock.after(RETRY),
-            ),
+        let wait = match continuation {
+            Continuation::WaitForChild if !calls::found_child(&call, result) => {
+                (Wait::Child, NEVER)
+            }
+            Continuation::RetryLock if [libc::EAGAIN, libc::EACCES].contains(&(-result as i32)) => {
+                (
+                    Wait::Retry(Resume::Restart),
+                    self.nodes[call.node].clock.after(RETRY_INTERVAL),
+                )
+            }
             _ => {
-                match after {
-                    Continuation::TimerMade if result == 0 => calls::made(self, &call),
-                    Continuation::HostName if result == 0 => calls::tell_host_name(&call),
+                match continuation {
+                    Continuation::RegisterTimer if result == 0 => {
+                        calls::register_timer(self, &call)
+                    }
+                    Continuation::Hostname if result == 0 => calls::write_hostname(&call),
                     Continuation::Sync(fd) if result > 0 => _ = calls::sync_file(self, &call, fd),
-                    Continuation::Fill(text) if result >= 0 => {
-                        let file = proc::descriptor(call.tid, result as i32);
+                    Continuation::FillFile(text) if result >= 0 => {
+                        let file = proc::fd_path(call.tid, result as i32);
                         if let Err(error) = std::fs::write(file, text) {
-                            self.disturb(&format!("a file of /proc stayed empty: {error}"));
+                            self.record_nondeterminism(&format!(
+                                "failed to fill an emulated /proc file: {error}"
+                            ));
                         }
                     }
-                    Continuation::Rest(until) => {
-                        calls::tell_rest(&call, self.nodes[call.node].clock.rest(until));
+                    Continuation::RemainingTime(deadline) => {
+                        calls::write_remaining_time(
+                            &call,
+                            self.nodes[call.node].clock.remaining(deadline),
+                        );
                     }
                     _ => {}
                 }
-                return self.go_on(id, Until::Event, 0);
+                return self.continue_thread(id, Until::Event, 0);
             }
         };
         thread.call = Some((call, None));
@@ -130,19 +142,19 @@ impl Tracer {
         false
     }
 
-    pub(super) fn born(&mut self, id: ThreadId, waits: bool) -> bool {
+    pub(super) fn handle_clone(&mut self, id: ThreadId, is_vfork: bool) -> bool {
         let parent = &self.threads[&id];
-        let child = sys::event_number(parent.tid);
+        let child = sys::event_tid(parent.tid);
         let registers = sys::registers(parent.tid);
-        let (flags, clears) = calls::clone_arguments(parent.tid, &registers);
+        let (flags, clear_child_tid) = calls::clone_arguments(parent.tid, &registers);
         let (node, mut process, mut space) = (parent.node, child, parent.space);
-        if !self.born.remove(&child) {
-            sys::wait_only(child);
+        if !self.early_children.remove(&child) {
+            sys::wait_for_thread(child);
         }
         if flags & libc::CLONE_THREAD as u64 != 0 {
             process = parent.process;
-        } else if self.begin(child).is_err() {
-            return self.go_on(id, Until::Event, 0);
+        } else if self.add_process(child).is_err() {
+            return self.continue_thread(id, Until::Event, 0);
         }
         if flags & libc::CLONE_VM as u64 == 0 {
             let page = self.spaces.get(&space).cloned();
@@ -151,151 +163,178 @@ impl Tracer {
         }
         let thread = self.add_thread(child, process, node, space);
         if flags & libc::CLONE_CHILD_CLEARTID as u64 != 0 {
-            self.threads.get_mut(&thread).expect("just added").clears = clears;
+            self.threads
+                .get_mut(&thread)
+                .expect("the thread was added above")
+                .clear_child_tid = clear_child_tid;
         }
         self.make_ready(thread, Resume::Run);
-        if waits {
-            self.threads.get_mut(&id).expect("it runs").state = ThreadState::Parent(child);
-            self.go_on(id, Until::Event, 0);
+        if is_vfork {
+            self.threads
+                .get_mut(&id)
+                .expect("the thread is traced")
+                .state = ThreadState::VforkParent(child);
+            self.continue_thread(id, Until::Event, 0);
         }
-        !waits && self.go_on(id, Until::Event, 0)
+        !is_vfork && self.continue_thread(id, Until::Event, 0)
     }
 
-    /// A program has been loaded; the process's other threads are gone.
-    pub(super) fn exec(&mut self, id: ThreadId) -> bool {
+    /// Handles a successful `execve`, which has also destroyed the other threads of the process.
+    pub(super) fn handle_exec(&mut self, id: ThreadId) -> bool {
         let thread = &self.threads[&id];
         let (tid, process, node) = (thread.tid, thread.process, thread.node);
         self.threads
             .retain(|&other, thread| other == id || thread.process != process);
-        self.release(process);
-        self.nodes[node].timers.forget(process);
-        let state = self.processes.get_mut(&process).expect("it runs");
+        self.resume_vfork_parent(process);
+        self.nodes[node].timers.disarm_process(process);
+        let state = self
+            .processes
+            .get_mut(&process)
+            .expect("the process is traced");
         state.timers.clear();
-        state.fault_handler = None;
+        state.segv_handler = None;
         let space = self.new_id();
         match space::prepare(tid, &mut self.nodes[node].random) {
             Ok(page) => drop(self.spaces.insert(space, page)),
-            Err(error) => self.disturb(&format!("a program kept the real clock: {error}")),
+            Err(error) => self.record_nondeterminism(&format!(
+                "failed to replace a program's real clock: {error}"
+            )),
         }
-        let thread = self.threads.get_mut(&id).expect("it runs");
-        (thread.space, thread.clears, thread.call, thread.trap) = (space, 0, None, 0);
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        (
+            thread.space,
+            thread.clear_child_tid,
+            thread.call,
+            thread.breakpoint,
+        ) = (space, 0, None, 0);
         if let Some(explorer) = &mut self.nodes[node].explorer {
-            explorer.forget();
+            explorer.reset();
         }
-        self.forget_spaces();
-        self.go_on(id, Until::Event, 0)
+        self.drop_unused_spaces();
+        self.continue_thread(id, Until::Event, 0)
     }
 
-    fn forget_spaces(&mut self) {
+    fn drop_unused_spaces(&mut self) {
         let threads = &self.threads;
         self.spaces
             .retain(|&space, _| threads.values().any(|thread| thread.space == space));
     }
 
-    /// A child runs another program or has ended: its parent may go on.
-    fn release(&mut self, child: Tid) {
-        let waits = |thread: &crate::system::thread::Thread| matches!(thread.state, ThreadState::Parent(of) if of == child);
-        let found = self.threads.iter().find(|(_, thread)| waits(thread));
+    /// Resumes the `vfork` parent of a child that has called `execve` or exited.
+    fn resume_vfork_parent(&mut self, child: Tid) {
+        let is_vfork_parent = |thread: &crate::system::thread::Thread| matches!(thread.state, ThreadState::VforkParent(awaited) if awaited == child);
+        let found = self
+            .threads
+            .iter()
+            .find(|(_, thread)| is_vfork_parent(thread));
         if let Some((&id, thread)) = found {
-            let event = sys::wait_only(thread.tid);
+            let event = sys::wait_for_thread(thread.tid);
             self.make_ready(id, Resume::Event(event));
         }
     }
 
-    pub(super) fn signal(&mut self, id: ThreadId, signal: i32) -> bool {
-        if signal == libc::SIGSEGV && self.emulate(id) {
+    pub(super) fn handle_signal(&mut self, id: ThreadId, signal: i32) -> bool {
+        if signal == libc::SIGSEGV && self.emulate_instruction(id) {
             // A loop around `rdtsc` must let time pass and other threads run.
             let clock = &mut self.nodes[self.threads[&id].node].clock;
-            clock.work(1);
+            clock.charge_work(1);
             if clock.is_ahead() {
                 self.make_ready(id, Resume::Run);
                 return false;
             }
-            return self.go_on(id, Until::Event, 0);
+            return self.continue_thread(id, Until::Event, 0);
         }
         let thread = &self.threads[&id];
         if signal == libc::SIGTRAP
             && let Some(explorer) = &mut self.nodes[thread.node].explorer
         {
-            let position = sys::registers(thread.tid).position();
-            if let Some(span) = explorer.trapped(position) {
-                self.hold(id, Resume::Run, span);
+            let address = sys::registers(thread.tid).instruction_pointer();
+            if let Some(delay) = explorer.handle_breakpoint(address) {
+                self.suspend(id, Resume::Run, delay);
                 return false;
             }
-            // Or a step that was on its way.
-            return self.go_on(id, Until::Event, 0);
+            // Not the breakpoint, but possibly a pending single-step trap.
+            return self.continue_thread(id, Until::Event, 0);
         }
-        self.go_on(id, Until::Event, signal)
+        self.continue_thread(id, Until::Event, signal)
     }
 
-    /// Does what a thread was about to do, if that is an instruction which it is not allowed to execute.
-    fn emulate(&mut self, id: ThreadId) -> bool {
+    /// Emulates `rdtsc`, `rdtscp` or `cpuid`. Returns `false` if another instruction caused the
+    /// fault.
+    fn emulate_instruction(&mut self, id: ThreadId) -> bool {
         let thread = &self.threads[&id];
         let mut registers = sys::registers(thread.tid);
         let mut code = [0; 3];
-        sys::read(thread.tid, registers.position(), &mut code);
-        let mut counter = |core| {
-            let count = self.nodes[thread.node].clock.look() * 2;
+        sys::read(thread.tid, registers.instruction_pointer(), &mut code);
+        let mut read_tsc = |core| {
+            let count = self.nodes[thread.node].clock.read() * 2;
             [Some(count as u32), None, core, Some((count >> 32) as u32)]
         };
-        let (leaf, part) = registers.question();
-        let (length, answer) = match code {
-            [0x0f, 0x31, _] => (2, counter(None)),       // rdtsc
-            [0x0f, 0x01, 0xf9] => (3, counter(Some(0))), // rdtscp
-            [0x0f, 0xa2, _] => (2, processor::answer(leaf, part).map(Some)), // cpuid
+        let (leaf, subleaf) = registers.cpuid_inputs();
+        let (length, outputs) = match code {
+            [0x0f, 0x31, _] => (2, read_tsc(None)),       // rdtsc
+            [0x0f, 0x01, 0xf9] => (3, read_tsc(Some(0))), // rdtscp
+            [0x0f, 0xa2, _] => (2, cpuid::emulate(leaf, subleaf).map(Some)), // cpuid
             _ => return false,
         };
-        registers.answer(answer);
-        registers.set_position(registers.position() + length);
+        registers.set_outputs(outputs);
+        registers.set_instruction_pointer(registers.instruction_pointer() + length);
         sys::set_registers(thread.tid, &registers);
-        if let Some(handler) = &self.processes[&thread.process].fault_handler {
-            space::keep_fault_handler(thread.tid, handler);
+        if let Some(handler) = &self.processes[&thread.process].segv_handler {
+            space::restore_segv_handler(thread.tid, handler);
         }
         true
     }
 
-    /// The first thread of a process ends before the others.
-    fn vanish(&mut self, id: ThreadId) {
+    /// Handles a thread group leader that exits before the other threads.
+    fn exit_leader(&mut self, id: ThreadId) {
         let tid = self.threads[&id].tid;
-        sys::go_on(tid, Until::Event, 0);
+        sys::resume(tid, Until::Event, 0);
         while !matches!(proc::state(tid), 'Z' | 'X') {
             std::thread::yield_now();
         }
-        self.cleared(id);
-        self.threads.get_mut(&id).expect("it ran").state = ThreadState::Vanished;
+        self.wake_joiner(id);
+        self.threads
+            .get_mut(&id)
+            .expect("the thread is traced")
+            .state = ThreadState::Zombie;
     }
 
-    /// Wakes who waits for the end of a thread.
-    fn cleared(&mut self, id: ThreadId) {
+    /// Performs the `CLONE_CHILD_CLEARTID` futex wake, which unblocks a thread that joins this one.
+    fn wake_joiner(&mut self, id: ThreadId) {
         let thread = &self.threads[&id];
-        if thread.clears != 0 {
-            self.wake(FutexKey::Private(thread.space, thread.clears), 1, ANY);
+        if thread.clear_child_tid != 0 {
+            self.wake_futex(
+                FutexKey::Private(thread.space, thread.clear_child_tid),
+                1,
+                MATCH_ANY,
+            );
         }
     }
 
-    pub(super) fn ended(&mut self, id: ThreadId, exit: Exit) {
-        if !matches!(self.threads[&id].state, ThreadState::Vanished) {
-            self.cleared(id);
+    pub(super) fn handle_thread_exit(&mut self, id: ThreadId, exit: Exit) {
+        if !matches!(self.threads[&id].state, ThreadState::Zombie) {
+            self.wake_joiner(id);
         }
-        let thread = self.threads.remove(&id).expect("it ran");
-        self.futexes.forget(id);
+        let thread = self.threads.remove(&id).expect("the thread is traced");
+        self.futexes.remove(id);
         if let Exit::Signal(_) = exit {
-            self.doom(thread.process);
+            self.mark_exiting(thread.process);
         }
         if thread.tid == thread.process {
-            self.process_ended(thread.process, thread.node, exit);
+            self.handle_process_exit(thread.process, thread.node, exit);
         }
-        self.forget_spaces();
+        self.drop_unused_spaces();
     }
 
-    fn process_ended(&mut self, process: Tid, node: usize, exit: Exit) {
+    fn handle_process_exit(&mut self, process: Tid, node: usize, exit: Exit) {
         self.processes.remove(&process);
         self.threads.retain(|_, thread| thread.process != process);
-        self.release(process);
+        self.resume_vfork_parent(process);
         let state = &mut self.nodes[node];
-        state.timers.forget(process);
+        state.timers.disarm_process(process);
         state.stopped.remove(&process);
-        if state.main == process {
+        if state.main_pid == process {
             state.exit = Some(exit);
         }
         self.notify_parents(node);
@@ -303,12 +342,12 @@ impl Tracer {
 
     /// Wakes the threads that wait for a child process, after one has exited or stopped.
     pub(super) fn notify_parents(&mut self, node: usize) {
-        self.nodes[node].signalled = true;
+        self.nodes[node].signal_pending = true;
         let parents = self.threads.iter().filter(|(_, thread)| {
             thread.node == node && matches!(thread.state, ThreadState::Waiting(Wait::Child, _))
         });
         for id in parents.map(|(&id, _)| id).collect::<Vec<_>>() {
-            self.make_ready(id, Resume::Again);
+            self.make_ready(id, Resume::Restart);
         }
     }
 }

@@ -1,131 +1,142 @@
-//! Stops threads where it hurts, to find races.
+//! Preempts threads at random instructions in order to find races.
 //!
-//! One thread runs at a time and is interrupted only where it waits, so two threads that change the same
-//! thing without a lock rarely meet. An explorer makes a thread wait in the middle of what it does, while the
-//! others, and the network, go on.
+//! Normally, one thread runs at a time and is only descheduled when it blocks, so unsynchronized
+//! accesses rarely interleave. The explorer stalls a thread at an arbitrary instruction, while
+//! other threads and the network continue. It works in two phases:
 //!
 //! ```text
-//!   learn   a thread goes on by single steps after a call: these instructions the node executes
-//!   trap    whoever is about to execute one of them, chosen at random, waits there
+//!   learn   single-step a thread after a system call, and record the instruction addresses
+//!   trap    set a hardware breakpoint at a random recorded address, and stall the thread there
 //! ```
 //!
-//! Steps are slow and traps cost nothing, so a node makes a few thousand steps, and is trapped ever after.
+//! Single-stepping is slow and breakpoints are free, so each node learns for only a few thousand
+//! steps.
 
 use std::collections::BTreeSet;
 
-use crate::Random;
+use crate::RandomSource;
 use crate::system::clock::Clock;
 
 pub(crate) struct Explorer {
-    random: Random,
-    /// The next thread is stopped after this time of the node, and so many calls.
-    next: u64,
+    random: RandomSource,
+    /// The next stall occurs after this node time, plus `calls` further resumptions.
+    next_stall: u64,
     calls: u64,
-    /// Addresses of instructions, and how many more steps may be made to learn others.
-    known: BTreeSet<u64>,
+    /// The recorded instruction addresses. `steps` is the remaining budget of single steps.
+    addresses: BTreeSet<u64>,
     steps: u64,
-    trap: Option<Trap>,
+    breakpoint: Option<Breakpoint>,
 }
 
-/// The thread that comes to this address waits there, after so many did not.
-struct Trap {
+/// A breakpoint that stalls a thread for `delay` nanoseconds, after ignoring `skips` hits.
+struct Breakpoint {
     address: u64,
-    passes: u64,
-    span: u64,
+    skips: u64,
+    delay: u64,
 }
 
-/// How a thread is stopped.
+/// A request to single-step a thread and then stall it for `delay` nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stall {
     pub(crate) instructions: u64,
-    pub(crate) span: u64,
+    pub(crate) delay: u64,
 }
 
 impl Explorer {
-    /// Between two stops, in nanoseconds, at most.
-    const PAUSE: u64 = 50_000_000;
-    const CALLS: u64 = 20;
-    /// Steps at once, and in all.
-    const INSTRUCTIONS: u64 = 4_000;
-    const STEPS: u64 = 8_000;
-    const PASSES: u64 = 4;
-    const SPAN: u64 = 30_000_000;
+    /// The maximum time between two stalls, in nanoseconds.
+    const MAX_INTERVAL: u64 = 50_000_000;
+    const MAX_CALLS: u64 = 20;
+    /// The maximum number of single steps per stall, and per node.
+    const MAX_STEPS_PER_STALL: u64 = 4_000;
+    const STEP_BUDGET: u64 = 8_000;
+    const MAX_SKIPS: u64 = 4;
+    const MAX_DELAY: u64 = 30_000_000;
 
-    pub(crate) fn new(random: Random) -> Explorer {
+    pub(crate) fn new(random: RandomSource) -> Explorer {
         let mut explorer = Explorer {
             random,
-            next: Clock::START,
+            next_stall: Clock::START,
             calls: 0,
-            known: BTreeSet::new(),
-            steps: Explorer::STEPS,
-            trap: None,
+            addresses: BTreeSet::new(),
+            steps: Explorer::STEP_BUDGET,
+            breakpoint: None,
         };
-        explorer.plan();
+        explorer.schedule_next_stall();
         explorer
     }
 
-    fn below(&mut self, bound: u64) -> u64 {
+    fn random_below(&mut self, bound: u64) -> u64 {
         let mut bytes = [0; 8];
         (self.random)(&mut bytes);
         u64::from_le_bytes(bytes) % bound
     }
 
-    fn plan(&mut self) {
-        self.next += self.below(Explorer::PAUSE);
-        self.calls = self.below(Explorer::CALLS);
+    fn schedule_next_stall(&mut self) {
+        self.next_stall += self.random_below(Explorer::MAX_INTERVAL);
+        self.calls = self.random_below(Explorer::MAX_CALLS);
     }
 
-    /// A thread of the node is about to go on. Tells if it is to make steps and then to wait.
-    pub(crate) fn look(&mut self, now: u64) -> Option<Stall> {
-        if now < self.next {
+    /// Called before a thread resumes. Returns a stall if the thread should be single-stepped.
+    pub(crate) fn poll_stall(&mut self, now: u64) -> Option<Stall> {
+        if now < self.next_stall {
             return None;
         }
         if self.calls > 0 {
             self.calls -= 1;
             return None;
         }
-        self.next = now;
-        self.plan();
-        let span = 1 + self.below(Explorer::SPAN);
+        self.next_stall = now;
+        self.schedule_next_stall();
+        let delay = 1 + self.random_below(Explorer::MAX_DELAY);
         if self.steps > 0 {
-            let instructions = self.below(Explorer::INSTRUCTIONS).min(self.steps);
-            return Some(Stall { instructions, span });
+            let instructions = self
+                .random_below(Explorer::MAX_STEPS_PER_STALL)
+                .min(self.steps);
+            return Some(Stall {
+                instructions,
+                delay,
+            });
         }
-        let chosen = self.below(self.known.len().max(1) as u64);
-        let address = self.known.iter().nth(chosen as usize).copied()?;
-        let passes = self.below(Explorer::PASSES);
-        self.trap = Some(Trap {
+        let index = self.random_below(self.addresses.len().max(1) as u64);
+        let address = self.addresses.iter().nth(index as usize).copied()?;
+        let skips = self.random_below(Explorer::MAX_SKIPS);
+        self.breakpoint = Some(Breakpoint {
             address,
-            passes,
-            span,
+            skips,
+            delay,
         });
         None
     }
 
-    /// A step has led to this address.
-    pub(crate) fn learn(&mut self, address: u64) {
+    /// Records an address that a single step has reached.
+    pub(crate) fn record_address(&mut self, address: u64) {
         self.steps = self.steps.saturating_sub(1);
-        self.known.insert(address);
+        self.addresses.insert(address);
     }
 
-    /// Where threads are to stop; 0: nowhere.
-    pub(crate) fn trap(&self) -> u64 {
-        self.trap.as_ref().map_or(0, |trap| trap.address)
+    /// Returns the address of the current breakpoint, or 0 if there is none.
+    pub(crate) fn breakpoint(&self) -> u64 {
+        self.breakpoint
+            .as_ref()
+            .map_or(0, |breakpoint| breakpoint.address)
     }
 
-    /// A thread has stopped at this address. Tells how long it is to wait there, if it is.
-    pub(crate) fn trapped(&mut self, address: u64) -> Option<u64> {
-        let trap = self.trap.as_mut().filter(|trap| trap.address == address)?;
-        if trap.passes > 0 {
-            trap.passes -= 1;
+    /// Handles a SIGTRAP at `address`. Returns the delay in nanoseconds if the thread should stall.
+    pub(crate) fn handle_breakpoint(&mut self, address: u64) -> Option<u64> {
+        let breakpoint = self
+            .breakpoint
+            .as_mut()
+            .filter(|breakpoint| breakpoint.address == address)?;
+        if breakpoint.skips > 0 {
+            breakpoint.skips -= 1;
             return None;
         }
-        self.trap.take().map(|trap| trap.span)
+        self.breakpoint.take().map(|breakpoint| breakpoint.delay)
     }
 
-    /// The node runs another program.
-    pub(crate) fn forget(&mut self) {
-        self.known.clear();
-        self.trap = None;
+    /// Discards all addresses after an `execve`.
+    pub(crate) fn reset(&mut self) {
+        self.addresses.clear();
+        self.breakpoint = None;
     }
 }

@@ -18,10 +18,10 @@ use seccompiler::{
 use crate::system::{calls, sys};
 
 /// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
-pub(crate) const SMALL: u32 = 4_096;
+pub(crate) const SMALL_WRITE: u32 = 4_096;
 
-/// Compiles the filter. Writes of up to `small` bytes are not traced, except to standard streams.
-fn compile(small: u32) -> Result<BpfProgram, BackendError> {
+/// Compiles the filter. Writes of up to `small_write` bytes are only traced for standard streams.
+fn compile(small_write: u32) -> Result<BpfProgram, BackendError> {
     let argument = |index, operator, value: u32| {
         let condition =
             SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, value.into())?;
@@ -33,7 +33,7 @@ fn compile(small: u32) -> Result<BpfProgram, BackendError> {
         .map(|call| (call.number, Vec::new()))
         .collect();
     let is_standard_stream = argument(0, SeccompCmpOp::Le, libc::STDERR_FILENO as u32)?;
-    let is_large = argument(2, SeccompCmpOp::Gt, small)?;
+    let is_large = argument(2, SeccompCmpOp::Gt, small_write)?;
     rules.insert(libc::SYS_write, vec![is_standard_stream, is_large]);
     let is_sigsegv = argument(0, SeccompCmpOp::Eq, libc::SIGSEGV as u32)?;
     rules.insert(libc::SYS_rt_sigaction, vec![is_sigsegv]);
@@ -84,15 +84,21 @@ fn confine(filter: &BpfProgram) -> io::Result<()> {
     })
 }
 
-/// Makes a command's process wait for its tracer. `tell` is called in it with a handle of it, for
-/// [`Start`](crate::Start). The process that starts the command must have one thread only.
-pub fn gate(
+/// Makes the child of `command` block before `execve` until
+/// [`Tracer::attach`](crate::Tracer::attach) has attached to it. The child then disables ASLR and
+/// installs the seccomp filter.
+///
+/// `send_pidfd` is called in the child with a pidfd for the child, which the caller must pass to
+/// the tracer in a [`Tracee`](crate::Tracee). The process that spawns `command` must be
+/// single-threaded.
+pub fn wait_for_tracer(
     command: &mut Command,
-    mut tell: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
+    mut send_pidfd: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
 ) {
-    let filters = [SMALL, 0].map(|small| compile(small).expect("the filter's rules are valid"));
-    sys::before_program(command, move || {
-        tell(sys::pidfd(std::process::id().cast_signed())?)?;
+    let filters = [SMALL_WRITE, 0]
+        .map(|small_write| compile(small_write).expect("the filter's rules are valid"));
+    sys::pre_exec(command, move || {
+        send_pidfd(sys::pidfd(std::process::id().cast_signed())?)?;
         let stdin = io::stdin().as_fd().try_clone_to_owned()?;
         let mut all_writes = [0];
         File::from(stdin).read_exact(&mut all_writes)?;

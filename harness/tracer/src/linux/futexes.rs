@@ -1,23 +1,22 @@
-//! Who waits for which futex, in order.
+//! FIFO wait queues for futexes.
 //!
-//! A futex is a word of memory on which threads wait until another one wakes them: what mutexes,
-//! condition variables and parked goroutines are made of.
+//! Mutexes, condition variables and the parking of goroutines are all built on futex(2).
 
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 
-/// Which memory, and where: an address space's number, or a file's.
+/// The identity of a futex: `(address space, address)` if private, or `(inode, offset)` if shared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum FutexKey {
     Private(u64, u64),
     Shared(u64, u64),
 }
 
-/// Wakes whoever waits with a mask that shares a bit with it.
-pub(crate) const ANY: u32 = u32::MAX;
+/// The bitset that matches every waiter (`FUTEX_BITSET_MATCH_ANY`).
+pub(crate) const MATCH_ANY: u32 = u32::MAX;
 
-/// The queues of all futexes; `T` is a thread.
+/// The wait queues of all futexes. `T` identifies a thread.
 #[derive(Debug)]
 pub(crate) struct Futexes<T> {
     queues: FxHashMap<FutexKey, VecDeque<(T, u32)>>,
@@ -37,18 +36,18 @@ impl<T: Copy + PartialEq> Futexes<T> {
             .push_back((thread, mask));
     }
 
-    /// Takes out those who waited longest, `count` at most.
+    /// Removes and returns up to `count` of the longest waiters whose bitset intersects `mask`.
     pub(crate) fn wake(&mut self, key: FutexKey, count: usize, mask: u32) -> Vec<T> {
         let Some(queue) = self.queues.get_mut(&key) else {
             return Vec::new();
         };
         let mut woken = Vec::new();
-        queue.retain(|&(thread, wanted)| {
-            let wakes = woken.len() < count && wanted & mask != 0;
-            if wakes {
+        queue.retain(|&(thread, bitset)| {
+            let matches = woken.len() < count && bitset & mask != 0;
+            if matches {
                 woken.push(thread);
             }
-            !wakes
+            !matches
         });
         if queue.is_empty() {
             self.queues.remove(&key);
@@ -56,19 +55,19 @@ impl<T: Copy + PartialEq> Futexes<T> {
         woken
     }
 
-    /// Lets those who waited longest wait for another futex, `count` at most. Tells how many.
+    /// Moves up to `count` of the longest waiters to another futex. Returns the number moved.
     pub(crate) fn requeue(&mut self, from: FutexKey, to: FutexKey, count: usize) -> usize {
-        let moved = self.wake(from, count, ANY);
+        let moved = self.wake(from, count, MATCH_ANY);
         for &thread in &moved {
-            self.wait(to, thread, ANY);
+            self.wait(to, thread, MATCH_ANY);
         }
         moved.len()
     }
 
-    /// This thread does not wait any more.
-    pub(crate) fn forget(&mut self, thread: T) {
+    /// Removes a thread from all queues.
+    pub(crate) fn remove(&mut self, thread: T) {
         self.queues.retain(|_, queue| {
-            queue.retain(|&(waiting, _)| waiting != thread);
+            queue.retain(|&(waiter, _)| waiter != thread);
             !queue.is_empty()
         });
     }
@@ -82,27 +81,27 @@ mod tests {
     const B: FutexKey = FutexKey::Private(1, 0x20);
 
     #[test]
-    fn who_waited_longest_wakes_first_and_masks_choose() {
+    fn wakes_matching_waiters_in_fifo_order() {
         let mut futexes = Futexes::new();
-        for (thread, mask) in [(1, 1), (2, 2), (3, ANY)] {
+        for (thread, mask) in [(1, 1), (2, 2), (3, MATCH_ANY)] {
             futexes.wait(A, thread, mask);
         }
         assert_eq!(futexes.wake(A, 1, 2), [2]);
-        assert_eq!(futexes.wake(B, 9, ANY), []);
-        assert_eq!(futexes.wake(A, 9, ANY), [1, 3]);
+        assert_eq!(futexes.wake(B, 9, MATCH_ANY), []);
+        assert_eq!(futexes.wake(A, 9, MATCH_ANY), [1, 3]);
         assert!(futexes.queues.is_empty());
     }
 
     #[test]
-    fn those_who_are_moved_wait_behind_those_who_are_there() {
+    fn requeue_appends_to_target_queue() {
         let mut futexes = Futexes::new();
-        futexes.wait(B, 9, ANY);
+        futexes.wait(B, 9, MATCH_ANY);
         for thread in 1..=3 {
-            futexes.wait(A, thread, ANY);
+            futexes.wait(A, thread, MATCH_ANY);
         }
         assert_eq!(futexes.requeue(A, B, 2), 2);
-        futexes.forget(1);
-        assert_eq!(futexes.wake(B, 9, ANY), [9, 2]);
-        assert_eq!(futexes.wake(A, 9, ANY), [3]);
+        futexes.remove(1);
+        assert_eq!(futexes.wake(B, 9, MATCH_ANY), [9, 2]);
+        assert_eq!(futexes.wake(A, 9, MATCH_ANY), [3]);
     }
 }

@@ -4,13 +4,13 @@ use crate::system::thread::{Resume, ThreadId};
 use crate::system::{Tracer, proc, sys};
 
 impl Tracer {
-    /// Sends SIGCONT to the stopped processes of a node, as the end of a live pause does.
-    /// Returns whether the node had any.
+    /// Sends SIGCONT to the stopped processes of a node, as resuming a node in a live run does.
+    /// Returns `true` if the node had any stopped processes.
     pub fn continue_stopped(&mut self, node: usize) -> bool {
         let host = &mut self.nodes[node];
         for &process in host.stopped.keys() {
             sys::signal(process, None, libc::SIGCONT);
-            host.signalled = true;
+            host.signal_pending = true;
         }
         !host.stopped.is_empty()
     }
@@ -23,7 +23,7 @@ impl Tracer {
         self.notify_parents(node);
     }
 
-    /// Schedules the stopped processes that were sent SIGCONT. Returns whether there were any.
+    /// Schedules the stopped processes that were sent SIGCONT. Returns `true` if there were any.
     pub(super) fn wake_continued(&mut self, node: usize) -> bool {
         let host = &mut self.nodes[node];
         let before = host.stopped.len();

@@ -1,32 +1,33 @@
-//! The machine that programs read of in `/proc` and `/sys`: the same everywhere, however busy the real one
-//! is. Runtimes choose the size of their heaps and the number of their threads by it.
+//! Emulated files in `/proc` and `/sys`, which describe the same machine regardless of the host and
+//! its load. Runtimes size their heaps and thread pools from these files.
 
-use crate::Random;
+use crate::RandomSource;
 
-/// Its name: one that every resolver knows.
-pub(crate) const NAME: &str = "localhost";
-/// Its memory in bytes, and what of it is free.
-pub(crate) const MEMORY: u64 = 8 << 30;
-pub(crate) const FREE: u64 = 6 << 30;
+/// The hostname. Every resolver can resolve it without the network.
+pub(crate) const HOSTNAME: &str = "localhost";
+/// The total and free memory in bytes.
+pub(crate) const TOTAL_MEMORY: u64 = 8 << 30;
+pub(crate) const FREE_MEMORY: u64 = 6 << 30;
 
-/// Whether a file is not there, unless [`file`] has it: there are no details of control groups and processors.
-pub(crate) fn lacks(path: &str) -> bool {
-    const BEGINNINGS: [&str; 3] = ["/proc/cgroups", "/sys/fs/cgroup", "/sys/devices/system/cpu"];
-    BEGINNINGS.iter().any(|begin| path.starts_with(begin))
+/// Returns `true` if `path` should appear not to exist, unless [`emulated_file`] provides it. This
+/// hides the details of the host's cgroups and CPUs.
+pub(crate) fn is_hidden(path: &str) -> bool {
+    const PREFIXES: [&str; 3] = ["/proc/cgroups", "/sys/fs/cgroup", "/sys/devices/system/cpu"];
+    PREFIXES.iter().any(|prefix| path.starts_with(prefix))
 }
 
-/// What a file says `up` nanoseconds after the machine started, if it is one that tells of the machine.
-pub(crate) fn file(path: &str, up: u64, random: &mut Random) -> Option<String> {
-    let processors = 0..crate::PROCESSORS;
+/// Returns the contents of `path` at `uptime` nanoseconds after boot, if the file is emulated.
+pub(crate) fn emulated_file(path: &str, uptime: u64, random: &mut RandomSource) -> Option<String> {
+    let cpus = 0..crate::CPU_COUNT;
     let text = match path {
         "/proc/meminfo" => {
             let sizes = [
-                ("MemTotal", MEMORY),
-                ("MemFree", FREE),
-                ("MemAvailable", FREE),
+                ("MemTotal", TOTAL_MEMORY),
+                ("MemFree", FREE_MEMORY),
+                ("MemAvailable", FREE_MEMORY),
                 ("Buffers", 0),
                 ("Cached", 0),
-                ("Active", MEMORY - FREE),
+                ("Active", TOTAL_MEMORY - FREE_MEMORY),
                 ("Inactive", 0),
                 ("Shmem", 0),
                 ("SwapTotal", 0),
@@ -36,20 +37,25 @@ pub(crate) fn file(path: &str, up: u64, random: &mut Random) -> Option<String> {
             sizes.map(line).join("\n")
         }
         "/proc/cpuinfo" => {
-            const EACH: &str = "vendor_id\t: GenuineIntel\nmodel name\t: Swelkie\ncpu MHz\t\t: 2000.000\n\
+            const CPU_DETAILS: &str = "vendor_id\t: GenuineIntel\nmodel name\t: Swelkie\ncpu MHz\t\t: 2000.000\n\
                                 physical id\t: 0\ncpu cores\t: 4\nflags\t\t: fpu sse sse2\n";
-            let all = processors.map(|number| format!("processor\t: {number}\n{EACH}"));
-            all.collect::<Vec<_>>().join("\n")
+            let entries = cpus.map(|number| format!("processor\t: {number}\n{CPU_DETAILS}"));
+            entries.collect::<Vec<_>>().join("\n")
         }
         "/proc/stat" => {
-            let names = processors.map(|number| number.to_string());
-            let all = std::iter::once(" ".to_owned()).chain(names);
-            let lines = all.map(|name| format!("cpu{name} 0 0 0 {} 0 0 0 0 0 0\n", up / TICK));
+            let names = cpus.map(|number| number.to_string());
+            let suffixes = std::iter::once(" ".to_owned()).chain(names);
+            let lines = suffixes
+                .map(|name| format!("cpu{name} 0 0 0 {} 0 0 0 0 0 0\n", uptime / CLOCK_TICK));
             lines.collect::<String>() + "ctxt 0\nbtime 1699999000"
         }
         "/proc/loadavg" => "0.00 0.00 0.00 1/100 100".to_owned(),
-        "/proc/uptime" => format!("{}.{:02} 0.00", up / TICK / 100, up / TICK % 100),
-        "/proc/sys/kernel/hostname" => NAME.to_owned(),
+        "/proc/uptime" => format!(
+            "{}.{:02} 0.00",
+            uptime / CLOCK_TICK / 100,
+            uptime / CLOCK_TICK % 100
+        ),
+        "/proc/sys/kernel/hostname" => HOSTNAME.to_owned(),
         "/proc/sys/kernel/random/boot_id" => uuid([0; 16]),
         "/proc/sys/kernel/random/uuid" => {
             let mut bytes = [0; 16];
@@ -58,21 +64,22 @@ pub(crate) fn file(path: &str, up: u64, random: &mut Random) -> Option<String> {
         }
         "/sys/devices/system/cpu/online"
         | "/sys/devices/system/cpu/possible"
-        | "/sys/devices/system/cpu/present" => format!("0-{}", processors.end - 1),
-        // No limits. Programs look whether these are there, and then count on them.
+        | "/sys/devices/system/cpu/present" => format!("0-{}", cpus.end - 1),
+        // No limits. These files cannot be hidden: programs check that they exist, and then rely on
+        // that.
         "/proc/self/cgroup" => "0::/".to_owned(),
         "/sys/fs/cgroup/cpu.max" => "max 100000".to_owned(),
         "/sys/fs/cgroup/memory.max" => "max".to_owned(),
         "/sys/fs/cgroup/cpu/cpu.cfs_quota_us" => "-1".to_owned(),
         "/sys/fs/cgroup/cpu/cpu.cfs_period_us" => "100000".to_owned(),
-        "/sys/fs/cgroup/memory/memory.limit_in_bytes" => MEMORY.to_string(),
+        "/sys/fs/cgroup/memory/memory.limit_in_bytes" => TOTAL_MEMORY.to_string(),
         _ => return None,
     };
     Some(text + "\n")
 }
 
-/// The unit of processor time, in nanoseconds.
-pub(crate) const TICK: u64 = 10_000_000;
+/// The length of a clock tick (`1 / USER_HZ`) in nanoseconds.
+pub(crate) const CLOCK_TICK: u64 = 10_000_000;
 
 fn uuid(bytes: [u8; 16]) -> String {
     let digits = format!("{:032x}", u128::from_le_bytes(bytes));

@@ -1,9 +1,9 @@
-//! The processes of a run's nodes: what is started, what is known of them, how they end.
+//! The tracer for x86-64 Linux: its state and public API.
 
 mod affinity;
 mod calls;
-mod circles;
 mod clock;
+mod cpuid;
 mod disk;
 mod events;
 mod explore;
@@ -14,14 +14,14 @@ mod machine;
 mod node;
 mod output;
 mod proc;
-mod processor;
 mod schedule;
 mod space;
+mod spin_loop;
 mod sys;
 mod thread;
 mod timers;
 mod vdso;
-mod waits;
+mod wakeups;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -29,7 +29,7 @@ use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use affinity::Core;
+use affinity::PinnedCpu;
 use disk::Disk;
 use futexes::Futexes;
 use node::VirtualHost;
@@ -38,49 +38,54 @@ use schedule::Stagnation;
 use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
 use thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 
-pub use filter::gate;
+pub use filter::wait_for_tracer;
 
-use crate::{Exit, MACHINES_NUMBERS, RANDOM_ADDRESSES, Start};
+use crate::{ASLR_ENABLED, Exit, HOST_PIDS, Tracee};
 
-/// A process of a node.
+/// A traced process.
 struct Process {
-    handle: OwnedFd,
-    /// What `timer_create` was told: which thread gets which signal, by which clock.
+    pidfd: OwnedFd,
+    /// The POSIX timers by id, each as `(target thread, signal, clock)`.
     timers: FxHashMap<i32, (Option<Tid>, i32, i32)>,
-    /// What `sigaction` was told of SIGSEGV, if that names a handler.
-    fault_handler: Option<[u8; 32]>,
+    /// The `struct sigaction` for SIGSEGV, if the program has installed a handler.
+    segv_handler: Option<[u8; 32]>,
 }
 
-/// The processes of a run's nodes.
+/// A deterministic scheduler for the processes of all nodes of one run.
+///
+/// Methods identify a node by the index that [`Tracer::attach`] returned, and panic if the index is
+/// invalid. Times are in nanoseconds since the start of the run. Dropping the tracer kills all
+/// nodes.
 pub struct Tracer {
     nodes: Vec<VirtualHost>,
     threads: BTreeMap<ThreadId, Thread>,
     processes: BTreeMap<Tid, Process>,
     spaces: FxHashMap<u64, Rc<SharedPage>>,
     futexes: Futexes<ThreadId>,
-    /// By their directories, over all lives of a node.
+    /// The simulated disks by data directory. They persist across the incarnations of a node.
     disks: FxHashMap<PathBuf, Disk>,
-    /// Threads that were seen before whoever made them told of it.
-    born: FxHashSet<Tid>,
+    /// New threads whose first stop was reported before their parent's `clone` event.
+    early_children: FxHashSet<Tid>,
     next_id: u64,
-    disturbances: BTreeMap<String, u64>,
-    /// How often a thread that may have been busy-waiting was preempted.
+    nondeterminism: BTreeMap<String, u64>,
+    /// The number of preemptions of threads that may have been busy-waiting.
     busy_waits: u32,
-    /// How often the running thread was found asleep in the kernel.
+    /// The number of times that the running thread was found asleep in the kernel.
     native_waits: u32,
     stagnation: Stagnation,
-    /// The system does not let it look at the descriptors of others.
-    blind: bool,
-    hides_processor: bool,
-    core: Core,
+    /// `true` if `pidfd_getfd` is unavailable, so the tracer cannot poll tracees' file descriptors.
+    pidfd_getfd_denied: bool,
+    emulates_cpuid: bool,
+    cpu: PinnedCpu,
     _watchdog: Watchdog,
 }
 
 impl Tracer {
-    /// A tracer without nodes. While it exists this thread stays on one core, as the nodes will.
+    /// Creates a tracer without nodes. The calling thread is pinned to one CPU, which it shares
+    /// with the nodes, until the tracer is dropped.
     ///
     /// # Errors
-    /// If the system refuses a timer.
+    /// Returns an error if the watchdog timer cannot be created.
     pub fn new() -> io::Result<Tracer> {
         Ok(Tracer {
             nodes: Vec::new(),
@@ -89,143 +94,156 @@ impl Tracer {
             spaces: FxHashMap::default(),
             futexes: Futexes::new(),
             disks: FxHashMap::default(),
-            born: FxHashSet::default(),
+            early_children: FxHashSet::default(),
             next_id: 0,
-            disturbances: BTreeMap::new(),
+            nondeterminism: BTreeMap::new(),
             busy_waits: 0,
             native_waits: 0,
             stagnation: Stagnation::default(),
-            blind: false,
-            hides_processor: processor::can_be_shown(),
-            core: Core::take(),
+            pidfd_getfd_denied: false,
+            emulates_cpuid: cpuid::is_supported(),
+            cpu: PinnedCpu::acquire(),
             _watchdog: Watchdog::new()?,
         })
     }
 
-    /// Takes a node. Its number follows: 0, 1, …
+    /// Attaches to a process and runs it up to `execve`. Returns the index of the new node. Indices
+    /// are consecutive, starting at 0.
     ///
     /// # Errors
-    /// `PermissionDenied` if the system does not let it be traced; others if it ends before its program
-    /// begins.
-    pub fn attach(&mut self, start: Start) -> io::Result<usize> {
-        let process = proc::number(&start.process)?;
+    /// Returns `PermissionDenied` if the system does not permit `ptrace`. Returns another error if
+    /// the process exits before `execve`.
+    pub fn attach(&mut self, tracee: Tracee) -> io::Result<usize> {
+        let process = proc::pid_from_pidfd(&tracee.pidfd)?;
         sys::seize(process)?;
-        self.core.share(process);
-        if let Some(directory) = &start.disk
+        self.cpu.pin_process(process);
+        if let Some(directory) = &tracee.data_dir
             && directory.read_dir()?.next().is_none()
         {
             self.disks
                 .insert(directory.clone(), Disk::new(directory.clone()));
         }
-        let begins = start.begins;
-        let mut node = VirtualHost::new(process, start);
-        node.open_gate()?;
+        let start_ns = tracee.start_ns;
+        let mut node = VirtualHost::new(process, tracee);
+        node.allow_exec()?;
         loop {
-            match sys::wait_only(process) {
+            match sys::wait_for_thread(process) {
                 StopReason::Exec => break,
-                StopReason::Ended(exit) => {
+                StopReason::Exited(exit) => {
                     node.drain();
-                    let words = String::from_utf8_lossy(&node.errors).trim().to_owned();
+                    let stderr = String::from_utf8_lossy(&node.stderr_buffer)
+                        .trim()
+                        .to_owned();
                     return Err(io::Error::other(format!(
-                        "it ended before it began ({exit:?}) {words}"
+                        "the process exited before `execve` ({exit:?}) {stderr}"
                     )));
                 }
-                StopReason::Signal(signal) => sys::go_on(process, Until::Event, signal),
-                _ => sys::go_on(process, Until::Event, 0),
+                StopReason::Signal(signal) => sys::resume(process, Until::Event, signal),
+                _ => sys::resume(process, Until::Event, 0),
             };
         }
         let index = self.nodes.len();
         self.nodes.push(node);
-        self.begin(process)?;
-        self.blind = sys::duplicate(&self.processes[&process].handle, 0).is_none();
-        if proc::own_number(process) == process {
-            self.disturb(MACHINES_NUMBERS);
+        self.add_process(process)?;
+        self.pidfd_getfd_denied = sys::duplicate_fd(&self.processes[&process].pidfd, 0).is_none();
+        if proc::namespace_tid(process) == process {
+            self.record_nondeterminism(HOST_PIDS);
         }
-        if proc::has_random_addresses(process) {
-            self.disturb(RANDOM_ADDRESSES);
+        if proc::has_aslr(process) {
+            self.record_nondeterminism(ASLR_ENABLED);
         }
         let space = self.new_id();
         let thread = self.add_thread(process, process, index, space);
-        let begins = self.nodes[index].clock.moment(begins);
-        let thread = self.threads.get_mut(&thread).expect("just added");
-        thread.state = ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), begins);
+        let start_deadline = self.nodes[index].clock.deadline_at(start_ns);
+        let thread = self
+            .threads
+            .get_mut(&thread)
+            .expect("the thread was added above");
+        thread.state =
+            ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), start_deadline);
         Ok(index)
     }
 
-    /// Gives a node something to read.
-    pub fn write(&mut self, node: usize, bytes: &[u8]) {
-        self.nodes[node].input.extend(bytes);
+    /// Queues `bytes` for a node's stdin.
+    pub fn write_stdin(&mut self, node: usize, bytes: &[u8]) {
+        self.nodes[node].stdin_buffer.extend(bytes);
     }
 
-    /// A client asked some node for something, in so many bytes, which may give all of them work.
-    pub fn request(&mut self, bytes: usize) {
+    /// Records a client request of `bytes` bytes. The request may cause work on any node, so all
+    /// nodes may do more work before they are throttled.
+    pub fn record_request(&mut self, bytes: usize) {
         for node in &mut self.nodes {
-            node.clock.request(bytes);
+            node.clock.credit_request(bytes);
         }
     }
 
-    /// Nothing more will come for a node to read.
+    /// Closes a node's stdin.
     pub fn close_stdin(&mut self, node: usize) {
         self.nodes[node].close_stdin();
     }
 
-    /// What a node has written to stdout since the last time.
-    pub fn take_output(&mut self, node: usize) -> Vec<u8> {
-        std::mem::take(&mut self.nodes[node].output)
+    /// Returns the bytes that a node has written to stdout since the previous call.
+    pub fn take_stdout(&mut self, node: usize) -> Vec<u8> {
+        std::mem::take(&mut self.nodes[node].stdout_buffer)
     }
 
-    /// What a node has written to stderr since the last time.
-    pub fn take_errors(&mut self, node: usize) -> Vec<u8> {
-        std::mem::take(&mut self.nodes[node].errors)
+    /// Returns the bytes that a node has written to stderr since the previous call.
+    pub fn take_stderr(&mut self, node: usize) -> Vec<u8> {
+        std::mem::take(&mut self.nodes[node].stderr_buffer)
     }
 
-    /// The system calls that were looked at since the last time, in words.
-    pub fn take_calls(&mut self, node: usize) -> Vec<String> {
+    /// Returns the system calls intercepted since the previous call, one string each. The log is
+    /// empty unless [`Tracee::log_syscalls`] is set.
+    pub fn take_syscall_log(&mut self, node: usize) -> Vec<String> {
         self.nodes[node]
-            .calls
+            .syscall_log
             .as_mut()
             .map_or_else(Vec::new, std::mem::take)
     }
 
-    /// Whether all of a node's processes have closed stdin, and whether they have closed stdout.
+    /// Returns `(stdin_closed, stdout_closed)`. A stream is closed once no process has it open.
     #[must_use]
-    pub fn closed(&self, node: usize) -> (bool, bool) {
-        (self.nodes[node].deaf, self.nodes[node].mute)
+    pub fn closed_streams(&self, node: usize) -> (bool, bool) {
+        (
+            self.nodes[node].stdin_closed,
+            self.nodes[node].stdout_closed,
+        )
     }
 
-    /// Whether a node had to be slowed down, for it did ever more without coming to rest.
+    /// Returns `true` if the node has been throttled because it kept working without becoming idle.
     #[must_use]
-    pub fn is_endless(&self, node: usize) -> bool {
-        self.nodes[node].clock.is_endless
+    pub fn is_throttled(&self, node: usize) -> bool {
+        self.nodes[node].clock.is_throttled
     }
 
-    /// How a node ended, if it has.
+    /// Returns the exit status of a node's main process, or `None` if it is still running.
     #[must_use]
-    pub fn exit(&self, node: usize) -> Option<Exit> {
+    pub fn exit_status(&self, node: usize) -> Option<Exit> {
         self.nodes[node].exit
     }
 
-    /// Asks a node to end, as `kill` does.
+    /// Sends SIGTERM to a node's main process.
     pub fn terminate(&mut self, node: usize) {
-        self.nodes[node].signalled = true;
-        sys::signal(self.nodes[node].main, None, libc::SIGTERM);
+        self.nodes[node].signal_pending = true;
+        sys::signal(self.nodes[node].main_pid, None, libc::SIGTERM);
     }
 
-    /// Kills a node and whatever it started.
+    /// Kills all processes of a node, and waits until they have exited.
     pub fn kill(&mut self, node: usize) {
         let threads = self.threads.values().filter(|thread| thread.node == node);
         let processes: BTreeSet<Tid> = threads.map(|thread| thread.process).collect();
         for process in processes {
             sys::signal(process, None, libc::SIGKILL);
-            self.doom(process);
+            self.mark_exiting(process);
         }
-        self.settle(node);
+        self.reap_exiting(node);
         self.nodes[node].drain();
     }
 
-    /// When a node goes on by itself, in nanoseconds of the run.
+    /// Returns the time at which a node next becomes runnable, or `None` if it only waits for
+    /// input.
     #[must_use]
-    pub fn next(&self, node: usize) -> Option<u64> {
+    pub fn next_wakeup(&self, node: usize) -> Option<u64> {
         let VirtualHost {
             clock,
             timers,
@@ -235,47 +253,50 @@ impl Tracer {
         if !ready.is_empty() {
             return Some(clock.run_time(clock.after(0)));
         }
-        let waits = self
+        let deadlines = self
             .threads
             .values()
             .filter_map(|thread| match thread.state {
-                ThreadState::Waiting(_, until) if thread.node == node && until != clock::NEVER => {
-                    Some(clock.run_time(until))
+                ThreadState::Waiting(_, deadline)
+                    if thread.node == node && deadline != clock::NEVER =>
+                {
+                    Some(clock.run_time(deadline))
                 }
                 _ => None,
             });
-        waits.chain(timers.next(clock)).min()
+        deadlines.chain(timers.next_expiration(clock)).min()
     }
 
-    /// Sets a node's clocks at this moment of the run: the time of day is `ahead` by so many nanoseconds of
-    /// what it would be, and all clocks gain so many per millisecond.
-    pub fn set_clock(&mut self, node: usize, now: u64, ahead: u64, gain: i64) {
-        self.nodes[node].clock.set(now, ahead, gain);
+    /// Skews a node's clocks from time `now` on. The wall clock is ahead by `offset_ns`
+    /// nanoseconds, and all clocks run fast by `drift_ppm` parts per million.
+    pub fn set_clock(&mut self, node: usize, now: u64, offset_ns: u64, drift_ppm: i64) {
+        self.nodes[node].clock.set_skew(now, offset_ns, drift_ppm);
     }
 
-    /// Completes a power failure: writes what a killed node had synced to its [directory](Start::disk),
-    /// which the caller has emptied.
+    /// Completes a power failure by writing the files that a killed node had synced to its
+    /// [data directory](Tracee::data_dir). The caller must have emptied the directory.
     ///
     /// # Errors
-    /// If the directory cannot be rebuilt.
+    /// Returns an error if a file or directory cannot be created.
     pub fn restore_synced(&mut self, node: usize) -> io::Result<()> {
         let disk = self.nodes[node]
-            .disk
+            .data_dir
             .as_ref()
             .and_then(|path| self.disks.get_mut(path));
         disk.map_or(Ok(()), Disk::restore)
     }
 
-    /// What happened that may be otherwise next time, and how often. Nothing: the same bytes come.
+    /// Returns the sources of nondeterminism observed so far, as descriptions with their counts. If
+    /// the map is empty, the run is reproducible.
     #[must_use]
-    pub fn disturbances(&self) -> &BTreeMap<String, u64> {
-        &self.disturbances
+    pub fn nondeterminism(&self) -> &BTreeMap<String, u64> {
+        &self.nondeterminism
     }
 
-    /// Whether programs see the same processor as they would on another machine.
+    /// Returns `true` if `cpuid` is emulated, so that programs see the same CPU on every host.
     #[must_use]
-    pub fn hides_processor(&self) -> bool {
-        self.hides_processor
+    pub fn emulates_cpuid(&self) -> bool {
+        self.emulates_cpuid
     }
 
     fn new_id(&mut self) -> u64 {
@@ -283,14 +304,14 @@ impl Tracer {
         self.next_id
     }
 
-    fn begin(&mut self, process: Tid) -> io::Result<()> {
-        let handle = sys::pidfd(process)?;
+    fn add_process(&mut self, process: Tid) -> io::Result<()> {
+        let pidfd = sys::pidfd(process)?;
         self.processes.insert(
             process,
             Process {
-                handle,
+                pidfd,
                 timers: FxHashMap::default(),
-                fault_handler: None,
+                segv_handler: None,
             },
         );
         Ok(())
@@ -306,15 +327,15 @@ impl Tracer {
             space,
             state,
             call: None,
-            clears: 0,
+            clear_child_tid: 0,
             written: 0,
-            calls: 0,
-            spun: 0,
+            slice_syscalls: 0,
+            preemptions: 0,
             cpu_time: 0,
-            circle: None,
-            circled: 0,
-            computes: false,
-            trap: 0,
+            spin_loop: None,
+            spin_count: 0,
+            is_computing: false,
+            breakpoint: 0,
         };
         self.threads.insert(id, thread);
         id

@@ -1,179 +1,183 @@
-//! A node: its clock, its timers, its pipes, and which of its threads can run.
+//! The per-node state of the tracer: clock, timers, pipes and run queue.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 
-use crate::system::calls::Alarm;
+use crate::system::calls::TimerAction;
 use crate::system::clock::Clock;
 use crate::system::explore::Explorer;
 use crate::system::output::OutputMeter;
 use crate::system::sys::Tid;
 use crate::system::thread::ThreadId;
 use crate::system::timers::Timers;
-use crate::{Exit, Random, Start};
+use crate::{Exit, RandomSource, Tracee};
 
 pub(crate) struct VirtualHost {
-    /// Its first process.
-    pub(crate) main: Tid,
+    /// The PID of the node's main process.
+    pub(crate) main_pid: Tid,
     pub(crate) exit: Option<Exit>,
     pub(crate) clock: Clock,
-    pub(crate) timers: Timers<Alarm>,
-    /// Threads that can run, in the order of their turns.
+    pub(crate) timers: Timers<TimerAction>,
+    /// The run queue.
     pub(crate) ready: VecDeque<ThreadId>,
-    /// Threads that wait for others to write something.
-    pub(crate) circling: Vec<ThreadId>,
+    /// Threads that are parked in a spin loop.
+    pub(crate) spinning: Vec<ThreadId>,
     /// Stopped processes, each with the threads that can run once it is continued.
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
     pub(crate) stdout_meter: OutputMeter,
     pub(crate) stderr_meter: OutputMeter,
-    pub(crate) random: Random,
-    pub(crate) disk: Option<PathBuf>,
+    pub(crate) random: RandomSource,
+    pub(crate) data_dir: Option<PathBuf>,
     pub(crate) explorer: Option<Explorer>,
-    pub(crate) calls: Option<Vec<String>>,
-    /// It has opened a file of random numbers.
-    pub(crate) reads_randomness: bool,
-    /// Its power may fail, and it has opened a file with `O_SYNC` or `O_DSYNC`.
-    pub(crate) writes_through: bool,
-    /// This process has opened the library of C++ programs, and may load it within so many calls.
-    pub(crate) loads_cpp: Option<(Tid, u32)>,
-    /// How often it was [idle](Node::idle) since it did anything else.
-    pub(crate) idled: u64,
-    /// Signals were sent that somebody who waits may have to hear.
-    pub(crate) signalled: bool,
-    /// What it has not read yet, and what it has written.
-    pub(crate) input: VecDeque<u8>,
-    pub(crate) output: Vec<u8>,
-    pub(crate) errors: Vec<u8>,
-    /// Bytes that it has written since its pipes were emptied.
-    pub(crate) unread: u64,
-    /// Nobody reads what it is given any more.
-    pub(crate) deaf: bool,
-    /// Nobody can write for it any more.
-    pub(crate) mute: bool,
-    /// Where its pipes are read to.
-    chunk: Vec<u8>,
+    pub(crate) syscall_log: Option<Vec<String>>,
+    /// `true` if the node has opened `/dev/random` or `/dev/urandom`.
+    pub(crate) opened_random_device: bool,
+    /// `true` if power failures are simulated and the node has opened a file with `O_SYNC` or
+    /// `O_DSYNC`.
+    pub(crate) has_sync_writes: bool,
+    /// A process that has opened libstdc++, and the remaining attempts to patch that library.
+    pub(crate) libstdcxx_patch: Option<(Tid, u32)>,
+    /// The number of consecutive calls of [`VirtualHost::charge_idle`] without other activity.
+    pub(crate) idle_count: u64,
+    /// `true` if a blocked thread may have a pending signal.
+    pub(crate) signal_pending: bool,
+    /// The bytes that have yet to be written to stdin.
+    pub(crate) stdin_buffer: VecDeque<u8>,
+    pub(crate) stdout_buffer: Vec<u8>,
+    pub(crate) stderr_buffer: Vec<u8>,
+    /// The number of bytes that the node has written since its pipes were last drained.
+    pub(crate) undrained_bytes: u64,
+    /// `true` if all read ends of stdin are closed.
+    pub(crate) stdin_closed: bool,
+    /// `true` if all write ends of stdout are closed.
+    pub(crate) stdout_closed: bool,
+    /// The read buffer.
+    read_buffer: Vec<u8>,
     stdin: Option<File>,
     stdout: File,
     stderr: File,
 }
 
 impl VirtualHost {
-    pub(crate) fn new(main: Tid, start: Start) -> VirtualHost {
+    pub(crate) fn new(main_pid: Tid, tracee: Tracee) -> VirtualHost {
         VirtualHost {
-            main,
+            main_pid,
             exit: None,
             clock: Clock::new(),
             timers: Timers::new(),
             ready: VecDeque::new(),
-            circling: Vec::new(),
+            spinning: Vec::new(),
             stopped: BTreeMap::new(),
             stdout_meter: OutputMeter::default(),
             stderr_meter: OutputMeter::default(),
-            random: start.random,
-            disk: start.disk,
-            explorer: start.explore.map(Explorer::new),
-            calls: start.calls.then(Vec::new),
-            reads_randomness: false,
-            writes_through: false,
-            loads_cpp: None,
-            idled: 0,
-            signalled: false,
-            input: VecDeque::new(),
-            output: Vec::new(),
-            errors: Vec::new(),
-            unread: 0,
-            chunk: vec![0; 1 << 16],
-            deaf: false,
-            mute: false,
-            stdin: Some(start.stdin.into()),
-            stdout: start.stdout.into(),
-            stderr: start.stderr.into(),
+            random: tracee.random,
+            data_dir: tracee.data_dir,
+            explorer: tracee.explore.map(Explorer::new),
+            syscall_log: tracee.log_syscalls.then(Vec::new),
+            opened_random_device: false,
+            has_sync_writes: false,
+            libstdcxx_patch: None,
+            idle_count: 0,
+            signal_pending: false,
+            stdin_buffer: VecDeque::new(),
+            stdout_buffer: Vec::new(),
+            stderr_buffer: Vec::new(),
+            undrained_bytes: 0,
+            read_buffer: vec![0; 1 << 16],
+            stdin_closed: false,
+            stdout_closed: false,
+            stdin: Some(tracee.stdin.into()),
+            stdout: tracee.stdout.into(),
+            stderr: tracee.stderr.into(),
         }
     }
 
-    /// It looks whether something has come, or lets others run. Who does nothing else, and has nobody else to
-    /// run, waits for time to pass: at first as long as that takes natively, then ever longer.
-    pub(crate) fn idle(&mut self) {
-        const SPAN: u64 = 1_000;
-        const LONGEST: u64 = 1_000_000;
-        const PATIENCE: u64 = 128;
+    /// Charges time for a nonblocking poll or a yield. A thread that does nothing else while no
+    /// other thread is runnable is waiting for time to pass. The cost therefore starts at the
+    /// native cost and grows quadratically.
+    pub(crate) fn charge_idle(&mut self) {
+        const BASE_COST: u64 = 1_000;
+        const MAX_COST: u64 = 1_000_000;
+        const POLLS_PER_STEP: u64 = 128;
         if self.ready.is_empty() {
-            self.idled += 1;
-            let growth = (self.idled / PATIENCE).pow(2).max(1);
-            self.clock.spend(LONGEST.min(growth * SPAN));
+            self.idle_count += 1;
+            let growth = (self.idle_count / POLLS_PER_STEP).pow(2).max(1);
+            self.clock.advance(MAX_COST.min(growth * BASE_COST));
         } else {
-            self.clock.look();
+            self.clock.read();
         }
     }
 
-    /// Lets the process go on to its program. If its power may fail, all its writes are to be seen.
-    pub(crate) fn open_gate(&mut self) -> io::Result<()> {
+    /// Lets the child proceed to `execve`. The byte sent selects the filter that traces all writes.
+    pub(crate) fn allow_exec(&mut self) -> io::Result<()> {
         self.stdin
             .as_ref()
-            .expect("open at first")
-            .write_all(&[self.disk.is_some().into()])
+            .expect("stdin is open before `execve`")
+            .write_all(&[self.data_dir.is_some().into()])
     }
 
-    /// Writes what the pipe takes. Tells whether that was anything.
-    pub(crate) fn feed(&mut self) -> bool {
+    /// Writes queued input until the pipe is full. Returns `true` if any input was consumed.
+    pub(crate) fn flush_stdin(&mut self) -> bool {
         let Some(mut stdin) = self.stdin.as_ref() else {
             return false;
         };
-        let mut fed = false;
-        while !self.input.is_empty() {
-            match stdin.write(self.input.as_slices().0) {
-                Ok(written) => drop(self.input.drain(..written)),
+        let mut progressed = false;
+        while !self.stdin_buffer.is_empty() {
+            match stdin.write(self.stdin_buffer.as_slices().0) {
+                Ok(written) => drop(self.stdin_buffer.drain(..written)),
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-                    self.input.clear();
-                    self.deaf = true;
+                    self.stdin_buffer.clear();
+                    self.stdin_closed = true;
                 }
                 Err(_full) => break,
             }
-            fed = true;
+            progressed = true;
         }
-        fed
+        progressed
     }
 
     pub(crate) fn close_stdin(&mut self) {
-        self.feed();
+        self.flush_stdin();
         self.stdin = None;
     }
 
-    /// As [`VirtualHost::drain`], for a node that has mostly written nothing. It may have, unseen, to a duplicate of
-    /// stdout; what goes to one of stderr can wait.
-    pub(crate) fn listen(&mut self) {
-        if self.unread > 0 {
+    /// Like [`VirtualHost::drain`], but skips stderr if no write has been intercepted. Stdout is
+    /// always read, because writes to a duplicate of it are not intercepted.
+    pub(crate) fn poll_output(&mut self) {
+        if self.undrained_bytes > 0 {
             self.drain();
         } else {
-            self.mute |= empty(&self.stdout, &mut self.output, &mut self.chunk);
+            self.stdout_closed |=
+                read_available(&self.stdout, &mut self.stdout_buffer, &mut self.read_buffer);
         }
     }
 
-    /// Takes what is in its pipes. Tells whether that was anything.
+    /// Reads all data from the stdout and stderr pipes. Returns `true` if there was any.
     pub(crate) fn drain(&mut self) -> bool {
-        let before = self.output.len() + self.errors.len();
-        self.mute |= empty(&self.stdout, &mut self.output, &mut self.chunk);
-        empty(&self.stderr, &mut self.errors, &mut self.chunk);
-        self.unread = 0;
-        self.output.len() + self.errors.len() > before
+        let before = self.stdout_buffer.len() + self.stderr_buffer.len();
+        self.stdout_closed |=
+            read_available(&self.stdout, &mut self.stdout_buffer, &mut self.read_buffer);
+        read_available(&self.stderr, &mut self.stderr_buffer, &mut self.read_buffer);
+        self.undrained_bytes = 0;
+        self.stdout_buffer.len() + self.stderr_buffer.len() > before
     }
 }
 
-/// Reads until nothing is there. Tells whether nothing will ever be.
-fn empty(mut pipe: &File, to: &mut Vec<u8>, chunk: &mut [u8]) -> bool {
+/// Appends the available data of a pipe to `output`. Returns `true` at EOF.
+fn read_available(mut pipe: &File, output: &mut Vec<u8>, chunk: &mut [u8]) -> bool {
     loop {
         match pipe.read(chunk) {
             Ok(0) => return true,
             Ok(length) => {
-                to.extend_from_slice(&chunk[..length]);
-                // Then there was no more.
+                output.extend_from_slice(&chunk[..length]);
+                // A short read means that the pipe is empty.
                 if length < chunk.len() {
                     return false;
                 }
             }
-            Err(_nothing) => return false,
+            Err(_would_block) => return false,
         }
     }
 }

@@ -10,7 +10,7 @@ pub(crate) struct Charge {
     pub(crate) kibibytes: u64,
 }
 
-/// The unterminated line of one stream.
+/// The cost meter of one output stream, which tracks its unterminated line.
 #[derive(Default)]
 pub(crate) struct OutputMeter {
     writes: u64,
@@ -22,7 +22,8 @@ impl OutputMeter {
     pub(crate) fn record(&mut self, bytes: u64, newlines: u64) -> Charge {
         let bytes = self.uncharged_bytes + bytes;
         if newlines > 0 {
-            // Dropping the remainder keeps a slightly longer path in a log from shifting later times.
+            // Dropping the remainder keeps a slightly longer path in a log from shifting later
+            // times.
             *self = OutputMeter::default();
         } else {
             self.writes += 1;

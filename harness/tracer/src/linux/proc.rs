@@ -1,4 +1,4 @@
-//! What the process table tells of a thread.
+//! Reads information about tracees from procfs. See proc(5).
 
 use std::fs;
 use std::io;
@@ -8,163 +8,172 @@ use std::path::PathBuf;
 
 use crate::system::sys::Tid;
 
-/// R runs or could, S waits, D waits for a disk, Z is dead; X if nothing is known.
+/// Returns the state code of a thread: `R` runnable, `S` sleeping, `D` in uninterruptible sleep or
+/// `Z` zombie. Returns `X` if the thread does not exist.
 pub(crate) fn state(tid: Tid) -> char {
     let line = fs::read_to_string(format!("/proc/{tid}/stat")).unwrap_or_default();
     let rest = line.rsplit_once(") ").map_or("X", |(_, rest)| rest);
     rest.chars().next().unwrap_or('X')
 }
 
-/// The processor time it has used, in nanoseconds.
-pub(crate) fn processor_time(tid: Tid) -> u64 {
+/// Returns the CPU time of a thread in nanoseconds.
+pub(crate) fn cpu_time(tid: Tid) -> u64 {
     let line = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
     line.split(' ')
         .next()
-        .and_then(|word| word.parse().ok())
+        .and_then(|field| field.parse().ok())
         .unwrap_or(0)
 }
 
-/// The memory that its process has, in bytes.
-pub(crate) fn memory(tid: Tid) -> u64 {
+/// Returns the resident set size of a thread's process in bytes.
+pub(crate) fn resident_bytes(tid: Tid) -> u64 {
     const PAGE: u64 = 4096;
     let line = fs::read_to_string(format!("/proc/{tid}/statm")).unwrap_or_default();
-    let resident = line.split(' ').nth(1).and_then(|word| word.parse().ok());
+    let resident = line.split(' ').nth(1).and_then(|field| field.parse().ok());
     resident.unwrap_or(0) * PAGE
 }
 
-/// The number of a process, as it is called here.
-pub(crate) fn number(handle: &OwnedFd) -> io::Result<Tid> {
-    let text = fs::read_to_string(format!("/proc/self/fdinfo/{}", handle.as_raw_fd()))?;
+/// Returns the PID that a pidfd refers to, in the tracer's PID namespace.
+pub(crate) fn pid_from_pidfd(pidfd: &OwnedFd) -> io::Result<Tid> {
+    let text = fs::read_to_string(format!("/proc/self/fdinfo/{}", pidfd.as_raw_fd()))?;
     let line = text.lines().find_map(|line| line.strip_prefix("Pid:"));
-    let number = line
-        .and_then(|word| word.trim().parse().ok())
-        .filter(|&number| number > 0);
-    number.ok_or_else(|| io::Error::other("the process has ended"))
+    let pid = line
+        .and_then(|field| field.trim().parse().ok())
+        .filter(|&pid| pid > 0);
+    pid.ok_or_else(|| io::Error::other("the process has exited"))
 }
 
-/// Which signals would interrupt a thread that waits.
+/// The signal state of a thread. Bit `n - 1` of a mask represents signal `n`.
 pub(crate) struct Signals {
-    /// Sent to the thread.
-    pub(crate) own: u64,
-    /// Sent to its process; any of its threads may take them.
-    pub(crate) shared: u64,
-    /// Those that its process has handlers for, sent or not.
+    /// Signals pending for the thread that would interrupt a blocking call.
+    pub(crate) thread_pending: u64,
+    /// Signals pending for the process that would interrupt a blocking call. Any thread may take
+    /// them.
+    pub(crate) process_pending: u64,
+    /// Signals for which the process has installed a handler.
     pub(crate) caught: u64,
-    /// Whether SIGCONT is pending.
+    /// `true` if SIGCONT is pending.
     pub(crate) continued: bool,
 }
 
-/// Signals end a process unless it catches them, but for these: CHLD, CONT, URG and WINCH.
-const HARMLESS: u64 = 1 << 16 | 1 << 17 | 1 << 22 | 1 << 27;
+/// The signals that are ignored by default: SIGCHLD, SIGCONT, SIGURG and SIGWINCH.
+const IGNORED_BY_DEFAULT: u64 = 1 << 16 | 1 << 17 | 1 << 22 | 1 << 27;
 
-pub(crate) fn signals(tid: Tid, also_allowed: Option<u64>) -> Signals {
+pub(crate) fn signals(tid: Tid, blocked_override: Option<u64>) -> Signals {
     let text = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
     let mask = |name: &str| {
         let line = text.lines().find_map(|line| line.strip_prefix(name));
-        line.and_then(|word| u64::from_str_radix(word.trim(), 16).ok())
+        line.and_then(|field| u64::from_str_radix(field.trim(), 16).ok())
             .unwrap_or(0)
     };
-    let blocked = also_allowed.unwrap_or_else(|| mask("SigBlk:"));
-    let heard = !blocked & !mask("SigIgn:") & (mask("SigCgt:") | !HARMLESS);
+    let blocked = blocked_override.unwrap_or_else(|| mask("SigBlk:"));
+    let deliverable = !blocked & !mask("SigIgn:") & (mask("SigCgt:") | !IGNORED_BY_DEFAULT);
     Signals {
         caught: mask("SigCgt:"),
         continued: (mask("SigPnd:") | mask("ShdPnd:")) & 1 << (libc::SIGCONT - 1) != 0,
-        own: mask("SigPnd:") & heard,
-        shared: mask("ShdPnd:") & heard,
+        thread_pending: mask("SigPnd:") & deliverable,
+        process_pending: mask("ShdPnd:") & deliverable,
     }
 }
 
-/// A thread's number as it sees it itself.
-pub(crate) fn own_number(tid: Tid) -> Tid {
+/// Returns the TID of a thread in its own PID namespace.
+pub(crate) fn namespace_tid(tid: Tid) -> Tid {
     let text = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
     let line = text.lines().find_map(|line| line.strip_prefix("NSpid:"));
     let innermost = line.and_then(|line| line.split_whitespace().last());
-    innermost.and_then(|word| word.parse().ok()).unwrap_or(tid)
+    innermost
+        .and_then(|field| field.parse().ok())
+        .unwrap_or(tid)
 }
 
-/// Whether the kernel lays out a process's memory in another way each time.
-pub(crate) fn has_random_addresses(process: Tid) -> bool {
+/// Returns `true` if address space layout randomization is enabled for a process.
+pub(crate) fn has_aslr(process: Tid) -> bool {
     let text = fs::read_to_string(format!("/proc/{process}/personality")).unwrap_or_default();
     i32::from_str_radix(text.trim(), 16).is_ok_and(|flags| flags & libc::ADDR_NO_RANDOMIZE == 0)
 }
 
-/// The file that is mapped at an address, as a path that leads to it from here.
+/// Returns a path through which the tracer can open the file that is mapped at `address`.
 pub(crate) fn mapped_file(tid: Tid, address: u64) -> Option<PathBuf> {
     let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
     text.lines().find_map(|line| {
         let range = line.split(' ').next()?;
-        let (begin, end) = range.split_once('-')?;
-        let [begin, end] = [begin, end].map(|word| u64::from_str_radix(word, 16).unwrap_or(0));
-        // Only root may follow the links of `map_files`.
+        let (start, end) = range.split_once('-')?;
+        let [start, end] = [start, end].map(|field| u64::from_str_radix(field, 16).unwrap_or(0));
+        // The links in `map_files` would be simpler, but only root may follow them.
         let path = format!("/proc/{tid}/root{}", &line[line.find('/')?..]);
-        (begin..end).contains(&address).then(|| path.into())
+        (start..end).contains(&address).then(|| path.into())
     })
 }
 
-/// Where a library begins whose code is mapped, and its file. Its path has this in it.
-pub(crate) fn library(tid: Tid, name: &str) -> Option<(u64, PathBuf)> {
+/// Returns the base address and path of the library whose path contains `name`, if its code is
+/// mapped.
+pub(crate) fn mapped_library(tid: Tid, name: &str) -> Option<(u64, PathBuf)> {
     let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
     let mut lines = text.lines().filter(|line| line.contains(name));
     let first = lines.next()?;
     lines.find(|line| line.contains(" r-xp "))?;
-    let (begin, _) = first.split_once('-')?;
-    let path = first.find('/').map(|at| PathBuf::from(&first[at..]))?;
-    Some((u64::from_str_radix(begin, 16).ok()?, path))
+    let (start, _) = first.split_once('-')?;
+    let path = first
+        .find('/')
+        .map(|index| PathBuf::from(&first[index..]))?;
+    Some((u64::from_str_radix(start, 16).ok()?, path))
 }
 
-/// Which file is mapped at an address for others to see, and the place in it.
-pub(crate) fn shared_file(tid: Tid, address: u64) -> Option<(u64, u64)> {
+/// Returns the inode and file offset of `address`, if it is in a shared mapping.
+pub(crate) fn shared_mapping(tid: Tid, address: u64) -> Option<(u64, u64)> {
     let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
     text.lines().find_map(|line| {
-        let mut words = line.split_whitespace();
-        let (range, rights, offset) = (words.next()?, words.next()?, words.next()?);
-        let (_device, inode) = (words.next()?, words.next()?);
-        let (begin, end) = range.split_once('-')?;
-        let [begin, end, offset] =
-            [begin, end, offset].map(|word| u64::from_str_radix(word, 16).unwrap_or(0));
-        let shared = (begin..end).contains(&address) && rights.ends_with('s');
-        shared.then(|| (inode.parse().unwrap_or(0), offset + address - begin))
+        let mut fields = line.split_whitespace();
+        let (range, permissions, offset) = (fields.next()?, fields.next()?, fields.next()?);
+        let (_device, inode) = (fields.next()?, fields.next()?);
+        let (start, end) = range.split_once('-')?;
+        let [start, end, offset] =
+            [start, end, offset].map(|field| u64::from_str_radix(field, 16).unwrap_or(0));
+        let is_shared = (start..end).contains(&address) && permissions.ends_with('s');
+        is_shared.then(|| (inode.parse().unwrap_or(0), offset + address - start))
     })
 }
 
-/// What the kernel tells of a descriptor, under this name.
-fn about_descriptor(process: Tid, fd: i32, name: &str) -> Option<String> {
+/// Returns a field of `/proc/<pid>/fdinfo/<fd>`.
+fn fdinfo_field(process: Tid, fd: i32, name: &str) -> Option<String> {
     let text = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;
     let value = text.lines().find_map(|line| line.strip_prefix(name))?;
     Some(value.trim().to_owned())
 }
 
-/// The clock of a timer's descriptor.
-pub(crate) fn timer_clock(process: Tid, fd: i32) -> i32 {
-    let clock = about_descriptor(process, fd, "clockid:");
+/// Returns the clock id of a timerfd.
+pub(crate) fn timerfd_clock(process: Tid, fd: i32) -> i32 {
+    let clock = fdinfo_field(process, fd, "clockid:");
     clock
         .and_then(|clock| clock.parse().ok())
         .unwrap_or(libc::CLOCK_MONOTONIC)
 }
 
-/// Whether a descriptor has a flag of `open`.
+/// Returns `true` if a file descriptor has the given open(2) flag.
 pub(crate) fn has_flag(process: Tid, fd: i32, flag: i32) -> bool {
-    let flags = about_descriptor(process, fd, "flags:");
+    let flags = fdinfo_field(process, fd, "flags:");
     let flags = flags.and_then(|flags| i32::from_str_radix(&flags, 8).ok());
     flags.is_some_and(|flags| flags & flag != 0)
 }
 
-/// A path that leads from here to what a thread has open.
-pub(crate) fn descriptor(tid: Tid, fd: i32) -> PathBuf {
+/// Returns the path of a thread's file descriptor in procfs.
+pub(crate) fn fd_path(tid: Tid, fd: i32) -> PathBuf {
     format!("/proc/{tid}/fd/{fd}").into()
 }
 
-pub(crate) fn file(tid: Tid, fd: i32) -> Option<fs::Metadata> {
-    fs::metadata(descriptor(tid, fd)).ok()
+pub(crate) fn fd_metadata(tid: Tid, fd: i32) -> Option<fs::Metadata> {
+    fs::metadata(fd_path(tid, fd)).ok()
 }
 
-/// Whether a descriptor is /dev/random or /dev/urandom.
-pub(crate) fn is_randomness(process: Tid, fd: i32) -> bool {
+/// Returns `true` if a file descriptor refers to `/dev/random` or `/dev/urandom`.
+pub(crate) fn is_random_device(process: Tid, fd: i32) -> bool {
     let devices = [8, 9].map(|minor| libc::makedev(1, minor));
-    file(process, fd).is_some_and(|file| devices.contains(&file.rdev()))
+    fd_metadata(process, fd).is_some_and(|file| devices.contains(&file.rdev()))
 }
 
-/// Whether a descriptor is a pipe or a socket: something with another end that makes room.
-pub(crate) fn is_stream(process: Tid, fd: i32) -> bool {
-    file(process, fd).is_some_and(|file| file.file_type().is_fifo() || file.file_type().is_socket())
+/// Returns `true` if a file descriptor is a pipe or socket, so that a write may block on its
+/// reader.
+pub(crate) fn is_pipe_or_socket(process: Tid, fd: i32) -> bool {
+    fd_metadata(process, fd)
+        .is_some_and(|file| file.file_type().is_fifo() || file.file_type().is_socket())
 }

@@ -1,77 +1,82 @@
-//! Whose turn it is: one thread of a node runs until its call waits, then the next one does.
+//! The thread scheduler. One thread of a node runs until it blocks, and then the next one runs.
 //!
 //! ```text
-//!   run(node) ──► due times end waits ──► next ready thread ──► its calls, one by one ──► it waits ─┐
-//!        ▲                                                                                          │
-//!        └──────────── nobody is ready: has a signal or a descriptor changed that? ◄────────────────┘
+//!   run(node) ──► expire timeouts ──► pick a ready thread ──► handle its calls ──► it blocks ─┐
+//!        ▲                                                                                    │
+//!        └──────── no thread is ready: check for signals and ready file descriptors ◄─────────┘
 //! ```
 
 use syscalls::Sysno;
 
 use crate::system::Tracer;
-use crate::system::circles::{Circle, makes_system_calls};
 use crate::system::clock::{Clock, NEVER};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::proc;
-use crate::system::sys::{self, StopReason, Tid, Trapping, Until, WaitStatus};
+use crate::system::spin_loop::{SpinLoop, makes_system_calls};
+use crate::system::sys::{self, FaultingGuard, StopReason, Tid, Until, WaitStatus};
 use crate::system::thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 use crate::system::vdso;
 use crate::{Exit, Halt};
 
-/// After so many calls it is another thread's turn.
-pub(super) const TURN: u32 = 400;
-/// Ticks of the watchdog, 10 ms each, after which a thread that does nothing is looked at.
-const PATIENCE: u32 = 3;
-/// After so many nanoseconds it is tried again what nobody tells of.
-pub(super) const RETRY: u64 = 1_000_000;
-/// Processor time in nanoseconds after which others may run: longer than programs compute when they start.
-const LONG: u64 = 1_000_000_000;
-/// After so many times a thread spins, and after so many times all together: nodes that run the same
-/// program do so at the same time.
-const TOO_OFTEN: u32 = 2;
-const TOO_OFTEN_IN_ALL: u32 = 4;
-/// Number of preemptions of possible busy-waits that a run tolerates. Each takes [`LONG`].
+/// The number of intercepted system calls after which a thread yields to other ready threads.
+pub(super) const SYSCALLS_PER_SLICE: u32 = 400;
+/// The number of watchdog ticks (10 ms each) without a ptrace stop after which a thread is
+/// inspected.
+const INSPECT_AFTER_TICKS: u32 = 3;
+/// The retry interval in nanoseconds for conditions of which the tracer is not notified.
+pub(super) const RETRY_INTERVAL: u64 = 1_000_000;
+/// The CPU time in nanoseconds after which a thread is preempted. Exceeds typical startup times.
+const CPU_TIME_SLICE: u64 = 1_000_000_000;
+/// A thread is considered to be in an infinite loop once both its own consecutive preemptions and
+/// those of all threads reach these limits. Nodes that run the same program tend to loop at the
+/// same time.
+const MAX_THREAD_PREEMPTIONS: u32 = 2;
+const MAX_TOTAL_PREEMPTIONS: u32 = 4;
+/// Number of preemptions of possible busy-waits that a run tolerates. Each takes
+/// [`CPU_TIME_SLICE`].
 const MAX_BUSY_WAITS: u32 = 5;
-/// Number of waits inside the kernel that a run tolerates. Each takes up to [`PATIENCE`] ticks.
+/// Number of waits inside the kernel that a run tolerates. Each takes up to
+/// [`INSPECT_AFTER_TICKS`].
 const MAX_NATIVE_WAITS: u32 = 200;
 /// CPU time in nanoseconds that started nodes may use without progress: without any output, and
 /// without virtual time advancing by [`MIN_PROGRESS`].
-const MAX_STAGNATION: u64 = 4 * LONG;
+const MAX_STAGNATION: u64 = 4 * CPU_TIME_SLICE;
 const MIN_PROGRESS: u64 = 100_000_000;
 /// The watchdog's period in nanoseconds.
-const TICK: u64 = 10_000_000;
-/// Who waits for others by going round in memory gets there no more often, in all and per second.
-const CIRCLES: u64 = 100;
-const CIRCLES_PER_SECOND: u64 = 30;
-/// More bytes than this no node needs.
-const MEMORY: u64 = 2 << 30;
+const WATCHDOG_PERIOD: u64 = 10_000_000;
+/// The number of spin loops that a thread may enter: a base allowance, plus a rate per virtual
+/// second.
+const MAX_SPIN_LOOPS: u64 = 100;
+const MAX_SPIN_LOOPS_PER_SECOND: u64 = 30;
+/// The maximum resident set size of a process in bytes.
+const MEMORY_LIMIT: u64 = 2 << 30;
 
-/// Why the thread that runs was interrupted.
+/// The reason why the watchdog interrupted the running thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Interruption {
-    /// The caller does not want to wait.
+    /// The caller's callback returned `false`.
     Caller,
-    /// It waits in a call that should not.
-    Stuck,
-    /// It may wait for another thread.
-    Circling,
-    /// It computes for long.
-    Busy,
+    /// The thread is blocked in a system call that the tracer does not emulate.
+    Blocked,
+    /// The thread may be in a spin loop.
+    MaybeSpinning,
+    /// The thread has used up its CPU time slice.
+    TimeSliceExpired,
     /// The thread makes system calls, but too rarely for virtual time to advance.
     Polling,
-    /// It has more memory than anybody needs.
-    Greedy,
+    /// The process has exceeded the memory limit.
+    MemoryLimit,
 }
 
-/// How long the thread that runs has not been heard of.
+/// The watchdog's observations of the running thread since its last ptrace stop.
 #[derive(Default)]
-struct Silence {
+struct WatchdogState {
     ticks: u32,
-    /// The processor time it had used when that was looked at first.
-    since: Option<u64>,
-    /// Whether the thread was found asleep in the kernel.
+    /// The thread's CPU time in nanoseconds when it was first inspected.
+    initial_cpu_time: Option<u64>,
+    /// `true` if the thread was found asleep in the kernel.
     slept: bool,
-    why: Option<Interruption>,
+    reason: Option<Interruption>,
 }
 
 /// A period in which the run has made no progress.
@@ -84,77 +89,84 @@ pub(super) struct Stagnation {
 }
 
 impl Tracer {
-    /// Lets a node go on from `now`, the run's time in nanoseconds, until it waits; or to `until`, if it
-    /// neither writes nor is given anything before. Tells when that was. `watch` is asked every 10 ms of real
-    /// time whether to wait any longer.
+    /// Runs a node from time `now` until all of its threads are blocked. Returns the reason for
+    /// stopping and the time reached.
+    ///
+    /// As long as the node produces no output, the tracer skips ahead to its next wakeup, up to
+    /// `until`. The caller must ensure that no other event is due before `until`. `keep_running` is
+    /// called every 10 ms of real time while a thread computes, and can return `false` to interrupt
+    /// the node.
     pub fn run(
         &mut self,
         node: usize,
         mut now: u64,
         until: u64,
-        watch: &mut dyn FnMut() -> bool,
+        keep_running: &mut dyn FnMut() -> bool,
     ) -> (Halt, u64) {
-        let _fast = Trapping::new();
-        let waited = self.nodes[node].ready.is_empty();
-        self.nodes[node].clock.reach(now, waited);
-        let mut preempted = !waited;
-        let ran = loop {
+        let _faulting = FaultingGuard::new();
+        let was_blocked = self.nodes[node].ready.is_empty();
+        self.nodes[node].clock.catch_up(now, was_blocked);
+        let mut preempted = !was_blocked;
+        let outcome = loop {
             // A parked spin loop may poll stdin with a call that is not intercepted.
-            if self.nodes[node].feed() {
-                self.look_again(node);
+            if self.nodes[node].flush_stdin() {
+                self.wake_spinning(node);
             }
-            self.expire(node);
+            self.expire_deadlines(node);
             // Threads that never wait must not starve those that wait for input or a signal.
             if std::mem::take(&mut preempted) {
-                self.hear_signals(node);
-                self.look_at_files(node);
+                self.wake_signaled(node);
+                self.wake_ready_files(node);
             }
             if let Some(thread) = self.nodes[node].ready.pop_front() {
                 if self.nodes[node].clock.is_ahead() {
                     self.nodes[node].ready.push_front(thread);
-                    match self.goes_on(node, until) {
+                    match self.skip_to_wakeup(node, until) {
                         Some(next) => now = next,
-                        None => break Halt::Waits,
+                        None => break Halt::Idle,
                     }
                     preempted = true;
                     continue;
                 }
-                if let Some(halt) = self.turn(thread, watch) {
+                if let Some(halt) = self.run_thread(thread, keep_running) {
                     break halt;
                 }
-                self.settle(node);
-                if !self.is_circling(thread) {
-                    self.look_again(node);
+                self.reap_exiting(node);
+                if !self.is_spinning(thread) {
+                    self.wake_spinning(node);
                 }
                 continue;
             }
-            self.nodes[node].listen();
-            if !self.hear_signals(node) && !self.look_at_files(node) && !self.nodes[node].feed() {
-                match self.goes_on(node, until) {
+            self.nodes[node].poll_output();
+            if !self.wake_signaled(node)
+                && !self.wake_ready_files(node)
+                && !self.nodes[node].flush_stdin()
+            {
+                match self.skip_to_wakeup(node, until) {
                     Some(next) => now = next,
-                    None => break Halt::Waits,
+                    None => break Halt::Idle,
                 }
             }
         };
         self.nodes[node].drain();
-        (ran, now)
+        (outcome, now)
     }
 
-    /// Moves on to when a node that waits goes on by itself, if nobody else has to be heard before.
-    fn goes_on(&mut self, node: usize, until: u64) -> Option<u64> {
-        let next = self.next(node).filter(|&next| next <= until)?;
+    /// Advances a node to its next wakeup, unless that is after `until` or the node has output or
+    /// exited.
+    fn skip_to_wakeup(&mut self, node: usize, until: u64) -> Option<u64> {
+        let next = self.next_wakeup(node).filter(|&next| next <= until)?;
         let state = &mut self.nodes[node];
-        if state.unread > 0 || !state.output.is_empty() || state.exit.is_some() {
+        if state.undrained_bytes > 0 || !state.stdout_buffer.is_empty() || state.exit.is_some() {
             return None;
         }
-        let waited = state.ready.is_empty();
-        state.clock.reach(next, waited);
+        let was_blocked = state.ready.is_empty();
+        state.clock.catch_up(next, was_blocked);
         Some(next)
     }
 
-    /// Lets a thread run until it waits or it is another one's turn. Returns why the node cannot
-    /// continue, if it cannot.
-    fn turn(&mut self, id: ThreadId, watch: &mut dyn FnMut() -> bool) -> Option<Halt> {
+    /// Runs a thread until it blocks or yields. Returns the reason if the node cannot continue.
+    fn run_thread(&mut self, id: ThreadId, keep_running: &mut dyn FnMut() -> bool) -> Option<Halt> {
         let thread = self.threads.get_mut(&id)?;
         if !matches!(thread.state, ThreadState::Ready(_)) {
             return None;
@@ -163,59 +175,66 @@ impl Tracer {
             deferred.push(id);
             return None;
         }
-        thread.calls = 0;
+        thread.slice_syscalls = 0;
         let (mut tid, ThreadState::Ready(mut resume)) = (
             thread.tid,
             std::mem::replace(&mut thread.state, ThreadState::Running),
         ) else {
-            unreachable!("just seen");
+            unreachable!("the thread is ready");
         };
-        if let Some(circle) = thread.circle.take()
+        if let Some(spin_loop) = thread.spin_loop.take()
             && matches!(resume, Resume::Run)
         {
-            match circle.closes(tid) {
+            match spin_loop.is_still_spinning(tid) {
                 Ok(true) => {
-                    self.circle(id, circle);
+                    self.park_spinning(id, spin_loop);
                     return None;
                 }
                 Ok(false) => {}
                 Err(event) => resume = Resume::Event(event),
             }
         }
-        let mut runs = match resume {
-            Resume::Event(event) => self.see(id, event),
+        let mut is_running = match resume {
+            Resume::Event(event) => self.handle_stop(id, event),
             resume => self.resume(id, resume),
         };
-        let mut silence = Silence::default();
-        while runs {
+        let mut watchdog = WatchdogState::default();
+        while is_running {
             match sys::wait() {
-                WaitStatus::Event(who, event) if who == tid => {
-                    self.read_clock(id);
+                WaitStatus::Event(stopped_tid, event) if stopped_tid == tid => {
+                    self.sync_clock_reads(id);
                     if event == StopReason::Interrupted
-                        && let Some(why) = silence.why
+                        && let Some(reason) = watchdog.reason
                     {
-                        return self.interrupted(id, why);
+                        return self.handle_interruption(id, reason);
                     }
-                    silence = Silence::default();
-                    let thread = self.threads.get_mut(&id).expect("it runs");
-                    thread.computes = false;
-                    if std::mem::take(&mut thread.spun) > 0 {
-                        self.disturb("a thread computed for long without a system call");
+                    watchdog = WatchdogState::default();
+                    let thread = self.threads.get_mut(&id).expect("the thread is traced");
+                    thread.is_computing = false;
+                    if std::mem::take(&mut thread.preemptions) > 0 {
+                        self.record_nondeterminism(
+                            "a thread ran for a long time without a system call",
+                        );
                     }
-                    runs = self.see(id, event);
+                    is_running = self.handle_stop(id, event);
                 }
-                // The process keeps its number, and loses the thread that had it.
-                WaitStatus::Event(who, StopReason::Exec) if sys::event_number(who) == tid => {
-                    self.threads.retain(|_, thread| thread.tid != who);
-                    self.threads.get_mut(&id).expect("it runs").tid = who;
-                    tid = who;
-                    runs = self.see(id, StopReason::Exec);
+                // A non-leader thread called `execve`. It takes over the PID, and the leader
+                // disappears.
+                WaitStatus::Event(stopped_tid, StopReason::Exec)
+                    if sys::event_tid(stopped_tid) == tid =>
+                {
+                    self.threads.retain(|_, thread| thread.tid != stopped_tid);
+                    self.threads.get_mut(&id).expect("the thread is traced").tid = stopped_tid;
+                    tid = stopped_tid;
+                    is_running = self.handle_stop(id, StopReason::Exec);
                 }
-                WaitStatus::Event(who, event) => self.aside(who, event),
-                WaitStatus::Tick => self.tick(id, &mut silence, watch),
-                WaitStatus::Nobody => {
-                    self.ended(id, Exit::Signal(libc::SIGKILL));
-                    runs = false;
+                WaitStatus::Event(stopped_tid, event) => {
+                    self.handle_background_stop(stopped_tid, event)
+                }
+                WaitStatus::Tick => self.handle_watchdog_tick(id, &mut watchdog, keep_running),
+                WaitStatus::NoChildren => {
+                    self.handle_thread_exit(id, Exit::Signal(libc::SIGKILL));
+                    is_running = false;
                 }
             }
         }
@@ -223,48 +242,57 @@ impl Tracer {
     }
 
     /// Inspects the running thread every 10 ms of wall time, and interrupts it if necessary.
-    fn tick(&mut self, id: ThreadId, silence: &mut Silence, watch: &mut dyn FnMut() -> bool) {
+    fn handle_watchdog_tick(
+        &mut self,
+        id: ThreadId,
+        watchdog: &mut WatchdogState,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) {
         let (tid, node) = (self.threads[&id].tid, self.threads[&id].node);
-        // The thread may be waiting for room in its pipes.
-        let transferred = self.nodes[node].drain() || self.nodes[node].feed();
+        // The thread may be blocked on a full pipe.
+        let transferred = self.nodes[node].drain() || self.nodes[node].flush_stdin();
         if transferred {
-            *silence = Silence::default();
+            *watchdog = WatchdogState::default();
         }
-        silence.ticks += 1;
-        // Disk IO (state D) may take any time.
+        watchdog.ticks += 1;
+        // Uninterruptible disk I/O (state D) may take arbitrarily long, so it does not count.
         let asleep = !transferred && proc::state(tid) == 'S';
-        if asleep && !std::mem::replace(&mut silence.slept, true) {
+        if asleep && !std::mem::replace(&mut watchdog.slept, true) {
             self.native_waits += 1;
         }
-        let used = proc::processor_time(tid);
-        let stagnates = self.stagnates(id, used);
+        let cpu_time = proc::cpu_time(tid);
+        let is_stagnating = self.sample_stagnation(id, cpu_time);
         let thread = &self.threads[&id];
-        if !Trapping::lift(&mut *watch) {
-            silence.why = Some(Interruption::Caller);
+        if !FaultingGuard::suspend(&mut *keep_running) {
+            watchdog.reason = Some(Interruption::Caller);
         } else if asleep {
-            let stuck = silence.ticks >= PATIENCE || self.native_waits > MAX_NATIVE_WAITS;
-            silence.why = stuck.then_some(Interruption::Stuck);
-        } else if stagnates {
-            silence.why = Some(Interruption::Polling);
-        } else if silence.ticks >= PATIENCE || thread.circled > 0 {
-            let computed = used.saturating_sub(*silence.since.get_or_insert(used));
-            let may_circle = !thread.computes && (thread.circled > 0 || computed >= LONG / 10);
-            silence.why = if proc::memory(tid) > MEMORY {
-                Some(Interruption::Greedy)
-            } else if computed > LONG {
-                Some(Interruption::Busy)
+            let is_blocked =
+                watchdog.ticks >= INSPECT_AFTER_TICKS || self.native_waits > MAX_NATIVE_WAITS;
+            watchdog.reason = is_blocked.then_some(Interruption::Blocked);
+        } else if is_stagnating {
+            watchdog.reason = Some(Interruption::Polling);
+        } else if watchdog.ticks >= INSPECT_AFTER_TICKS || thread.spin_count > 0 {
+            let computed =
+                cpu_time.saturating_sub(*watchdog.initial_cpu_time.get_or_insert(cpu_time));
+            let may_spin =
+                !thread.is_computing && (thread.spin_count > 0 || computed >= CPU_TIME_SLICE / 10);
+            watchdog.reason = if proc::resident_bytes(tid) > MEMORY_LIMIT {
+                Some(Interruption::MemoryLimit)
+            } else if computed > CPU_TIME_SLICE {
+                Some(Interruption::TimeSliceExpired)
             } else {
-                (may_circle && self.has_concurrency(node)).then_some(Interruption::Circling)
+                (may_spin && self.has_concurrency(node)).then_some(Interruption::MaybeSpinning)
             };
         }
-        if silence.why.is_some() {
+        if watchdog.reason.is_some() {
             sys::interrupt(tid);
         }
     }
 
-    /// Samples the CPU time of the running thread. Returns whether [`MAX_STAGNATION`] is exceeded.
-    fn stagnates(&mut self, id: ThreadId, cpu_time: u64) -> bool {
-        let thread = self.threads.get_mut(&id).expect("it runs");
+    /// Samples the CPU time of the running thread. Returns `true` if [`MAX_STAGNATION`] is
+    /// exceeded.
+    fn sample_stagnation(&mut self, id: ThreadId, cpu_time: u64) -> bool {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
         let previous = std::mem::replace(&mut thread.cpu_time, cpu_time);
         let clock = &self.nodes[thread.node].clock;
         let now = clock.run_time(clock.after(0));
@@ -274,40 +302,44 @@ impl Tracer {
                 cpu_time: 0,
             };
         } else if clock.has_started() {
-            self.stagnation.cpu_time += cpu_time.saturating_sub(previous).min(TICK);
+            self.stagnation.cpu_time += cpu_time.saturating_sub(previous).min(WATCHDOG_PERIOD);
         }
         self.stagnation.cpu_time > MAX_STAGNATION
     }
 
-    /// Handles a thread that the watchdog has stopped. Returns why the node cannot continue, if it cannot.
-    fn interrupted(&mut self, id: ThreadId, why: Interruption) -> Option<Halt> {
-        let halt = match why {
-            Interruption::Circling => return self.park_if_circling(id),
-            Interruption::Busy => return self.preempt(id),
-            Interruption::Stuck => return self.retry_later(id),
+    /// Handles a thread that the watchdog has stopped. Returns the reason if the node cannot
+    /// continue.
+    fn handle_interruption(&mut self, id: ThreadId, reason: Interruption) -> Option<Halt> {
+        let halt = match reason {
+            Interruption::MaybeSpinning => return self.park_if_spinning(id),
+            Interruption::TimeSliceExpired => return self.preempt(id),
+            Interruption::Blocked => return self.retry_later(id),
             Interruption::Caller => Halt::Interrupted,
-            Interruption::Greedy => Halt::Swells,
-            Interruption::Polling => Halt::BusyWaits,
+            Interruption::MemoryLimit => Halt::MemoryLimit,
+            Interruption::Polling => Halt::BusyWait,
         };
         self.make_ready(id, Resume::Run);
         Some(halt)
     }
 
-    /// Parks a thread if it is in a spin loop without side effects. Otherwise its turn continues.
-    fn park_if_circling(&mut self, id: ThreadId) -> Option<Halt> {
-        let thread = self.threads.get_mut(&id).expect("it ran");
+    /// Parks a thread if it is in a spin loop without side effects. Otherwise the thread keeps
+    /// running.
+    fn park_if_spinning(&mut self, id: ThreadId) -> Option<Halt> {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
         let node = &mut self.nodes[thread.node];
-        let resume = match Circle::find(thread.tid) {
-            Ok(Some(circle)) => {
-                // A runtime may preempt the loop again and again, and each detection takes wall time.
-                thread.circled += 1;
+        let resume = match SpinLoop::detect(thread.tid) {
+            Ok(Some(spin_loop)) => {
+                // A runtime may preempt the loop again and again, and each detection takes wall
+                // time.
+                thread.spin_count += 1;
                 let seconds = (node.clock.now() - Clock::START) / 1_000_000_000;
-                let too_often = u64::from(thread.circled) > CIRCLES + CIRCLES_PER_SECOND * seconds;
-                self.circle(id, circle);
-                return too_often.then_some(Halt::BusyWaits);
+                let over_limit = u64::from(thread.spin_count)
+                    > MAX_SPIN_LOOPS + MAX_SPIN_LOOPS_PER_SECOND * seconds;
+                self.park_spinning(id, spin_loop);
+                return over_limit.then_some(Halt::BusyWait);
             }
             Ok(None) => {
-                thread.computes = true;
+                thread.is_computing = true;
                 Resume::Run
             }
             Err(event) => Resume::Event(event),
@@ -317,15 +349,16 @@ impl Tracer {
         None
     }
 
-    /// Ends the turn of a thread that has computed for [`LONG`], and lets virtual time pass.
+    /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
     fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
-        let thread = self.threads.get_mut(&id).expect("it ran");
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
         let (tid, node) = (thread.tid, thread.node);
-        // The thread may wait for one that sleeps. The step grows, but never exceeds the real time.
+        // The thread may be waiting for a sleeping thread. The step grows, but never exceeds real
+        // time.
         self.nodes[node]
             .clock
-            .spend(LONG.min((LONG / 8) << thread.spun));
-        thread.spun += 1;
+            .advance(CPU_TIME_SLICE.min((CPU_TIME_SLICE / 8) << thread.preemptions));
+        thread.preemptions += 1;
         self.stagnation = Stagnation::default();
         let handles_sigio = proc::signals(tid, None).caught & 1 << (libc::SIGIO - 1) != 0;
         let releasable = if handles_sigio || self.has_concurrency(node) {
@@ -333,38 +366,42 @@ impl Tracer {
         } else {
             makes_system_calls(tid)
         };
-        self.read_clock(id);
+        self.sync_clock_reads(id);
         self.make_ready(id, releasable.map_or_else(Resume::Event, |_| Resume::Run));
-        let in_all: u32 = self.threads.values().map(|thread| thread.spun).sum();
-        let endless = self.threads[&id].spun >= TOO_OFTEN && in_all >= TOO_OFTEN_IN_ALL;
+        let total_preemptions: u32 = self.threads.values().map(|thread| thread.preemptions).sum();
+        let is_infinite_loop = self.threads[&id].preemptions >= MAX_THREAD_PREEMPTIONS
+            && total_preemptions >= MAX_TOTAL_PREEMPTIONS;
         if releasable == Ok(false) {
-            return endless.then_some(Halt::Spins);
+            return is_infinite_loop.then_some(Halt::InfiniteLoop);
         }
         self.busy_waits += 1;
-        (endless || self.busy_waits > MAX_BUSY_WAITS).then_some(Halt::BusyWaits)
+        (is_infinite_loop || self.busy_waits > MAX_BUSY_WAITS).then_some(Halt::BusyWait)
     }
 
-    /// Suspends a thread that was blocked in the kernel. Its system call restarts after [`RETRY`].
+    /// Suspends a thread that was blocked in the kernel. Its call restarts after
+    /// [`RETRY_INTERVAL`].
     fn retry_later(&mut self, id: ThreadId) -> Option<Halt> {
         /// Makes the kernel restart the call unless a signal handler runs.
         const ERESTARTNOHAND: i64 = 514;
         let tid = self.threads[&id].tid;
         let mut registers = sys::registers(tid);
-        let call = usize::try_from(registers.call()).ok().and_then(Sysno::new);
-        // Some calls, such as `semop`, would report our interruption to the program.
+        let call = usize::try_from(registers.syscall_number())
+            .ok()
+            .and_then(Sysno::new);
+        // Some calls, such as `semop`, would report the tracer's interruption to the program.
         if call.is_some() && registers.result() == -i64::from(libc::EINTR) {
             registers.set_result(-ERESTARTNOHAND);
             sys::set_registers(tid, &registers);
         }
         let name = call.map(|call| call.name());
-        // Waiting for room in a pipe is deterministic, and programs expect short writes.
+        // Blocking on a full pipe is deterministic, and programs expect short writes.
         let is_write = matches!(call, Some(Sysno::write | Sysno::writev));
         if !is_write {
             let name = name.unwrap_or("a system call");
-            self.disturb(&format!("{name} blocked in real time"));
+            self.record_nondeterminism(&format!("{name} blocked in real time"));
         }
-        self.hold(id, Resume::Run, RETRY);
-        // The interruption cut a transfer short, which it would not be in a live run.
+        self.suspend(id, Resume::Run, RETRY_INTERVAL);
+        // The interruption truncated a transfer, which would not happen in a live run.
         let is_transfer = matches!(
             call,
             Some(Sysno::sendto | Sysno::sendmsg | Sysno::recvfrom | Sysno::recvmsg)
@@ -373,108 +410,111 @@ impl Tracer {
         (truncated || self.native_waits > MAX_NATIVE_WAITS).then_some(Halt::Blocked { call: name })
     }
 
-    /// A thread goes round and round: it waits for another one.
-    fn circle(&mut self, id: ThreadId, circle: Circle) {
-        let thread = self.threads.get_mut(&id).expect("it ran");
-        thread.circle = Some(circle);
+    /// Parks a spinning thread until another thread has run.
+    fn park_spinning(&mut self, id: ThreadId, spin_loop: SpinLoop) {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        thread.spin_loop = Some(spin_loop);
         thread.state = ThreadState::Waiting(Wait::Memory, NEVER);
-        self.nodes[thread.node].circling.push(id);
+        self.nodes[thread.node].spinning.push(id);
     }
 
-    fn is_circling(&self, id: ThreadId) -> bool {
+    fn is_spinning(&self, id: ThreadId) -> bool {
         let thread = self.threads.get(&id);
         thread.is_some_and(|thread| matches!(thread.state, ThreadState::Waiting(Wait::Memory, _)))
     }
 
-    /// Another thread has had its turn: those that look for what it may have written go on.
-    fn look_again(&mut self, node: usize) {
-        for id in std::mem::take(&mut self.nodes[node].circling) {
-            if self.is_circling(id) {
+    /// Wakes the parked spinning threads, since the memory that they poll may have changed.
+    fn wake_spinning(&mut self, node: usize) {
+        for id in std::mem::take(&mut self.nodes[node].spinning) {
+            if self.is_spinning(id) {
                 self.make_ready(id, Resume::Run);
             }
         }
     }
 
-    fn threads_of(&self, node: usize) -> impl Iterator<Item = &Thread> {
+    fn node_threads(&self, node: usize) -> impl Iterator<Item = &Thread> {
         self.threads
             .values()
             .filter(move |thread| thread.node == node)
     }
 
-    /// Returns whether a node has a second thread or an armed timer, which could end a spin loop.
+    /// Returns `true` if a node has a second thread or an armed timer, which could end a spin loop.
     fn has_concurrency(&self, node: usize) -> bool {
         let host = &self.nodes[node];
-        self.threads_of(node).count() > 1 || host.timers.next(&host.clock).is_some()
+        self.node_threads(node).count() > 1 || host.timers.next_expiration(&host.clock).is_some()
     }
 
-    pub(crate) fn disturb(&mut self, what: &str) {
-        *self.disturbances.entry(what.to_owned()).or_default() += 1;
+    pub(crate) fn record_nondeterminism(&mut self, source: &str) {
+        *self.nondeterminism.entry(source.to_owned()).or_default() += 1;
     }
 
-    /// Something happened to the thread whose turn it is. Tells whether it still runs.
-    fn see(&mut self, id: ThreadId, event: StopReason) -> bool {
+    /// Dispatches a ptrace stop of the running thread. Returns `true` if the thread is still
+    /// running.
+    fn handle_stop(&mut self, id: ThreadId, event: StopReason) -> bool {
         match event {
-            StopReason::Call => self.call(id),
-            StopReason::Returned => self.returned(id),
-            StopReason::Born | StopReason::BornWaiting => {
-                self.born(id, event == StopReason::BornWaiting)
+            StopReason::SyscallEntry => self.handle_syscall_entry(id),
+            StopReason::SyscallExit => self.handle_syscall_exit(id),
+            StopReason::Clone | StopReason::Vfork => {
+                self.handle_clone(id, event == StopReason::Vfork)
             }
-            StopReason::Exec => self.exec(id),
-            StopReason::Signal(signal) => self.signal(id, signal),
+            StopReason::Exec => self.handle_exec(id),
+            StopReason::Signal(signal) => self.handle_signal(id, signal),
             StopReason::GroupStop => {
                 self.stop_process(id);
                 false
             }
-            StopReason::Released | StopReason::Interrupted => self.go_on(id, Until::Event, 0),
-            StopReason::Ended(exit) => {
-                self.ended(id, exit);
+            StopReason::VforkDone | StopReason::Interrupted => {
+                self.continue_thread(id, Until::Event, 0)
+            }
+            StopReason::Exited(exit) => {
+                self.handle_thread_exit(id, exit);
                 false
             }
         }
     }
 
-    /// Something happened to a thread whose turn it is not.
-    fn aside(&mut self, tid: Tid, event: StopReason) {
+    /// Handles a ptrace stop of a thread other than the running one.
+    fn handle_background_stop(&mut self, tid: Tid, event: StopReason) {
         let found = self.threads.iter().find(|(_, thread)| thread.tid == tid);
         let Some(id) = found.map(|(&id, _)| id) else {
-            // Not heard of yet.
-            self.born.insert(tid);
+            // A new thread whose `clone` event has not been reported yet.
+            self.early_children.insert(tid);
             return;
         };
         match event {
-            StopReason::Ended(exit) => self.ended(id, exit),
+            StopReason::Exited(exit) => self.handle_thread_exit(id, exit),
             event => self.make_ready(id, Resume::Event(event)),
         }
     }
 
-    /// Waits until processes that are about to end have done so.
-    pub(crate) fn settle(&mut self, node: usize) {
-        let dying = |thread: &crate::system::thread::Thread| {
-            thread.node == node && matches!(thread.state, ThreadState::Dying)
+    /// Waits until all exiting threads of a node have exited.
+    pub(crate) fn reap_exiting(&mut self, node: usize) {
+        let is_exiting = |thread: &crate::system::thread::Thread| {
+            thread.node == node && matches!(thread.state, ThreadState::Exiting)
         };
-        while self.threads.values().any(dying) {
+        while self.threads.values().any(is_exiting) {
             match sys::wait() {
-                // Whatever it was about to do, it is killed.
-                WaitStatus::Event(tid, event) if !matches!(event, StopReason::Ended(_)) => {
-                    sys::go_on(tid, Until::Event, 0);
+                // The thread is being killed, so its pending stop is irrelevant.
+                WaitStatus::Event(tid, event) if !matches!(event, StopReason::Exited(_)) => {
+                    sys::resume(tid, Until::Event, 0);
                 }
-                WaitStatus::Event(tid, event) => self.aside(tid, event),
+                WaitStatus::Event(tid, event) => self.handle_background_stop(tid, event),
                 WaitStatus::Tick => {}
-                WaitStatus::Nobody => self.threads.retain(|_, thread| !dying(thread)),
+                WaitStatus::NoChildren => self.threads.retain(|_, thread| !is_exiting(thread)),
             }
         }
     }
 
     pub(crate) fn make_ready(&mut self, id: ThreadId, resume: Resume) {
-        let thread = self.threads.get_mut(&id).expect("known");
-        if !matches!(thread.state, ThreadState::Dying | ThreadState::Vanished) {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        if !matches!(thread.state, ThreadState::Exiting | ThreadState::Zombie) {
             thread.state = ThreadState::Ready(resume);
             self.nodes[thread.node].ready.push_back(id);
         }
     }
 
-    /// A wait is over; its call returns this.
-    pub(crate) fn finish(&mut self, id: ThreadId, result: i64) {
+    /// Unblocks a thread and makes its system call return `result`.
+    pub(crate) fn complete_syscall(&mut self, id: ThreadId, result: i64) {
         self.make_ready(id, Resume::Return(result));
     }
 
@@ -485,95 +525,107 @@ impl Tracer {
             let number = thread
                 .call
                 .as_ref()
-                .map_or(-1, |(call, _)| call.registers.call());
+                .map_or(-1, |(call, _)| call.registers.syscall_number());
             change(&mut registers, number);
             sys::set_registers(thread.tid, &registers);
         };
         match resume {
             Resume::Run | Resume::Event(_) => {}
             Resume::Return(result) => {
-                // It has stood still since they were read.
-                let mut registers = thread.call.as_ref().expect("it made one").0.registers;
-                registers.set_call(-1);
+                // The thread has been stopped since these registers were saved.
+                let mut registers = thread
+                    .call
+                    .as_ref()
+                    .expect("the thread is in a system call")
+                    .0
+                    .registers;
+                registers.set_syscall_number(-1);
                 registers.set_result(result);
                 sys::set_registers(thread.tid, &registers);
             }
-            Resume::Again => change(&|registers, number| registers.repeat_call(number)),
+            Resume::Restart => change(&|registers, number| registers.rewind_syscall(number)),
             Resume::Interrupted => change(&|registers, number| {
-                const RESTART: i64 = -512;
-                registers.set_call(number);
-                registers.set_result(RESTART);
+                const MINUS_ERESTARTSYS: i64 = -512;
+                registers.set_syscall_number(number);
+                registers.set_result(MINUS_ERESTARTSYS);
             }),
         }
-        let then = matches!(self.threads[&id].call, Some((_, Some(_))));
-        let until = if then { Until::Return } else { Until::Event };
-        self.go_on(id, until, 0)
+        let has_continuation = matches!(self.threads[&id].call, Some((_, Some(_))));
+        let until = if has_continuation {
+            Until::SyscallExit
+        } else {
+            Until::Event
+        };
+        self.continue_thread(id, until, 0)
     }
 
-    pub(super) fn go_on(&mut self, id: ThreadId, until: Until, signal: i32) -> bool {
+    pub(super) fn continue_thread(&mut self, id: ThreadId, until: Until, signal: i32) -> bool {
         let thread = &self.threads[&id];
         let node = &mut self.nodes[thread.node];
         if let Some(page) = self.spaces.get(&thread.space) {
             page.set(vdso::BASE, node.clock.base);
-            page.set(vdso::LOOKS, node.clock.looks);
+            page.set(vdso::READS, node.clock.reads);
             page.set(vdso::LIMIT, node.clock.limit);
-            page.set(vdso::WALL, node.clock.wall);
+            page.set(vdso::WALL_OFFSET, node.clock.wall_offset);
         }
-        let free =
+        let can_stall =
             until == Until::Event && signal == 0 && matches!(thread.state, ThreadState::Running);
         if let Some(explorer) = &mut node.explorer
-            && free
-            && let Some(stall) = explorer.look(node.clock.now())
+            && can_stall
+            && let Some(stall) = explorer.poll_stall(node.clock.now())
         {
             self.stall(id, stall);
             return false;
         }
-        let (tid, trap) = (thread.tid, node.explorer.as_ref().map_or(0, Explorer::trap));
-        let thread = self.threads.get_mut(&id).expect("seen");
-        if std::mem::replace(&mut thread.trap, trap) != trap {
-            sys::set_trap(tid, trap);
+        let (tid, breakpoint) = (
+            thread.tid,
+            node.explorer.as_ref().map_or(0, Explorer::breakpoint),
+        );
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        if std::mem::replace(&mut thread.breakpoint, breakpoint) != breakpoint {
+            sys::set_breakpoint(tid, breakpoint);
         }
-        // If it has died meanwhile, its end will be heard of.
-        sys::go_on(tid, until, signal);
+        // If the thread has died, `waitpid` will report its exit.
+        sys::resume(tid, until, signal);
         true
     }
 
-    /// Lets a thread go on for a few instructions, and then wait.
+    /// Single-steps a thread for the explorer, and then suspends it.
     fn stall(&mut self, id: ThreadId, stall: Stall) {
         let (tid, node) = (self.threads[&id].tid, self.threads[&id].node);
         let mut resume = Resume::Run;
         for _ in 0..stall.instructions {
-            sys::go_on(tid, Until::Step, 0);
-            match sys::wait_only(tid) {
+            sys::resume(tid, Until::Step, 0);
+            match sys::wait_for_thread(tid) {
                 StopReason::Signal(libc::SIGTRAP) => {
                     let explorer = self.nodes[node].explorer.as_mut();
                     explorer
-                        .expect("it stalls")
-                        .learn(sys::registers(tid).position());
+                        .expect("only an explorer requests stalls")
+                        .record_address(sys::registers(tid).instruction_pointer());
                 }
-                StopReason::Ended(exit) => return self.ended(id, exit),
+                StopReason::Exited(exit) => return self.handle_thread_exit(id, exit),
                 event => {
                     resume = Resume::Event(event);
                     break;
                 }
             }
         }
-        self.read_clock(id);
-        self.hold(id, resume, stall.span);
+        self.sync_clock_reads(id);
+        self.suspend(id, resume, stall.delay);
     }
 
-    /// Lets a thread wait where it is.
-    pub(super) fn hold(&mut self, id: ThreadId, resume: Resume, span: u64) {
-        let thread = self.threads.get_mut(&id).expect("it runs");
-        let until = self.nodes[thread.node].clock.after(span);
-        thread.state = ThreadState::Waiting(Wait::Retry(resume), until);
+    /// Suspends a thread for `delay` nanoseconds of virtual time.
+    pub(super) fn suspend(&mut self, id: ThreadId, resume: Resume, delay: u64) {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        let deadline = self.nodes[thread.node].clock.after(delay);
+        thread.state = ThreadState::Waiting(Wait::Retry(resume), deadline);
     }
 
-    /// The thread that ran may have looked at the clock.
-    pub(super) fn read_clock(&mut self, id: ThreadId) {
+    /// Copies the number of clock reads from the thread's shared page to the node's clock.
+    pub(super) fn sync_clock_reads(&mut self, id: ThreadId) {
         let thread = &self.threads[&id];
         if let Some(page) = self.spaces.get(&thread.space) {
-            self.nodes[thread.node].clock.looks = page.get(vdso::LOOKS);
+            self.nodes[thread.node].clock.reads = page.get(vdso::READS);
         }
     }
 }

@@ -1,13 +1,13 @@
-//! What Linux offers a tracer, as safe functions. All `unsafe` code of this crate is here.
+//! Safe wrappers for the system calls that the tracer uses. All `unsafe` blocks of this crate are
+//! here.
 //!
-//! A [`Tid`] names a thread that this thread traces. Whoever holds one may find that it has died
-//! meanwhile, from a SIGKILL at any moment: then reads give nothing, writes do nothing, and
-//! [`wait`] tells of the death.
+//! A [`Tid`] identifies a tracee of the calling thread. A tracee can be killed by SIGKILL at any
+//! time. Reads then fail, writes have no effect, and [`wait`] reports the exit.
 //!
-//! ptrace, process memory and CPU affinity go through nix. Descriptors go through rustix, as in the
-//! rest of the workspace. Raw libc calls remain where neither has a wrapper, and wherever a signal
-//! number is involved: nodes and the [`Watchdog`] use real-time signals, which nix's `Signal` cannot
-//! represent.
+//! ptrace, process memory and CPU affinity go through nix. File descriptors go through rustix, as
+//! in the rest of the workspace. Raw libc calls remain where neither has a wrapper, and wherever a
+//! signal number is involved: nodes and the [`Watchdog`] use real-time signals, which nix's
+//! `Signal` cannot represent.
 
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
@@ -32,20 +32,20 @@ use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec};
 
 use crate::Exit;
 
-/// A thread's number.
+/// A thread ID in the tracer's PID namespace.
 pub(crate) type Tid = pid_t;
 
-/// A thread's registers.
+/// The general-purpose registers of a thread.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Registers(libc::user_regs_struct);
 
 impl Registers {
-    /// The number of the system call that the thread is about to make or has made.
-    pub(crate) fn call(&self) -> i64 {
+    /// Returns the number of the current system call (`orig_rax`), or -1 outside a system call.
+    pub(crate) fn syscall_number(&self) -> i64 {
         self.0.orig_rax.cast_signed()
     }
 
-    pub(crate) fn set_call(&mut self, number: i64) {
+    pub(crate) fn set_syscall_number(&mut self, number: i64) {
         self.0.orig_rax = number.cast_unsigned();
     }
 
@@ -87,134 +87,136 @@ impl Registers {
         self.0.rax = result.cast_unsigned();
     }
 
-    /// What `cpuid` is asked: `eax` and `ecx`.
-    pub(crate) fn question(&self) -> (u32, u32) {
+    /// Returns the inputs of `cpuid`: `eax` and `ecx`.
+    pub(crate) fn cpuid_inputs(&self) -> (u32, u32) {
         (self.0.rax as u32, self.0.rcx as u32)
     }
 
-    /// What an instruction leaves in `eax`, `ebx`, `ecx` and `edx`; none where it leaves one alone.
-    pub(crate) fn answer(&mut self, values: [Option<u32>; 4]) {
-        let all = &mut self.0;
-        let registers = [&mut all.rax, &mut all.rbx, &mut all.rcx, &mut all.rdx];
+    /// Sets `eax`, `ebx`, `ecx` and `edx`. `None` leaves a register unchanged.
+    pub(crate) fn set_outputs(&mut self, values: [Option<u32>; 4]) {
+        let raw = &mut self.0;
+        let registers = [&mut raw.rax, &mut raw.rbx, &mut raw.rcx, &mut raw.rdx];
         for (register, value) in registers.into_iter().zip(values) {
             *register = value.map_or(*register, u64::from);
         }
     }
 
-    /// The address of the next instruction.
-    pub(crate) fn position(&self) -> u64 {
+    /// Returns the address of the next instruction.
+    pub(crate) fn instruction_pointer(&self) -> u64 {
         self.0.rip
     }
 
-    pub(crate) fn set_position(&mut self, position: u64) {
-        self.0.rip = position;
+    pub(crate) fn set_instruction_pointer(&mut self, address: u64) {
+        self.0.rip = address;
     }
 
-    /// Goes back to the instruction that makes this system call.
-    pub(crate) fn repeat_call(&mut self, number: i64) {
-        const SYSCALL: u64 = 2;
-        self.set_call(-1);
+    /// Rewinds to the `syscall` instruction, so that the thread executes system call `number`
+    /// again.
+    pub(crate) fn rewind_syscall(&mut self, number: i64) {
+        const SYSCALL_INSTRUCTION_LEN: u64 = 2;
+        self.set_syscall_number(-1);
         self.set_result(number);
-        self.0.rip -= SYSCALL;
+        self.0.rip -= SYSCALL_INSTRUCTION_LEN;
     }
 
-    pub(crate) fn stack(&self) -> u64 {
+    pub(crate) fn stack_pointer(&self) -> u64 {
         self.0.rsp
     }
 }
 
 /// A thread's floating-point and vector registers, or `None` if the thread has died.
-pub(crate) type Floats = Option<libc::user_fpregs_struct>;
+pub(crate) type FpRegisters = Option<libc::user_fpregs_struct>;
 
-/// Why a thread stands still.
+/// A state change of a tracee, as reported by `waitpid`. See ptrace(2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StopReason {
-    /// It is about to make a system call that the filter sends here.
-    Call,
-    /// It comes back from a system call.
-    Returned,
-    /// It has made a thread or a process.
-    Born,
-    /// As [`StopReason::Born`], and it waits until the child runs another program or ends.
-    BornWaiting,
-    /// That child does so now.
-    Released,
-    /// It runs another program.
+    /// `PTRACE_EVENT_SECCOMP`: the thread is about to make an intercepted system call.
+    SyscallEntry,
+    /// A syscall-exit-stop: the thread is returning from a system call.
+    SyscallExit,
+    /// `PTRACE_EVENT_CLONE` or `PTRACE_EVENT_FORK`: the thread has created a thread or process.
+    Clone,
+    /// `PTRACE_EVENT_VFORK`: the thread will block until its new child calls `execve` or exits.
+    Vfork,
+    /// `PTRACE_EVENT_VFORK_DONE`: the child of a `vfork` has called `execve` or exited.
+    VforkDone,
+    /// `PTRACE_EVENT_EXEC`: the thread has loaded a new program.
     Exec,
-    /// It was interrupted, or has just been born.
+    /// `PTRACE_EVENT_STOP`: the thread was stopped by `PTRACE_INTERRUPT`, or has just been created.
     Interrupted,
-    /// A signal such as SIGSTOP has stopped its process.
+    /// A group-stop: a signal such as SIGSTOP has stopped the process.
     GroupStop,
-    /// A signal is about to be delivered.
+    /// A signal-delivery-stop: this signal is about to be delivered.
     Signal(i32),
-    /// It is no more.
-    Ended(Exit),
+    /// The thread has exited or was killed.
+    Exited(Exit),
 }
 
 fn decode(status: c_int) -> StopReason {
     if libc::WIFEXITED(status) {
-        return StopReason::Ended(Exit::Code(libc::WEXITSTATUS(status)));
+        return StopReason::Exited(Exit::Code(libc::WEXITSTATUS(status)));
     }
     if libc::WIFSIGNALED(status) {
-        return StopReason::Ended(Exit::Signal(libc::WTERMSIG(status)));
+        return StopReason::Exited(Exit::Signal(libc::WTERMSIG(status)));
     }
     match (status >> 16, libc::WSTOPSIG(status)) {
-        (libc::PTRACE_EVENT_SECCOMP, _) => StopReason::Call,
-        (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK, _) => StopReason::Born,
-        (libc::PTRACE_EVENT_VFORK, _) => StopReason::BornWaiting,
-        (libc::PTRACE_EVENT_VFORK_DONE, _) => StopReason::Released,
+        (libc::PTRACE_EVENT_SECCOMP, _) => StopReason::SyscallEntry,
+        (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK, _) => StopReason::Clone,
+        (libc::PTRACE_EVENT_VFORK, _) => StopReason::Vfork,
+        (libc::PTRACE_EVENT_VFORK_DONE, _) => StopReason::VforkDone,
         (libc::PTRACE_EVENT_EXEC, _) => StopReason::Exec,
-        (0, signal) if signal == libc::SIGTRAP | 0x80 => StopReason::Returned,
+        (0, signal) if signal == libc::SIGTRAP | 0x80 => StopReason::SyscallExit,
         (0, signal) => StopReason::Signal(signal),
         (_, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => StopReason::GroupStop,
         _ => StopReason::Interrupted,
     }
 }
 
-/// What [`wait`] waited for.
+/// The result of [`wait`].
 pub(crate) enum WaitStatus {
-    /// Something happened to a traced thread.
+    /// A tracee has changed state.
     Event(Tid, StopReason),
-    /// Nothing did for 10 ms: see [`Watchdog`].
+    /// The [`Watchdog`] interrupted the wait.
     Tick,
-    /// Nobody is left.
-    Nobody,
+    /// No tracees remain (`ECHILD`).
+    NoChildren,
 }
 
-/// Waits until something happens to a traced thread.
+/// Waits for any tracee to change state, or for the next watchdog tick.
 pub(crate) fn wait() -> WaitStatus {
-    match wait_for(-1, libc::__WALL | libc::__WNOTHREAD) {
+    match waitpid(-1, libc::__WALL | libc::__WNOTHREAD) {
         Some((tid, event)) => WaitStatus::Event(tid, event),
         None if Errno::last() == Errno::EINTR => WaitStatus::Tick,
-        None => WaitStatus::Nobody,
+        None => WaitStatus::NoChildren,
     }
 }
 
-/// What happened to this thread next, however long that takes.
-pub(crate) fn wait_only(tid: Tid) -> StopReason {
+/// Waits for the tracee `tid` to change state, ignoring watchdog ticks.
+pub(crate) fn wait_for_thread(tid: Tid) -> StopReason {
     loop {
-        match wait_for(tid, libc::__WALL) {
+        match waitpid(tid, libc::__WALL) {
             Some((_, event)) => return event,
             None if Errno::last() == Errno::EINTR => {}
-            None => return StopReason::Ended(Exit::Signal(libc::SIGKILL)),
+            None => return StopReason::Exited(Exit::Signal(libc::SIGKILL)),
         }
     }
 }
 
-fn wait_for(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
+fn waitpid(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
     let mut status = 0;
-    // SAFETY: the status is a place of ours.
-    let found = unsafe { libc::waitpid(tid, &raw mut status, flags) };
-    (found > 0).then(|| (found, decode(status)))
+    // SAFETY: `status` is a valid, writable `c_int` for the duration of the call.
+    let pid = unsafe { libc::waitpid(tid, &raw mut status, flags) };
+    (pid > 0).then(|| (pid, decode(status)))
 }
 
-/// Makes a ptrace request that nix does not cover. Returns whether it succeeded.
+/// Makes a ptrace request that nix does not cover. Returns `true` on success.
 fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) -> bool {
-    // SAFETY: every caller passes integers, or a pointer to a buffer of the size that `request` needs.
+    // SAFETY: every caller passes integers, or a pointer to a buffer of the size that `request`
+    // needs.
     unsafe { libc::ptrace(request, tid, address, data) != -1 }
 }
 
-/// Begins to trace a process. When this thread ends, however it does, the process is killed.
+/// Attaches to a process with `PTRACE_SEIZE`. The kernel kills it when the calling thread exits.
 pub(crate) fn seize(tid: Tid) -> io::Result<()> {
     let options = Options::PTRACE_O_TRACESYSGOOD
         | Options::PTRACE_O_TRACEFORK
@@ -227,30 +229,29 @@ pub(crate) fn seize(tid: Tid) -> io::Result<()> {
     Ok(ptrace::seize(Pid::from_raw(tid), options)?)
 }
 
-/// How far a thread goes on.
+/// The point at which a resumed thread stops again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// To the next event of any other kind.
+    /// The next ptrace event or signal (`PTRACE_CONT`).
     Event,
-    /// To the end of the system call it is about to make.
-    Return,
-    /// By one instruction.
+    /// The exit of the current system call (`PTRACE_SYSCALL`).
+    SyscallExit,
+    /// The next instruction (`PTRACE_SINGLESTEP`).
     Step,
 }
 
-/// Lets a thread go on, with a signal or 0. False if it has died.
-pub(crate) fn go_on(tid: Tid, until: Until, signal: i32) -> bool {
+/// Resumes a stopped thread, and delivers `signal` unless it is 0. Returns `false` if it has died.
+pub(crate) fn resume(tid: Tid, until: Until, signal: i32) -> bool {
     let kind = match until {
         Until::Event => libc::PTRACE_CONT,
-        Until::Return => libc::PTRACE_SYSCALL,
+        Until::SyscallExit => libc::PTRACE_SYSCALL,
         Until::Step => libc::PTRACE_SINGLESTEP,
     };
     request(kind, tid, 0, signal as usize)
 }
 
-/// Stops a thread each time it is about to execute the instruction at this address, with a SIGTRAP; at 0 it
-/// stops nowhere. For a thread that stands still.
-pub(crate) fn set_trap(tid: Tid, address: u64) {
+/// Sets a hardware breakpoint in a stopped thread, which raises SIGTRAP. Address 0 clears it.
+pub(crate) fn set_breakpoint(tid: Tid, address: u64) {
     let set_debug_register = |index: usize, value: u64| {
         let offset = offset_of!(libc::user, u_debugreg) + index * size_of::<c_long>();
         _ = ptrace::write_user(
@@ -267,35 +268,35 @@ pub(crate) fn set_trap(tid: Tid, address: u64) {
     }
 }
 
-/// Stops a thread that runs or waits in the kernel; [`StopReason::Interrupted`] follows.
+/// Stops a running or sleeping thread. [`wait`] then reports [`StopReason::Interrupted`].
 pub(crate) fn interrupt(tid: Tid) {
     _ = ptrace::interrupt(Pid::from_raw(tid));
 }
 
-/// The number that belongs to the last event: of the child that was born, of the thread that ran
-/// the new program.
-pub(crate) fn event_number(tid: Tid) -> Tid {
+/// Returns the message of the last ptrace event (`PTRACE_GETEVENTMSG`): the TID of the new child,
+/// or the former TID of the thread that called `execve`.
+pub(crate) fn event_tid(tid: Tid) -> Tid {
     ptrace::getevent(Pid::from_raw(tid)).unwrap_or(0) as Tid
 }
 
-/// The signals that a thread has blocked.
-pub(crate) fn blocked(tid: Tid) -> u64 {
+/// Returns the signal mask of a thread.
+pub(crate) fn signal_mask(tid: Tid) -> u64 {
     let mut mask = 0;
     request(libc::PTRACE_GETSIGMASK, tid, 8, (&raw mut mask) as usize);
     mask
 }
 
-pub(crate) fn block(tid: Tid, mask: u64) {
+pub(crate) fn set_signal_mask(tid: Tid, mask: u64) {
     request(libc::PTRACE_SETSIGMASK, tid, 8, (&raw const mask) as usize);
 }
 
-pub(crate) fn floats(tid: Tid) -> Floats {
+pub(crate) fn fp_registers(tid: Tid) -> FpRegisters {
     ptrace::getregset::<regset::NT_PRFPREG>(Pid::from_raw(tid)).ok()
 }
 
 /// Returns a thread's registers, or zeros if the thread has died.
 pub(crate) fn registers(tid: Tid) -> Registers {
-    // SAFETY: the struct contains only integers.
+    // SAFETY: `user_regs_struct` contains only integers, so all-zero bytes are a valid value.
     let zeros = |_| unsafe { std::mem::zeroed() };
     Registers(ptrace::getregs(Pid::from_raw(tid)).unwrap_or_else(zeros))
 }
@@ -304,26 +305,26 @@ pub(crate) fn set_registers(tid: Tid, registers: &Registers) {
     _ = ptrace::setregs(Pid::from_raw(tid), registers.0);
 }
 
-/// Reads a thread's memory. Returns false if part of the range is not mapped.
-pub(crate) fn read(tid: Tid, address: u64, to: &mut [u8]) -> bool {
-    let (base, len) = (address as usize, to.len());
+/// Reads a thread's memory. Returns `false` if part of the range is not mapped.
+pub(crate) fn read(tid: Tid, address: u64, buffer: &mut [u8]) -> bool {
+    let (base, len) = (address as usize, buffer.len());
     let remote = [RemoteIoVec { base, len }];
-    let result = uio::process_vm_readv(Pid::from_raw(tid), &mut [IoSliceMut::new(to)], &remote);
+    let result = uio::process_vm_readv(Pid::from_raw(tid), &mut [IoSliceMut::new(buffer)], &remote);
     match result {
-        Err(Errno::EPERM | Errno::ENOSYS) => memory(tid)
-            .and_then(|memory| memory.read_exact_at(to, address))
+        Err(Errno::EPERM | Errno::ENOSYS) => open_memory(tid)
+            .and_then(|memory| memory.read_exact_at(buffer, address))
             .is_ok(),
         result => result == Ok(len),
     }
 }
 
-/// Writes to a thread's memory. Returns false if part of the range is not writable.
-pub(crate) fn write(tid: Tid, address: u64, from: &[u8]) -> bool {
-    let (base, len) = (address as usize, from.len());
+/// Writes to a thread's memory. Returns `false` if part of the range is not writable.
+pub(crate) fn write(tid: Tid, address: u64, source: &[u8]) -> bool {
+    let (base, len) = (address as usize, source.len());
     let remote = [RemoteIoVec { base, len }];
-    match uio::process_vm_writev(Pid::from_raw(tid), &[IoSlice::new(from)], &remote) {
-        Err(Errno::EPERM | Errno::ENOSYS) => memory(tid)
-            .and_then(|memory| memory.write_all_at(from, address))
+    match uio::process_vm_writev(Pid::from_raw(tid), &[IoSlice::new(source)], &remote) {
+        Err(Errno::EPERM | Errno::ENOSYS) => open_memory(tid)
+            .and_then(|memory| memory.write_all_at(source, address))
             .is_ok(),
         result => result == Ok(len),
     }
@@ -331,34 +332,34 @@ pub(crate) fn write(tid: Tid, address: u64, from: &[u8]) -> bool {
 
 /// Opens a thread's memory as a file. Containers that deny the faster `process_vm_readv` and
 /// `process_vm_writev` still allow this to a tracer.
-fn memory(tid: Tid) -> io::Result<File> {
+fn open_memory(tid: Tid) -> io::Result<File> {
     let path = format!("/proc/{tid}/mem");
     File::options().read(true).write(true).open(path)
 }
 
-/// Writes to a thread's memory even where the thread may not, such as its code.
+/// Writes to a thread's memory with `PTRACE_POKEDATA`, which also works on read-only pages.
 pub(crate) fn patch(tid: Tid, address: u64, bytes: &[u8]) {
     const WORD: u64 = size_of::<c_long>() as u64;
-    let begin = address - address % WORD;
+    let start = address - address % WORD;
     let mut words =
-        vec![0; ((address + bytes.len() as u64 - begin).div_ceil(WORD) * WORD) as usize];
-    read(tid, begin, &mut words);
-    let offset = (address - begin) as usize;
+        vec![0; ((address + bytes.len() as u64 - start).div_ceil(WORD) * WORD) as usize];
+    read(tid, start, &mut words);
+    let offset = (address - start) as usize;
     words[offset..offset + bytes.len()].copy_from_slice(bytes);
     for (index, word) in words.chunks_exact(WORD as usize).enumerate() {
-        let word = c_long::from_le_bytes(word.try_into().expect("a whole word"));
-        let address = begin + index as u64 * WORD;
+        let word = c_long::from_le_bytes(word.try_into().expect("the chunk is one word long"));
+        let address = start + index as u64 * WORD;
         _ = ptrace::write(Pid::from_raw(tid), address as AddressType, word);
     }
 }
 
-/// Duplicates a descriptor of another process into this one.
-pub(crate) fn duplicate(pidfd: &OwnedFd, number: i32) -> Option<OwnedFd> {
-    // The number comes from a node, and rustix requires that it is not negative.
-    if number < 0 {
+/// Duplicates a file descriptor of another process into this process (`pidfd_getfd`).
+pub(crate) fn duplicate_fd(pidfd: &OwnedFd, fd: i32) -> Option<OwnedFd> {
+    // The file descriptor comes from a tracee, and rustix requires that it is not negative.
+    if fd < 0 {
         return None;
     }
-    rustix::process::pidfd_getfd(pidfd, number, PidfdGetfdFlags::empty()).ok()
+    rustix::process::pidfd_getfd(pidfd, fd, PidfdGetfdFlags::empty()).ok()
 }
 
 /// Opens a pidfd for a process.
@@ -367,34 +368,34 @@ pub(crate) fn pidfd(process: Tid) -> io::Result<OwnedFd> {
     Ok(rustix::process::pidfd_open(pid, PidfdFlags::empty())?)
 }
 
-/// Returns which descriptors are ready for their `poll` events, without blocking.
-pub(crate) fn ready<'a>(wanted: impl Iterator<Item = (&'a OwnedFd, i16)>) -> Vec<bool> {
-    let mut polled: Vec<_> = wanted
+/// Polls without blocking. Returns, for each file descriptor, `true` if it is ready.
+pub(crate) fn poll_ready<'a>(interests: impl Iterator<Item = (&'a OwnedFd, i16)>) -> Vec<bool> {
+    let mut polled: Vec<_> = interests
         .map(|(fd, events)| PollFd::new(fd, PollFlags::from_bits_retain(events.cast_unsigned())))
         .collect();
     _ = poll(&mut polled, Some(&Timespec::default()));
     polled.iter().map(|fd| !fd.revents().is_empty()).collect()
 }
 
-/// Returns whether a descriptor has `O_NONBLOCK` set.
+/// Returns `true` if a file descriptor has `O_NONBLOCK` set.
 pub(crate) fn is_nonblocking(fd: &OwnedFd) -> bool {
     rustix::fs::fcntl_getfl(fd).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK))
 }
 
-/// Returns the receive timeout in nanoseconds, if the descriptor is a socket that has one.
+/// Returns `SO_RCVTIMEO` in nanoseconds, if the file descriptor is a socket with such a timeout.
 pub(crate) fn receive_timeout(fd: &OwnedFd) -> Option<u64> {
     let timeout = sockopt::socket_timeout(fd, Timeout::Recv).ok()??;
     Some(timeout.as_nanos().try_into().unwrap_or(u64::MAX))
 }
 
 /// Returns the next range of a sparse file that contains data.
-pub(crate) fn next_data(file: &File, from: u64) -> Option<std::ops::Range<u64>> {
-    let begin = rustix::fs::seek(file, SeekFrom::Data(from)).ok()?;
-    Some(begin..rustix::fs::seek(file, SeekFrom::Hole(begin)).ok()?)
+pub(crate) fn next_data(file: &File, source: u64) -> Option<std::ops::Range<u64>> {
+    let start = rustix::fs::seek(file, SeekFrom::Data(source)).ok()?;
+    Some(start..rustix::fs::seek(file, SeekFrom::Hole(start)).ok()?)
 }
 
 /// Makes a timerfd expire immediately, or disarms it.
-pub(crate) fn expire(timer: &OwnedFd, expired: bool) {
+pub(crate) fn set_timerfd_expired(timer: &OwnedFd, expired: bool) {
     let nanos = |tv_nsec| Timespec { tv_sec: 0, tv_nsec };
     let time = Itimerspec {
         it_interval: nanos(0),
@@ -402,7 +403,7 @@ pub(crate) fn expire(timer: &OwnedFd, expired: bool) {
     };
     _ = rustix::time::timerfd_settime(timer, TimerfdTimerFlags::empty(), &time);
     if expired {
-        // The kernel's own clock has to pass that nanosecond.
+        // Wait until the kernel has actually expired the 1 ns timer.
         _ = poll(
             &mut [PollFd::new(timer, PollFlags::IN)],
             Some(&nanos(100_000_000)),
@@ -410,9 +411,9 @@ pub(crate) fn expire(timer: &OwnedFd, expired: bool) {
     }
 }
 
-/// Sends a signal to a process, or to one thread of it.
+/// Sends a signal to a process, or to one of its threads.
 pub(crate) fn signal(process: Tid, thread: Option<Tid>, signal: i32) {
-    // SAFETY: numbers only.
+    // SAFETY: `tgkill` and `kill` take only integer arguments and do not access memory.
     unsafe {
         match thread {
             Some(thread) => libc::syscall(libc::SYS_tgkill, process, thread, signal),
@@ -421,43 +422,44 @@ pub(crate) fn signal(process: Tid, thread: Option<Tid>, signal: i32) {
     }
 }
 
-/// Restricts a thread, and the threads that it starts, to these cores.
-pub(crate) fn pin(tid: Tid, cores: &[usize]) {
+/// Sets the CPU affinity of a thread, which its future children inherit. TID 0 is the caller.
+pub(crate) fn set_affinity(tid: Tid, cpus: &[usize]) {
     let mut set = CpuSet::new();
-    if cores.iter().try_for_each(|&core| set.set(core)).is_ok() {
+    if cpus.iter().try_for_each(|&cpu| set.set(cpu)).is_ok() {
         _ = sched::sched_setaffinity(Pid::from_raw(tid), &set);
     }
 }
 
-/// Returns the core that the calling thread runs on.
-pub(crate) fn core() -> usize {
+/// Returns the CPU on which the calling thread is running.
+pub(crate) fn current_cpu() -> usize {
     sched::sched_getcpu().unwrap_or(0)
 }
 
-/// Returns the cores that the calling thread may use.
-pub(crate) fn cores() -> Vec<usize> {
+/// Returns the CPUs in the calling thread's affinity mask.
+pub(crate) fn allowed_cpus() -> Vec<usize> {
     let set = sched::sched_getaffinity(Pid::from_raw(0)).unwrap_or_default();
     (0..CpuSet::count())
-        .filter(|&core| set.is_set(core) == Ok(true))
+        .filter(|&cpu| set.is_set(cpu) == Ok(true))
         .collect()
 }
 
-/// Interrupts [`wait`] every 10 ms while it exists. Belongs to the thread that made it.
+/// A POSIX timer that interrupts [`wait`] every 10 ms, by signaling the thread that created it.
 pub(crate) struct Watchdog(libc::timer_t);
 
 impl Watchdog {
     pub(crate) fn new() -> io::Result<Watchdog> {
-        extern "C" fn nothing(_signal: c_int) {}
+        extern "C" fn noop_handler(_signal: c_int) {}
         const PERIOD: libc::timespec = libc::timespec {
             tv_sec: 0,
             tv_nsec: 10_000_000,
         };
-        // SAFETY: plain data, for which zero is a value, in places of ours; the handler does
-        // nothing, and nobody else uses the last real-time signal.
+        // SAFETY: all-zero bytes are valid for `sigaction` and `sigevent`, and every pointer is
+        // null where permitted or refers to a live local. The empty handler is async-signal-safe,
+        // and no other code uses `SIGRTMAX`.
         unsafe {
             let signal = libc::SIGRTMAX();
             let mut action: libc::sigaction = std::mem::zeroed();
-            action.sa_sigaction = nothing as extern "C" fn(c_int) as usize;
+            action.sa_sigaction = noop_handler as extern "C" fn(c_int) as usize;
             libc::sigaction(signal, &raw const action, std::ptr::null_mut());
             let mut event: libc::sigevent = std::mem::zeroed();
             event.sigev_notify = libc::SIGEV_THREAD_ID;
@@ -480,74 +482,77 @@ impl Watchdog {
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        // SAFETY: made in `new`, deleted once.
+        // SAFETY: `new` created the timer, and it is deleted only here.
         unsafe { libc::timer_delete(self.0) };
     }
 }
 
-/// While it exists, the instructions that are faults in the nodes (`rdtsc`, perhaps `cpuid`) are in this
-/// thread, too: otherwise the processor's settings would have to change at each switch between them, which
-/// takes as long as all the rest of a stop. The clock cannot be read meanwhile.
-pub(crate) struct Trapping(());
+/// A guard that makes `rdtsc` and, if supported, `cpuid` fault in the calling thread, as they do in
+/// the tracees. Otherwise, the kernel would reconfigure the CPU on every context switch between
+/// tracer and tracee, which doubles the cost of a ptrace stop.
+///
+/// The thread must not read the clock while the guard exists, because the vDSO uses `rdtsc`.
+pub(crate) struct FaultingGuard(());
 
-impl Trapping {
-    pub(crate) fn new() -> Trapping {
-        set_trapping(true);
-        Trapping(())
+impl FaultingGuard {
+    pub(crate) fn new() -> FaultingGuard {
+        set_faulting(true);
+        FaultingGuard(())
     }
 
-    /// Does something that may read the clock.
-    pub(crate) fn lift<T>(act: impl FnOnce() -> T) -> T {
-        set_trapping(false);
-        let done = act();
-        set_trapping(true);
-        done
+    /// Calls `action` with faulting disabled, so that it can read the clock.
+    pub(crate) fn suspend<T>(action: impl FnOnce() -> T) -> T {
+        set_faulting(false);
+        let result = action();
+        set_faulting(true);
+        result
     }
 }
 
-impl Drop for Trapping {
+impl Drop for FaultingGuard {
     fn drop(&mut self) {
-        set_trapping(false);
+        set_faulting(false);
     }
 }
 
-fn set_trapping(on: bool) {
-    let setting = if on {
+fn set_faulting(enabled: bool) {
+    let setting = if enabled {
         libc::PR_TSC_SIGSEGV
     } else {
         libc::PR_TSC_ENABLE
     };
-    // SAFETY: numbers only.
+    // SAFETY: `PR_SET_TSC` takes only an integer argument and does not access memory.
     unsafe { libc::prctl(libc::PR_SET_TSC, setting) };
-    allow_cpuid(!on);
+    allow_cpuid(!enabled);
 }
 
-/// What `arch_prctl` is told to allow or forbid `cpuid`.
-pub(crate) const SET_CPUID: u64 = 0x1012;
+/// The `arch_prctl` operation that enables or disables `cpuid`.
+pub(crate) const ARCH_SET_CPUID: u64 = 0x1012;
 
-/// Whether this thread may execute `cpuid`. False if the processor gives no choice.
+/// Enables or disables `cpuid` for the calling thread. Returns `false` without CPUID faulting.
 pub(crate) fn allow_cpuid(allowed: bool) -> bool {
-    // SAFETY: numbers only.
-    unsafe { libc::syscall(libc::SYS_arch_prctl, SET_CPUID, u64::from(allowed)) == 0 }
+    // SAFETY: `ARCH_SET_CPUID` takes only an integer argument and does not access memory.
+    unsafe { libc::syscall(libc::SYS_arch_prctl, ARCH_SET_CPUID, u64::from(allowed)) == 0 }
 }
 
-/// What the real processor answers.
-#[allow(unused_unsafe, reason = "older compilers ask for it")]
-pub(crate) fn cpuid(leaf: u32, part: u32) -> [u32; 4] {
-    // SAFETY: every x86-64 has it.
-    let answer = unsafe { std::arch::x86_64::__cpuid_count(leaf, part) };
-    [answer.eax, answer.ebx, answer.ecx, answer.edx]
+/// Executes `cpuid` on the host CPU.
+#[allow(unused_unsafe, reason = "the intrinsic is unsafe in older compilers")]
+pub(crate) fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
+    // SAFETY: every x86-64 CPU supports `cpuid`.
+    let result = unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) };
+    [result.eax, result.ebx, result.ecx, result.edx]
 }
 
-/// A page that a node's processes share with the tracer.
+/// A page of memory that is shared between the tracer and a tracee.
 pub(crate) struct SharedPage(*mut AtomicU64);
 
 impl SharedPage {
     pub(crate) const SIZE: usize = 4096;
 
-    /// Maps the beginning of a file.
+    /// Maps the first page of `file`.
     pub(crate) fn map(file: &impl AsRawFd) -> io::Result<SharedPage> {
-        // SAFETY: a new mapping at an address that the kernel chooses.
+        // SAFETY: without `MAP_FIXED`, the kernel chooses an address, so no existing mapping is
+        // replaced.
         let address = unsafe {
             libc::mmap(
                 std::ptr::null_mut(),
@@ -564,31 +569,32 @@ impl SharedPage {
         }
     }
 
-    fn word(&self, index: usize) -> &AtomicU64 {
+    fn slot(&self, index: usize) -> &AtomicU64 {
         assert!(index < SharedPage::SIZE / size_of::<u64>());
-        // SAFETY: within the page, which is mapped as long as this exists.
+        // SAFETY: `index` is within the page, which is aligned and mapped until `self` is dropped.
         unsafe { &*self.0.add(index) }
     }
 
     pub(crate) fn get(&self, index: usize) -> u64 {
-        self.word(index).load(Ordering::Relaxed)
+        self.slot(index).load(Ordering::Relaxed)
     }
 
     pub(crate) fn set(&self, index: usize, value: u64) {
-        self.word(index).store(value, Ordering::Relaxed);
+        self.slot(index).store(value, Ordering::Relaxed);
     }
 }
 
 impl Drop for SharedPage {
     fn drop(&mut self) {
-        // SAFETY: mapped in `map`; no reference outlives this.
+        // SAFETY: `map` created the mapping, and references into it cannot outlive `self`.
         unsafe { libc::munmap(self.0.cast(), SharedPage::SIZE) };
     }
 }
 
-/// The library of clock functions that the kernel maps into every process.
+/// Returns the first page of this process's vDSO, or an empty slice if there is no vDSO.
 pub(crate) fn vdso() -> &'static [u8] {
-    // SAFETY: the kernel maps it for the life of this process; its last page is whole.
+    // SAFETY: the vDSO is at least one page long, and stays mapped read-only until the process
+    // exits.
     unsafe {
         let address = libc::getauxval(libc::AT_SYSINFO_EHDR) as *const u8;
         if address.is_null() {
@@ -599,18 +605,18 @@ pub(crate) fn vdso() -> &'static [u8] {
     }
 }
 
-/// The machine code of this program between two addresses.
-pub(crate) fn code(begin: usize, end: usize) -> &'static [u8] {
-    // SAFETY: both are labels of one block of assembly, in this order.
-    unsafe { std::slice::from_raw_parts(begin as *const u8, end - begin) }
+/// Returns this program's machine code between two addresses.
+pub(crate) fn machine_code(start: usize, end: usize) -> &'static [u8] {
+    // SAFETY: the only caller passes the start and end labels of one `global_asm!` block.
+    unsafe { std::slice::from_raw_parts(start as *const u8, end - start) }
 }
 
-/// Lets a command do this between its birth and its program. It gets the new process.
-pub(crate) fn before_program(
+/// Registers `action` to run in the child of `command`, between `fork` and `execve`.
+pub(crate) fn pre_exec(
     command: &mut Command,
-    act: impl FnMut() -> io::Result<()> + Send + Sync + 'static,
+    action: impl FnMut() -> io::Result<()> + Send + Sync + 'static,
 ) {
-    // SAFETY: whoever starts traced programs has no other thread that could hold a lock which the new
-    // process needs.
-    unsafe { command.pre_exec(act) };
+    // SAFETY: `wait_for_tracer` requires a single-threaded parent, so the child cannot inherit a
+    // lock held by another thread.
+    unsafe { command.pre_exec(action) };
 }

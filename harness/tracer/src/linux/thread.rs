@@ -1,102 +1,102 @@
-//! A thread of a node: it runs, is ready to, or waits for something that the tracer knows.
+//! The scheduling state of a traced thread.
 //!
 //! ```text
-//!              ┌──────────── a call that waits ──────────────┐
-//!   Ready ──► Running ──► a call that is answered ─┐         ▼
-//!     ▲          ▲└────────────────────────────────┘      Waiting ── for time, a futex, files, a signal, a child
-//!     └──────────┴── another one's turn ─── what it waits for ──┘
+//!   Ready ──► Running ── blocking call ──► Waiting (timeout, futex, file, signal or child)
+//!     ▲          │                            │
+//!     ├── yield ─┘                            │
+//!     └──────────────── wakeup ───────────────┘
 //! ```
 
 use std::os::fd::OwnedFd;
 
 use crate::system::calls::Call;
-use crate::system::circles::Circle;
-use crate::system::clock::Moment;
+use crate::system::clock::Deadline;
+use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{Registers, StopReason, Tid};
 
-/// Threads in the order of their birth, which is the same in each run; their numbers may not be.
+/// A thread identifier that is assigned in creation order. Unlike a TID, it is deterministic.
 pub(crate) type ThreadId = u64;
 
 pub(crate) struct Thread {
     pub(crate) tid: Tid,
     pub(crate) process: Tid,
     pub(crate) node: usize,
-    /// Which memory it runs in.
+    /// The identifier of the thread's address space.
     pub(crate) space: u64,
     pub(crate) state: ThreadState,
-    /// The call it made last, and what is left to do when it comes back.
+    /// The most recent system call, and the work to do when it returns.
     pub(crate) call: Option<(Call, Option<Continuation>)>,
-    /// An address that becomes 0 when it ends; who joins it waits there.
-    pub(crate) clears: u64,
-    /// How much of a long write is done.
+    /// The `CLONE_CHILD_CLEARTID` address, on which a joining thread waits. 0 if there is none.
+    pub(crate) clear_child_tid: u64,
+    /// The number of bytes written so far of a write that was split into chunks.
     pub(crate) written: u64,
-    /// Calls since it was its turn.
-    pub(crate) calls: u32,
-    /// The address at which it stops for the [explorer](crate::system::explore), or 0.
-    pub(crate) trap: u64,
-    /// How often it was interrupted because it computed for long, since it did anything else.
-    pub(crate) spun: u32,
+    /// The number of system calls in the current time slice.
+    pub(crate) slice_syscalls: u32,
+    /// The address of the [explorer](crate::system::explore)'s breakpoint in this thread, or 0.
+    pub(crate) breakpoint: u64,
+    /// The number of consecutive preemptions without any other ptrace stop.
+    pub(crate) preemptions: u32,
     /// CPU time in nanoseconds at the watchdog's last sample.
     pub(crate) cpu_time: u64,
-    /// The [way round](Circle) that it was on last, and how often it got onto one.
-    pub(crate) circle: Option<Circle>,
-    pub(crate) circled: u32,
-    /// It is on none, but computes, since its last call.
-    pub(crate) computes: bool,
+    /// The spin loop in which the thread is parked. `spin_count` is the number detected so far.
+    pub(crate) spin_loop: Option<SpinLoop>,
+    pub(crate) spin_count: u32,
+    /// `true` if spin loop detection has found no loop since the last ptrace stop.
+    pub(crate) is_computing: bool,
 }
 
 pub(crate) enum ThreadState {
     Ready(Resume),
     Running,
-    Waiting(Wait, Moment),
-    /// Until this child runs another program or ends.
-    Parent(Tid),
-    /// Its process is ending.
-    Dying,
-    /// It has ended, and the kernel keeps quiet about it until its process does.
-    Vanished,
+    Waiting(Wait, Deadline),
+    /// Blocked in `vfork` until this child calls `execve` or exits.
+    VforkParent(Tid),
+    /// The thread's process is exiting.
+    Exiting,
+    /// A thread group leader that has exited. `waitpid` reports this only when the process exits.
+    Zombie,
 }
 
-/// How a thread goes on.
+/// The way in which a ready thread resumes.
 pub(crate) enum Resume {
-    /// It does what it was about to do. A signal that is there interrupts it.
+    /// Continues unchanged. A pending signal interrupts its system call.
     Run,
-    /// Its call returns this.
+    /// Skips the system call, which returns this value.
     Return(i64),
-    /// It makes its call again, from the beginning.
-    Again,
-    /// Its call was interrupted by a signal; the kernel knows whether that means again.
+    /// Executes the system call again.
+    Restart,
+    /// Fails the system call with `ERESTARTSYS`, so that the kernel decides whether to restart it.
     Interrupted,
-    /// This has yet to be seen to.
+    /// Handles this deferred ptrace stop first.
     Event(StopReason),
 }
 
-/// What a thread waits for.
+/// The event for which a blocked thread waits.
 pub(crate) enum Wait {
     Time,
     Futex,
     Files(PolledFiles),
-    /// One that is not among the blocked ones: the thread's own, or these.
+    /// A signal that is not blocked by the given mask, or by the thread's own mask if `None`.
     Signal(Option<u64>),
     Child,
-    /// Another thread, which may write what it looks for.
+    /// A memory write by another thread, which may end a spin loop.
     Memory,
-    /// Nobody tells of it: the thread tries again.
+    /// An event of which the tracer is not notified. The thread retries at its deadline.
     Retry(Resume),
 }
 
-/// Descriptors, and what has to be written if none gets ready in time.
+/// The file descriptors on which a thread waits, and the buffers to clear on a timeout.
 pub(crate) struct PolledFiles {
-    pub(crate) wanted: Vec<(i32, i16)>,
-    /// The same ones, for the tracer to look at; none if it may not, or if there are no such ones.
+    pub(crate) interests: Vec<(i32, i16)>,
+    /// The tracer's duplicates. `None` if `pidfd_getfd` is denied or a file descriptor is invalid.
     pub(crate) duplicates: Option<Vec<(OwnedFd, i16)>>,
     pub(crate) results: ReadinessBuffers,
 }
 
-/// Where a call tells which descriptors are ready.
+/// The buffers in which a system call reports ready file descriptors.
 pub(crate) enum ReadinessBuffers {
     None,
-    /// Nowhere: it reads, or fails.
+    /// No buffers. The call is a read, which fails with `EAGAIN` on a timeout.
     Read,
     Poll {
         address: u64,
@@ -108,40 +108,41 @@ pub(crate) enum ReadinessBuffers {
     },
 }
 
-/// What becomes of a call.
+/// The decision of a system call handler.
 pub(crate) enum CallAction {
-    /// The kernel answers it, at once.
+    /// Lets the kernel execute the call, which will not block.
     Native,
-    /// As [`CallAction::Native`], and then something is to be done.
+    /// Lets the kernel execute the call, and then runs a continuation.
     Then(Continuation),
-    /// As [`CallAction::Then`], with other arguments. The program does not see them.
-    Instead(Registers, Continuation),
+    /// Like [`CallAction::Then`], but with modified registers. The arguments are restored
+    /// afterward.
+    Rewrite(Registers, Continuation),
     Return(i64),
-    /// The thread waits, until then at most.
-    Wait(Wait, Moment),
-    /// Others first.
+    /// Blocks the thread until the event occurs or the deadline is reached.
+    Wait(Wait, Deadline),
+    /// Moves the thread to the back of the run queue. The call returns 0.
     Yield,
-    /// The thread ends, and nobody will tell.
-    Vanish,
+    /// Lets a thread group leader exit, which `waitpid` will not report.
+    ExitLeader,
 }
 
-/// What is to be done when a call comes back.
+/// The work to do when a system call returns.
 #[derive(PartialEq, Eq)]
 pub(crate) enum Continuation {
-    /// The file that was made is to have this in it.
-    Fill(String),
-    /// What was written to this descriptor is safe.
+    /// Writes these contents to the new memfd.
+    FillFile(String),
+    /// Syncs this file descriptor after a write.
     Sync(i32),
-    /// The machine has another name than the kernel told.
-    HostName,
-    /// If no child had ended the thread waits for one.
-    Child,
-    /// If somebody else had the lock the thread tries again later.
-    Lock,
-    /// It was one part of a long write.
-    Write,
-    /// What is left of a wait that was to last until then is to be written.
-    Rest(Moment),
-    /// Remember the timer that was made.
-    TimerMade,
+    /// Replaces the hostname in the result of `uname`.
+    Hostname,
+    /// Blocks the thread if no child has changed state.
+    WaitForChild,
+    /// Retries later if the file lock is held.
+    RetryLock,
+    /// Continues a write that was split into chunks.
+    ContinueWrite,
+    /// Writes the time remaining until this deadline to the call's timeout argument.
+    RemainingTime(Deadline),
+    /// Records the timer that `timer_create` has created.
+    RegisterTimer,
 }

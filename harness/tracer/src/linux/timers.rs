@@ -1,30 +1,30 @@
-//! The timers of a node's processes.
+//! The armed timers of a node's processes.
 
-use crate::system::clock::{Clock, Moment};
+use crate::system::clock::{Clock, Deadline};
 
-/// Which timer: a process's number and, within it, its kind and number.
+/// The identity of a timer: its process, and its id within that process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Name {
+pub(crate) struct TimerKey {
     pub(crate) process: i32,
-    pub(crate) id: Id,
+    pub(crate) id: TimerId,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Id {
-    /// `timerfd_create`: a descriptor.
-    Descriptor(i32),
-    /// `timer_create`.
+pub(crate) enum TimerId {
+    /// A timerfd, identified by its file descriptor.
+    Timerfd(i32),
+    /// A timer from `timer_create`, identified by its timer id.
     Posix(i32),
-    /// `setitimer` and `alarm`.
+    /// A timer from `setitimer` or `alarm`, identified by its `ITIMER_*` type.
     Interval(i32),
 }
 
-/// A timer that runs. `A` is what happens when it ends.
+/// An armed timer. `A` is the action to perform when it expires.
 #[derive(Debug)]
 pub(crate) struct KernelTimer<A> {
-    name: Name,
-    pub(crate) until: Moment,
-    /// It begins anew each time it ends; 0: it does not.
+    key: TimerKey,
+    pub(crate) deadline: Deadline,
+    /// The period in nanoseconds, or 0 for a one-shot timer.
     pub(crate) interval: u64,
     pub(crate) action: A,
 }
@@ -37,43 +37,48 @@ impl<A> Timers<A> {
         Timers(Vec::new())
     }
 
-    pub(crate) fn get(&self, name: Name) -> Option<&KernelTimer<A>> {
-        self.0.iter().find(|timer| timer.name == name)
+    pub(crate) fn get(&self, key: TimerKey) -> Option<&KernelTimer<A>> {
+        self.0.iter().find(|timer| timer.key == key)
     }
 
-    pub(crate) fn set(&mut self, name: Name, until: Moment, interval: u64, action: A) {
-        self.stop(name);
+    pub(crate) fn arm(&mut self, key: TimerKey, deadline: Deadline, interval: u64, action: A) {
+        self.disarm(key);
         self.0.push(KernelTimer {
-            name,
-            until,
+            key,
+            deadline,
             interval,
             action,
         });
     }
 
-    pub(crate) fn stop(&mut self, name: Name) {
-        self.0.retain(|timer| timer.name != name);
+    pub(crate) fn disarm(&mut self, key: TimerKey) {
+        self.0.retain(|timer| timer.key != key);
     }
 
-    /// A process has ended or runs another program.
-    pub(crate) fn forget(&mut self, process: i32) {
-        self.0.retain(|timer| timer.name.process != process);
+    /// Disarms all timers of a process, after it has exited or called `execve`.
+    pub(crate) fn disarm_process(&mut self, process: i32) {
+        self.0.retain(|timer| timer.key.process != process);
     }
 
-    pub(crate) fn next(&self, clock: &Clock) -> Option<u64> {
-        self.0.iter().map(|timer| clock.run_time(timer.until)).min()
+    pub(crate) fn next_expiration(&self, clock: &Clock) -> Option<u64> {
+        self.0
+            .iter()
+            .map(|timer| clock.run_time(timer.deadline))
+            .min()
     }
 
-    /// Does what is due, in order of time, once for each timer however late it is.
-    pub(crate) fn expire(&mut self, clock: &Clock, mut act: impl FnMut(Name, &A)) {
-        self.0.sort_by_key(|timer| clock.steady(timer.until));
+    /// Fires the expired timers in deadline order. Each fires once, even if it missed several
+    /// periods.
+    pub(crate) fn expire(&mut self, clock: &Clock, mut fire: impl FnMut(TimerKey, &A)) {
+        self.0
+            .sort_by_key(|timer| clock.to_monotonic(timer.deadline));
         self.0.retain_mut(|timer| {
-            let Some(late) = clock.now().checked_sub(clock.steady(timer.until)) else {
+            let Some(overdue) = clock.now().checked_sub(clock.to_monotonic(timer.deadline)) else {
                 return true;
             };
-            act(timer.name, &timer.action);
-            let periods = late.checked_div(timer.interval);
-            timer.until.time += periods.map_or(0, |missed| (missed + 1) * timer.interval);
+            fire(timer.key, &timer.action);
+            let periods = overdue.checked_div(timer.interval);
+            timer.deadline.time += periods.map_or(0, |missed| (missed + 1) * timer.interval);
             timer.interval > 0
         });
     }
@@ -84,22 +89,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn timers_end_in_order_and_periodic_ones_keep_their_beat() {
-        let name = |id| Name {
+    fn expires_in_order_and_keeps_period() {
+        let key = |id| TimerKey {
             process: 1,
-            id: Id::Posix(id),
+            id: TimerId::Posix(id),
         };
         let mut clock = Clock::new();
         let mut timers = Timers::new();
-        timers.set(name(1), clock.after(50), 20, "periodic");
-        timers.set(name(2), clock.after(40), 0, "once");
-        timers.set(name(3), clock.after(45), 0, "replaced");
-        timers.set(name(3), clock.after(90), 0, "later");
-        clock.reach(75, true);
-        let mut ended = Vec::new();
-        timers.expire(&clock, |_, action| ended.push(*action));
-        assert_eq!(ended, ["once", "periodic"]);
-        assert_eq!(timers.next(&clock), Some(90));
-        assert_eq!(clock.run_time(timers.get(name(1)).unwrap().until), 90);
+        timers.arm(key(1), clock.after(50), 20, "periodic");
+        timers.arm(key(2), clock.after(40), 0, "once");
+        timers.arm(key(3), clock.after(45), 0, "replaced");
+        timers.arm(key(3), clock.after(90), 0, "later");
+        clock.catch_up(75, true);
+        let mut fired = Vec::new();
+        timers.expire(&clock, |_, action| fired.push(*action));
+        assert_eq!(fired, ["once", "periodic"]);
+        assert_eq!(timers.next_expiration(&clock), Some(90));
+        assert_eq!(clock.run_time(timers.get(key(1)).unwrap().deadline), 90);
     }
 }

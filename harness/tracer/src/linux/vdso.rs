@@ -1,32 +1,32 @@
-//! The clock as programs read it.
+//! Replacements for the vDSO functions. See vdso(7).
 //!
-//! Programs ask for the time through functions that the kernel maps into each process (the vDSO),
-//! without a system call. These are the same functions for a [`Clock`](crate::system::clock::Clock): they read
-//! it from a page that the process shares with the tracer, as fast as the real ones. Past the clock's
-//! limit they make a system call that the tracer answers when the others have caught up.
+//! Programs read the clock through the vDSO, without a system call. The replacements read the
+//! node's [`Clock`](crate::system::clock::Clock) from a page that is shared with the tracer, and
+//! are as fast as the originals. Once the clock passes its limit, they call `sched_yield`, which
+//! the tracer completes after the other nodes have caught up.
 
 use std::arch::global_asm;
 
 use crate::system::sys::vdso;
 
-/// Where the clock's page is in every traced process, and the code after it.
-pub(crate) const DATA: u64 = 0x6f00_0000_0000;
-pub(crate) const CODE: u64 = DATA + 0x1000;
+/// The address of the clock page in every tracee. The code page follows it.
+pub(crate) const DATA_ADDRESS: u64 = 0x6f00_0000_0000;
+pub(crate) const CODE_ADDRESS: u64 = DATA_ADDRESS + 0x1000;
 
-/// The words of the clock's page.
+/// The indices of the 64-bit words in the clock page.
 pub(crate) const BASE: usize = 0;
-pub(crate) const LOOKS: usize = 1;
-pub(crate) const WALL: usize = 2;
+pub(crate) const READS: usize = 1;
+pub(crate) const WALL_OFFSET: usize = 2;
 pub(crate) const LIMIT: usize = 3;
 
-// The offsets are those of the words above times eight; 1100 is the clock's LOOK.
+// The offsets are the indices above times 8. The constant 1100 is `Clock::READ_COST`.
 global_asm!(
     r#"
     .globl swelkie_clock_begin, swelkie_clock_end
     .globl swelkie_clock_gettime, swelkie_clock_getres, swelkie_gettimeofday, swelkie_time
     .globl swelkie_getcpu, swelkie_getrandom, swelkie_random_device
 swelkie_clock_begin:
-    // r8: what to add, the wall clock's lead or 0. Gives seconds in rax and nanoseconds in rdx.
+    // Input: r8 is the wall-clock offset or 0. Output: seconds in rax, nanoseconds in rdx.
 2:  movabs r9, 0x6f0000000000
     mov rax, [r9 + 8]
     inc rax
@@ -104,7 +104,7 @@ swelkie_getcpu:
 9:  xor eax, eax
     ret
 swelkie_getrandom:
-    mov rax, -38 // ENOSYS: the system call is asked instead
+    mov rax, -38 // ENOSYS: the caller falls back to the system call
     ret
 swelkie_random_device:
     sub rsp, 24
@@ -134,17 +134,16 @@ unsafe extern "C" {
 
 type Function = extern "C" fn();
 
-/// The code of these functions.
+/// Returns the machine code of the replacement functions.
 pub(crate) fn code() -> &'static [u8] {
-    let [begin, end] =
+    let [start, end] =
         [swelkie_clock_begin, swelkie_clock_end].map(|function: Function| function as usize);
-    crate::system::sys::code(begin, end)
+    crate::system::sys::machine_code(start, end)
 }
 
-/// What is to be written over the kernel's functions, and where, from the beginning of their library:
-/// jumps to ours.
+/// Returns the jumps that redirect the vDSO functions to their replacements, as `(offset, code)`.
 pub(crate) fn patches() -> Vec<(u64, Vec<u8>)> {
-    replace(
+    redirect(
         vdso(),
         &[
             ("__vdso_clock_gettime", swelkie_clock_gettime),
@@ -157,68 +156,75 @@ pub(crate) fn patches() -> Vec<(u64, Vec<u8>)> {
     )
 }
 
-/// The library of C++ programs, whose `std::random_device` asks the processor itself, unheard by anybody.
-pub(crate) const CPP: &str = "/libstdc++.so";
+/// Part of the path of libstdc++, whose `std::random_device` uses RDRAND, which cannot be
+/// intercepted.
+pub(crate) const LIBSTDCXX: &str = "/libstdc++.so";
 
-/// As [`patches`], for that library.
-pub(crate) fn cpp_patches(library: &[u8]) -> Vec<(u64, Vec<u8>)> {
+/// Like [`patches`], but for the given contents of libstdc++.
+pub(crate) fn libstdcxx_patches(library: &[u8]) -> Vec<(u64, Vec<u8>)> {
     let function = "_ZNSt13random_device9_M_getvalEv";
-    replace(library, &[(function, swelkie_random_device)])
+    redirect(library, &[(function, swelkie_random_device)])
 }
 
-fn replace(library: &[u8], ours: &[(&str, Function)]) -> Vec<(u64, Vec<u8>)> {
-    let begin = swelkie_clock_begin as Function as usize;
+fn redirect(library: &[u8], replacements: &[(&str, Function)]) -> Vec<(u64, Vec<u8>)> {
+    let start = swelkie_clock_begin as Function as usize;
     let patch = |(name, offset): (String, u64)| {
-        let (_, function) = ours.iter().find(|(ours, _)| *ours == name)?;
-        let target = CODE + (*function as usize - begin) as u64;
+        let (_, function) = replacements.iter().find(|(symbol, _)| *symbol == name)?;
+        let target = CODE_ADDRESS + (*function as usize - start) as u64;
         let mut jump = vec![0x48, 0xb8]; // movabs rax, target
         jump.extend(target.to_le_bytes());
         jump.extend([0xff, 0xe0]); // jmp rax
         Some((offset, jump))
     };
-    functions(library).into_iter().filter_map(patch).collect()
+    dynamic_symbols(library)
+        .into_iter()
+        .filter_map(patch)
+        .collect()
 }
 
-/// The functions of a library that is mapped at its own offsets, and where they begin.
-fn functions(elf: &[u8]) -> Vec<(String, u64)> {
-    let number = |at: usize, bytes: usize| {
+/// Returns the names and offsets of the dynamic symbols that an ELF library defines. Assumes that
+/// file offsets equal load offsets.
+fn dynamic_symbols(elf: &[u8]) -> Vec<(String, u64)> {
+    let read_int = |offset: usize, bytes: usize| {
         let mut word = [0; 8];
-        word[..bytes].copy_from_slice(&elf[at..at + bytes]);
+        word[..bytes].copy_from_slice(&elf[offset..offset + bytes]);
         u64::from_le_bytes(word) as usize
     };
     if elf.is_empty() {
         return Vec::new();
     }
     let (mut load, mut dynamic) = (None, 0);
-    for header in 0..number(56, 2) {
-        let at = number(32, 8) + header * 56;
-        match number(at, 4) {
-            1 => drop(load.get_or_insert(number(at + 16, 8))),
-            2 => dynamic = number(at + 8, 8),
+    for header in 0..read_int(56, 2) {
+        let offset = read_int(32, 8) + header * 56;
+        match read_int(offset, 4) {
+            1 => drop(load.get_or_insert(read_int(offset + 16, 8))),
+            2 => dynamic = read_int(offset + 8, 8),
             _ => {}
         }
     }
     let load = load.unwrap_or(0);
     let entry = |tag| {
-        let mut entries = (dynamic..).step_by(16).take_while(|&at| number(at, 8) != 0);
+        let mut entries = (dynamic..)
+            .step_by(16)
+            .take_while(|&offset| read_int(offset, 8) != 0);
         entries
-            .find(|&at| number(at, 8) == tag)
-            .map(|at| number(at + 8, 8) - load)
+            .find(|&offset| read_int(offset, 8) == tag)
+            .map(|offset| read_int(offset + 8, 8) - load)
     };
-    let (Some(names), Some(symbols)) = (entry(5), entry(6)) else {
+    let (Some(string_table), Some(symbol_table)) = (entry(5), entry(6)) else {
         return Vec::new();
     };
-    // The names follow the symbols.
-    let symbol = |at| {
-        let name = &elf[names + number(at, 4)..];
+    // The string table directly follows the symbol table.
+    let symbol = |offset| {
+        let name = &elf[string_table + read_int(offset, 4)..];
         let name = name.split(|&byte| byte == 0).next().unwrap_or_default();
         (
             String::from_utf8_lossy(name).into_owned(),
-            (number(at + 8, 8) - load) as u64,
+            (read_int(offset + 8, 8) - load) as u64,
         )
     };
-    let defined = |at: &usize| number(at + 6, 2) != 0;
-    (symbols..names)
+    let defined = |offset: &usize| read_int(offset + 6, 2) != 0;
+    (symbol_table..string_table)
         .step_by(24)
         .filter(defined)
         .map(symbol)
@@ -230,15 +236,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_clock_functions_of_this_machines_kernel_are_found_and_replaced() {
-        let names: Vec<String> = functions(vdso())
+    fn finds_and_patches_host_vdso() {
+        let names: Vec<String> = dynamic_symbols(vdso())
             .into_iter()
             .map(|(name, _)| name)
             .collect();
         for name in ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"] {
             assert!(
                 names.iter().any(|found| found == name),
-                "{name} of {names:?}"
+                "{name} is not in {names:?}"
             );
         }
         assert!(patches().len() >= 3);

@@ -1,6 +1,7 @@
-//! What a node of a Raft cluster must not forget: its term, its vote, its log.
+//! Raft's persistent state: the current term, the vote and the log.
 //!
-//! The store only grows: a record that begins in the middle of the log replaces what follows.
+//! The store is append-only. A record that starts in the middle of the log replaces the entries
+//! from that point on.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -8,104 +9,112 @@ use swelkie_protocol::NodeId;
 
 use crate::node::Context;
 
-/// What a client asked for, at its place in the log.
+/// A log entry, which holds one client request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Entry {
-    /// The term of the leader that put it there.
+pub(super) struct Entry {
+    /// The term of the leader that created the entry.
     pub term: u64,
-    /// Who asked; nobody for the entry that a new leader begins with.
+    /// The client that sent the request. Empty for the no-op entry of a new leader.
     pub client: NodeId,
-    /// Which node was asked, and answers.
+    /// The node that received the request and must relay the reply.
     pub node: NodeId,
-    /// The request as the client wrote it.
+    /// The unmodified body of the request.
     pub request: Box<RawValue>,
 }
 
-/// The term and whom this node voted for in it.
+/// The current term and the vote cast in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ballot {
-    /// The latest term it knows of.
+pub(crate) struct HardState {
+    /// The latest term that this node has seen.
     pub term: u64,
-    /// Whom it voted for in this term.
+    /// The candidate that this node voted for in this term, if any.
     pub vote: Option<NodeId>,
 }
 
+/// A stored record that replaces the end of the log.
 #[derive(Serialize, Deserialize)]
 struct LogTail<'a> {
-    /// How many entries stay.
+    /// The number of existing entries to keep.
     after: usize,
     #[serde(borrow)]
     entries: Vec<&'a RawValue>,
 }
 
-/// The log. Entries are counted from 1, so that 0 is before the first one.
-/// Each is kept with its JSON, since it is sent many times.
+/// The replicated log. Indices start at 1, and index 0 denotes the position before the first entry.
+///
+/// Each entry is kept with its JSON encoding, because it is sent many times.
 #[derive(Debug, Default)]
-pub struct Log(Vec<(Entry, Box<RawValue>)>);
+pub(super) struct Log(Vec<(Entry, Box<RawValue>)>);
 
 impl Log {
-    /// What earlier incarnations stored.
-    pub fn restore(cx: &Context) -> (Ballot, Log) {
-        let (mut ballot, mut log) = (Ballot::default(), Log::default());
+    /// Restores the state that earlier incarnations stored.
+    pub(super) fn restore(cx: &Context) -> (HardState, Log) {
+        let (mut hard_state, mut log) = (HardState::default(), Log::default());
         for record in cx.stored().flat_map(std::str::from_utf8) {
             if let Ok(LogTail { after, entries }) = serde_json::from_str(record) {
                 log.0.truncate(after);
-                log.0.extend(entries.into_iter().map_while(read));
+                log.0.extend(entries.into_iter().map_while(parse_entry));
             } else if let Ok(stored) = serde_json::from_str(record) {
-                ballot = stored;
+                hard_state = stored;
             }
         }
-        (ballot, log)
+        (hard_state, log)
     }
 
-    /// How many entries there are.
-    pub fn len(&self) -> usize {
+    /// Returns the number of entries, which is also the last index.
+    pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// The term of an entry; 0 before the first one, none after the last one.
-    pub fn term(&self, index: usize) -> Option<u64> {
+    /// Returns the term of an entry: 0 for index 0, and `None` beyond the end of the log.
+    pub(super) fn term(&self, index: usize) -> Option<u64> {
         match index {
             0 => Some(0),
             _ => self.0.get(index - 1).map(|(entry, _)| entry.term),
         }
     }
 
-    /// The entry at this place.
-    pub fn entry(&self, index: usize) -> &Entry {
+    /// Returns the entry at `index`, which must be in `1..=len`.
+    pub(super) fn entry(&self, index: usize) -> &Entry {
         &self.0[index - 1].0
     }
 
-    /// Up to `most` entries after this place.
-    pub fn after(&self, index: usize, most: usize) -> Vec<&RawValue> {
+    /// Returns up to `limit` entries that follow `index`.
+    pub(crate) fn entries_after(&self, index: usize, limit: usize) -> Vec<&RawValue> {
         self.0[index..]
             .iter()
-            .take(most)
+            .take(limit)
             .map(|(_, json)| &**json)
             .collect()
     }
 
-    /// Makes these entries follow the first `after`. What is there already stays, with all that
-    /// follows it: an old message must not undo what a newer one brought.
-    /// Returns where they end.
-    pub fn splice(&mut self, after: usize, entries: &[&RawValue], cx: &mut Context) -> usize {
-        let read: Vec<_> = entries.iter().copied().map_while(read).collect();
-        let end = after + read.len();
-        let known = read.iter().zip(after + 1..);
-        let known = known
+    /// Stores `entries` after the index `after`, and returns the index of the last of them.
+    ///
+    /// The log is truncated only at the first conflicting entry, so that a delayed message cannot
+    /// remove entries that a newer message appended.
+    pub(super) fn splice(
+        &mut self,
+        after: usize,
+        entries: &[&RawValue],
+        cx: &mut Context,
+    ) -> usize {
+        let parsed: Vec<_> = entries.iter().copied().map_while(parse_entry).collect();
+        let end = after + parsed.len();
+        let matching = parsed.iter().zip(after + 1..);
+        let matching = matching
             .take_while(|((entry, _), index)| self.term(*index) == Some(entry.term))
             .count();
-        if known < read.len() {
-            let (after, entries) = (after + known, entries[known..read.len()].to_vec());
+        if matching < parsed.len() {
+            let (after, entries) = (after + matching, entries[matching..parsed.len()].to_vec());
             cx.store(&LogTail { after, entries });
             cx.sync();
             self.0.truncate(after);
-            self.0.extend(read.into_iter().skip(known));
+            self.0.extend(parsed.into_iter().skip(matching));
         }
         end
     }
 }
 
-fn read(json: &RawValue) -> Option<(Entry, Box<RawValue>)> {
+fn parse_entry(json: &RawValue) -> Option<(Entry, Box<RawValue>)> {
     Some((serde_json::from_str(json.get()).ok()?, json.to_owned()))
 }

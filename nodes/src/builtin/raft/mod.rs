@@ -1,20 +1,22 @@
-//! `lin-kv` on Raft (Ongaro and Ousterhout, 2014): one log that a majority agrees on.
+//! A node for the `lin-kv` workload that implements Raft (Ongaro and Ousterhout, 2014).
 //!
 //! ```text
 //!   c4 ─ write ─► n1 ─ propose ─► n0, the leader ─ append ─► n1, n2 …    each stores the entry
-//!   c4 ◄ write_ok ─ n1 ◄─ answer ─ n0 ◄──────────── appended ┘           a majority has it: done
+//!   c4 ◄ write_ok ─ n1 ◄─ answer ─ n0 ◄──────────── appended ┘           committed by a majority
 //! ```
 //!
-//! - Idea: nodes elect a leader, each voting once per term, and only for one whose log has all that
-//!   theirs has. The leader puts requests into its log and sends it to the others. What a majority
-//!   has stored is in the log of every later leader. It is done in the order of the log, reads, too:
-//!   a leader that was deposed and does not know it cannot answer.
-//! - Cost: two messages per entry and follower, and one to and from the leader if another node was
-//!   asked; heartbeats. The log is never cut.
-//! - Survives loss, cuts, kills, power failures, pauses, delay, duplicates, reordering. While no
-//!   majority can talk to each other nothing is answered. Does not survive a wiped store.
-//! - Parameters: `election` (500ms) how long a node hears from no leader before it wants to be one,
-//!   up to twice as long; several times as long as a message takes.
+//! Each node votes once per term, and only for a candidate whose log is at least as up to date as
+//! its own. The leader appends requests to its log and replicates them. An entry that is committed
+//! by a majority is in the log of every later leader. Reads go through the log too, so a deposed
+//! leader cannot serve stale values.
+//!
+//! - Cost: two messages per entry and follower, two more if the client contacted a follower, and
+//!   heartbeats. The log is never compacted.
+//! - Fault tolerance: tolerates loss, partitions, kills, power failures, pauses, delay, duplication
+//!   and reordering. It is unavailable while no majority is connected. It does not tolerate a
+//!   wiped store.
+//! - Parameters: `election` (default 500ms), the minimum election timeout. The actual timeout is
+//!   random, up to twice as long. It should be several times the network latency.
 
 mod log;
 #[cfg(test)]
@@ -29,92 +31,100 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Time};
 
-use self::log::{Ballot, Entry, Log};
-use super::registers::{Registers, refusal};
+use self::log::{Entry, HardState, Log};
+use super::registers::{Registers, error_reply};
 use crate::node::{Context, Node, Timer};
 use crate::requests;
 
-/// Heartbeats in the shortest time that followers wait for one.
-const HEARTBEATS: u32 = 5;
-/// Entries in one message.
-const BATCH: usize = 1_000;
+/// The number of heartbeats per minimum election timeout.
+const HEARTBEATS_PER_TIMEOUT: u32 = 5;
+/// The maximum number of entries per message.
+const MAX_BATCH: usize = 1_000;
 
-/// The Raft node. See the module.
+/// A Raft node. See the [module documentation](self).
 pub struct Raft {
-    election: Duration,
+    election_timeout: Duration,
     /// The other nodes.
     peers: Vec<NodeId>,
-    ballot: Ballot,
+    hard_state: HardState,
     log: Log,
     role: RaftRole,
-    /// The leader of this term, if it is known.
+    /// The leader of the current term, if known.
     leader: Option<NodeId>,
-    /// So many entries are on a majority of nodes, and so many were carried out.
-    committed: usize,
-    done: usize,
+    /// The index of the last entry that is known to be committed.
+    commit_index: usize,
+    /// The index of the last entry that was applied to the state machine.
+    last_applied: usize,
     registers: Registers,
-    /// The last request of each client that was carried out: a copy of it changes nothing.
-    served: FxHashMap<NodeId, u64>,
-    /// When this node wants to be the leader unless it hears from one.
-    deadline: Time,
+    /// The `msg_id` of each client's last applied request, used to ignore duplicates.
+    last_msg_ids: FxHashMap<NodeId, u64>,
+    /// The time at which this node starts an election unless it hears from a leader.
+    election_deadline: Time,
 }
 
 enum RaftRole {
     Follower,
-    /// Who votes for it.
+    /// A candidate, with the votes that it has received.
     Candidate(FxHashSet<NodeId>),
-    /// How much of the log each follower was sent, and how much it has.
+    /// The leader, with the replication progress of each follower.
     Leader(FxHashMap<NodeId, FollowerProgress>),
 }
 
 #[derive(Clone, Copy, Default)]
 struct FollowerProgress {
+    /// The index of the last entry that was sent to the follower.
     sent: usize,
+    /// The index of the last entry that the follower is known to have stored.
     stored: usize,
 }
 
-/// What nodes tell each other. All but requests of clients carry a term.
+/// The fields that all messages share. Client requests have no term.
 #[derive(Deserialize)]
-struct MessageKind<'a> {
+struct MessageHeader<'a> {
     #[serde(rename = "type", borrow, default)]
     kind: Cow<'a, str>,
     #[serde(default)]
     term: u64,
 }
 
-/// A candidate asks for votes; its log must not lack anything.
+/// A `RequestVote` message, which describes the end of the candidate's log.
 #[derive(Serialize, Deserialize)]
-struct Candidacy {
+struct RequestVote {
     last_term: u64,
-    last: usize,
+    #[serde(rename = "last")]
+    last_index: usize,
 }
 
-/// A leader sends entries that follow the first `after`, the last of which is of `after_term`.
+/// An `AppendEntries` message.
 #[derive(Serialize, Deserialize)]
-struct Append<'a> {
-    after: usize,
-    after_term: u64,
+struct AppendEntries<'a> {
+    #[serde(rename = "after")]
+    prev_index: usize,
+    #[serde(rename = "after_term")]
+    prev_term: u64,
     #[serde(borrow)]
     entries: Vec<&'a RawValue>,
-    committed: usize,
+    #[serde(rename = "committed")]
+    leader_commit: usize,
 }
 
-/// A follower has the first `stored` entries as its leader has them; if `refused` it may have
-/// no more than that.
+/// The reply to `AppendEntries`.
 #[derive(Serialize, Deserialize)]
-struct Appended {
+struct AppendReply {
+    /// The length of the matching prefix of the log, or an upper bound on it if `rejected`.
     stored: usize,
-    refused: bool,
+    #[serde(rename = "refused")]
+    rejected: bool,
 }
 
-/// A node that is not the leader passes on what a client asks, and gets the answer.
+/// A client request that a follower forwards to the leader, or the leader's reply to it.
 #[derive(Serialize, Deserialize)]
-struct Passed {
+struct Forwarded {
     client: NodeId,
     body: Box<RawValue>,
 }
 
-/// A message with its type and term.
+/// A message body together with its type and the sender's term.
 #[derive(Serialize)]
 struct WithTerm<T> {
     r#type: &'static str,
@@ -124,26 +134,26 @@ struct WithTerm<T> {
 }
 
 impl Raft {
-    /// A node that waits so long for a leader.
+    /// Creates a node with the given minimum election timeout.
     #[must_use]
-    pub fn new(election: Duration) -> Raft {
+    pub fn new(election_timeout: Duration) -> Raft {
         Raft {
-            election,
+            election_timeout,
             peers: Vec::new(),
-            ballot: Ballot::default(),
+            hard_state: HardState::default(),
             log: Log::default(),
             role: RaftRole::Follower,
             leader: None,
-            committed: 0,
-            done: 0,
+            commit_index: 0,
+            last_applied: 0,
             registers: Registers::default(),
-            served: FxHashMap::default(),
-            deadline: Time::ZERO,
+            last_msg_ids: FxHashMap::default(),
+            election_deadline: Time::ZERO,
         }
     }
 
-    fn tell(&self, peer: &NodeId, kind: &'static str, content: impl Serialize, cx: &mut Context) {
-        let term = self.ballot.term;
+    fn send(&self, peer: &NodeId, kind: &'static str, content: impl Serialize, cx: &mut Context) {
+        let term = self.hard_state.term;
         cx.send(
             peer,
             &WithTerm {
@@ -154,56 +164,64 @@ impl Raft {
         );
     }
 
-    /// Elections: a term has one leader, since a majority voted for it and nobody votes twice.
-    fn be_patient(&mut self, cx: &mut Context) {
-        let longest = self.election * 2;
-        self.deadline = cx.now() + cx.rng().random_range(self.election..longest);
+    /// Picks a new random election deadline.
+    fn reset_election_timer(&mut self, cx: &mut Context) {
+        let longest = self.election_timeout * 2;
+        self.election_deadline = cx.now() + cx.rng().random_range(self.election_timeout..longest);
     }
 
-    fn enter(&mut self, ballot: Ballot, cx: &mut Context) {
-        self.ballot = ballot;
-        cx.store(&self.ballot);
+    fn enter_term(&mut self, hard_state: HardState, cx: &mut Context) {
+        self.hard_state = hard_state;
+        cx.store(&self.hard_state);
         cx.sync();
         self.role = RaftRole::Follower;
         self.leader = None;
     }
 
     fn campaign(&mut self, cx: &mut Context) {
-        let me = cx.id().clone();
-        let ballot = Ballot {
-            term: self.ballot.term + 1,
-            vote: Some(me.clone()),
+        let own_id = cx.id().clone();
+        let hard_state = HardState {
+            term: self.hard_state.term + 1,
+            vote: Some(own_id.clone()),
         };
-        self.enter(ballot, cx);
-        self.be_patient(cx);
+        self.enter_term(hard_state, cx);
+        self.reset_election_timer(cx);
         self.role = RaftRole::Candidate(FxHashSet::default());
         for peer in &self.peers {
-            let last = self.log.len();
-            let last_term = self.log.term(last).expect("the last entry");
-            self.tell(peer, "candidacy", Candidacy { last_term, last }, cx);
+            let last_index = self.log.len();
+            let last_term = self.log.term(last_index).expect("the last entry");
+            self.send(
+                peer,
+                "candidacy",
+                RequestVote {
+                    last_term,
+                    last_index,
+                },
+                cx,
+            );
         }
-        self.count(me, cx);
+        self.record_vote(own_id, cx);
     }
 
-    fn consider(&mut self, candidate: &NodeId, candidacy: &Candidacy, cx: &mut Context) {
-        let last = self.log.len();
-        let lacks_nothing =
-            (candidacy.last_term, candidacy.last) >= (self.log.term(last).unwrap_or(0), last);
-        let free = self
-            .ballot
+    fn on_request_vote(&mut self, candidate: &NodeId, request: &RequestVote, cx: &mut Context) {
+        let last_index = self.log.len();
+        let is_up_to_date = (request.last_term, request.last_index)
+            >= (self.log.term(last_index).unwrap_or(0), last_index);
+        let can_vote = self
+            .hard_state
             .vote
             .as_ref()
             .is_none_or(|vote| vote == candidate);
-        if lacks_nothing && free {
-            self.ballot.vote = Some(candidate.clone());
-            cx.store(&self.ballot);
+        if is_up_to_date && can_vote {
+            self.hard_state.vote = Some(candidate.clone());
+            cx.store(&self.hard_state);
             cx.sync();
-            self.be_patient(cx);
-            self.tell(candidate, "vote", (), cx);
+            self.reset_election_timer(cx);
+            self.send(candidate, "vote", (), cx);
         }
     }
 
-    fn count(&mut self, voter: NodeId, cx: &mut Context) {
+    fn record_vote(&mut self, voter: NodeId, cx: &mut Context) {
         let majority = self.majority();
         let RaftRole::Candidate(votes) = &mut self.role else {
             return;
@@ -216,9 +234,9 @@ impl Raft {
         let progress = |peer: &NodeId| (peer.clone(), FollowerProgress { sent, stored: 0 });
         self.role = RaftRole::Leader(self.peers.iter().map(progress).collect());
         self.leader = Some(cx.id().clone());
-        // Entries of earlier terms are settled with the first one of its own.
-        let nothing = RawValue::from_string("{}".to_owned()).expect("JSON");
-        self.propose(NodeId::default(), cx.id().clone(), nothing, cx);
+        // A leader commits entries of earlier terms by committing a no-op of its own term.
+        let no_op = RawValue::from_string("{}".to_owned()).expect("JSON");
+        self.propose(NodeId::default(), cx.id().clone(), no_op, cx);
     }
 
     fn majority(&self) -> usize {
@@ -226,89 +244,89 @@ impl Raft {
     }
 }
 
-/// Replication: what a majority has stored stays.
+/// Log replication.
 impl Raft {
     fn propose(&mut self, client: NodeId, node: NodeId, request: Box<RawValue>, cx: &mut Context) {
         let entry = Entry {
-            term: self.ballot.term,
+            term: self.hard_state.term,
             client,
             node,
             request,
         };
-        let entry = serde_json::value::to_raw_value(&entry).expect("an entry serialises");
+        let entry = serde_json::value::to_raw_value(&entry).expect("an entry serializes");
         self.log.splice(self.log.len(), &[&entry], cx);
-        self.spread(cx);
+        self.replicate(cx);
         self.commit(cx);
     }
 
-    /// Sends every follower what it was not sent yet.
-    fn spread(&mut self, cx: &mut Context) {
+    /// Sends every follower the entries that it has not been sent yet.
+    fn replicate(&mut self, cx: &mut Context) {
         for peer in self.peers.clone() {
-            self.append(&peer, false, cx);
+            self.send_entries(&peer, false, cx);
         }
     }
 
-    /// Sends a follower what is new, or all that it may lack.
-    fn append(&mut self, peer: &NodeId, again: bool, cx: &mut Context) {
+    /// Sends a follower its unsent entries or, for a heartbeat, all unacknowledged ones.
+    fn send_entries(&mut self, peer: &NodeId, is_heartbeat: bool, cx: &mut Context) {
         let RaftRole::Leader(followers) = &mut self.role else {
             return;
         };
         let progress = followers.get_mut(peer).expect("a peer");
-        if again {
+        if is_heartbeat {
             progress.sent = progress.stored;
         }
-        let after = progress.sent;
-        let entries = self.log.after(after, BATCH);
-        if entries.is_empty() && !again {
+        let prev_index = progress.sent;
+        let entries = self.log.entries_after(prev_index, MAX_BATCH);
+        if entries.is_empty() && !is_heartbeat {
             return;
         }
         progress.sent += entries.len();
-        let append = Append {
-            after,
-            after_term: self.log.term(after).expect("an entry that was sent"),
+        let append = AppendEntries {
+            prev_index,
+            prev_term: self.log.term(prev_index).expect("an entry that was sent"),
             entries,
-            committed: self.committed,
+            leader_commit: self.commit_index,
         };
-        self.tell(peer, "append", append, cx);
+        self.send(peer, "append", append, cx);
     }
 
-    fn follow(&mut self, leader: &NodeId, append: Append, cx: &mut Context) {
+    fn on_append_entries(&mut self, leader: &NodeId, append: AppendEntries, cx: &mut Context) {
         self.role = RaftRole::Follower;
         self.leader = Some(leader.clone());
-        self.be_patient(cx);
-        if self.log.term(append.after) != Some(append.after_term) {
-            let stored = self.log.len().min(append.after.saturating_sub(1));
-            let refused = true;
-            return self.tell(leader, "appended", Appended { stored, refused }, cx);
+        self.reset_election_timer(cx);
+        if self.log.term(append.prev_index) != Some(append.prev_term) {
+            let stored = self.log.len().min(append.prev_index.saturating_sub(1));
+            let rejected = true;
+            return self.send(leader, "appended", AppendReply { stored, rejected }, cx);
         }
-        let stored = self.log.splice(append.after, &append.entries, cx);
-        self.committed = self.committed.max(append.committed.min(stored));
-        self.carry_out(cx);
-        let refused = false;
-        self.tell(leader, "appended", Appended { stored, refused }, cx);
+        let stored = self.log.splice(append.prev_index, &append.entries, cx);
+        self.commit_index = self.commit_index.max(append.leader_commit.min(stored));
+        self.apply_committed(cx);
+        let rejected = false;
+        self.send(leader, "appended", AppendReply { stored, rejected }, cx);
     }
 
-    fn note(&mut self, follower: &NodeId, appended: &Appended, cx: &mut Context) {
+    fn on_append_reply(&mut self, follower: &NodeId, reply: &AppendReply, cx: &mut Context) {
         let RaftRole::Leader(followers) = &mut self.role else {
             return;
         };
         let progress = followers.get_mut(follower).expect("a peer");
-        if appended.refused {
-            // Less than it had: an old message, or a disk that was wiped.
-            if appended.stored < progress.stored {
+        if reply.rejected {
+            // A hint below the known match index comes from a stale reply or a wiped store.
+            if reply.stored < progress.stored {
                 return;
             }
-            progress.sent = appended.stored.min(progress.sent);
+            progress.sent = reply.stored.min(progress.sent);
         } else {
-            progress.stored = progress.stored.max(appended.stored);
+            progress.stored = progress.stored.max(reply.stored);
             progress.sent = progress.sent.max(progress.stored);
         }
-        self.append(follower, false, cx);
+        self.send_entries(follower, false, cx);
         self.commit(cx);
     }
 
-    /// Carries out what a majority has, if it is of this term: an entry of an earlier one can
-    /// still be replaced by a leader that lacks it.
+    /// Advances the commit index to the last entry that a majority has stored, if that entry is of
+    /// the current term. An entry of an earlier term could still be overwritten (section 5.4.2).
     fn commit(&mut self, cx: &mut Context) {
         let RaftRole::Leader(followers) = &self.role else {
             return;
@@ -320,48 +338,50 @@ impl Raft {
             .collect();
         stored.push(self.log.len());
         stored.sort_unstable();
-        let common = stored[stored.len() - self.majority()];
-        if common > self.committed && self.log.term(common) == Some(self.ballot.term) {
-            self.committed = common;
-            self.carry_out(cx);
+        let majority_index = stored[stored.len() - self.majority()];
+        if majority_index > self.commit_index
+            && self.log.term(majority_index) == Some(self.hard_state.term)
+        {
+            self.commit_index = majority_index;
+            self.apply_committed(cx);
         }
     }
 
-    fn carry_out(&mut self, cx: &mut Context) {
-        while self.done < self.committed {
-            self.done += 1;
-            let entry = self.log.entry(self.done);
+    fn apply_committed(&mut self, cx: &mut Context) {
+        while self.last_applied < self.commit_index {
+            self.last_applied += 1;
+            let entry = self.log.entry(self.last_applied);
             let request = Body::from_json(entry.request.get().to_owned().into());
             let msg_id = request.header().ok().and_then(|header| header.msg_id);
             let Some(msg_id) = msg_id else { continue };
-            if let Ok(number) = msg_id.get().parse() {
-                let served = self.served.entry(entry.client.clone()).or_default();
-                if number <= *served {
+            if let Ok(id) = msg_id.get().parse() {
+                let last_msg_id = self.last_msg_ids.entry(entry.client.clone()).or_default();
+                if id <= *last_msg_id {
                     continue;
                 }
-                *served = number;
+                *last_msg_id = id;
             }
-            let answer = self
+            let reply = self
                 .registers
-                .serve(&request)
+                .apply(&request)
                 .with_field("in_reply_to", msg_id.get());
-            let leads = matches!(self.role, RaftRole::Leader(_));
-            // What earlier leaders put there they have answered, or nobody waits any more.
-            if leads && entry.term == self.ballot.term {
-                self.answer(&entry.node, &entry.client, answer, cx);
+            let is_leader = matches!(self.role, RaftRole::Leader(_));
+            // Earlier leaders replied to their own entries, or those clients have timed out.
+            if is_leader && entry.term == self.hard_state.term {
+                self.send_reply(&entry.node, &entry.client, reply, cx);
             }
         }
     }
 }
 
-/// Requests of clients, whichever node they ask.
+/// Client requests.
 impl Raft {
-    /// What a leader would answer if it asked nobody. It must not: see the module.
-    pub(super) fn peek(&mut self, read: &Body) -> Option<Body> {
-        matches!(self.role, RaftRole::Leader(_)).then(|| self.registers.serve(read))
+    /// Serves a read from local state if this node is the leader. Only a buggy node may do this.
+    pub(super) fn read_locally(&mut self, read: &Body) -> Option<Body> {
+        matches!(self.role, RaftRole::Leader(_)).then(|| self.registers.apply(read))
     }
 
-    fn ask(&mut self, message: &Message, cx: &mut Context) {
+    fn on_client_request(&mut self, message: &Message, cx: &mut Context) {
         let Ok(request) = message.body.parse::<Box<RawValue>>() else {
             return;
         };
@@ -370,7 +390,7 @@ impl Raft {
             Some(leader) if leader == cx.id() => self.propose(client, cx.id().clone(), request, cx),
             Some(leader) => {
                 let body = request;
-                self.tell(leader, "propose", Passed { client, body }, cx);
+                self.send(leader, "propose", Forwarded { client, body }, cx);
             }
             None => cx.error(
                 message,
@@ -380,89 +400,89 @@ impl Raft {
         }
     }
 
-    /// Another node took this one for the leader.
-    fn ask_for(&mut self, node: &NodeId, passed: Passed, cx: &mut Context) {
+    /// Handles a request that a follower forwarded because it believes that this node leads.
+    fn on_forwarded_request(&mut self, node: &NodeId, forwarded: Forwarded, cx: &mut Context) {
         if matches!(self.role, RaftRole::Leader(_)) {
-            return self.propose(passed.client, node.clone(), passed.body, cx);
+            return self.propose(forwarded.client, node.clone(), forwarded.body, cx);
         }
-        // Nobody knows: a copy of the request may have come while it was.
-        let request = Body::from_json(passed.body.get().to_owned().into());
+        // The outcome is indeterminate: a duplicate may have arrived while this node led.
+        let request = Body::from_json(forwarded.body.get().to_owned().into());
         if let Some(msg_id) = request.header().ok().and_then(|header| header.msg_id) {
-            let refused = refusal(ErrorCode::Crash, "the leader has changed");
-            let refused = refused.with_field("in_reply_to", msg_id.get());
-            self.answer(node, &passed.client, refused, cx);
+            let error = error_reply(ErrorCode::Crash, "the leader has changed");
+            let error = error.with_field("in_reply_to", msg_id.get());
+            self.send_reply(node, &forwarded.client, error, cx);
         }
     }
 
-    /// The node that was asked answers.
-    fn answer(&self, node: &NodeId, client: &NodeId, answer: Body, cx: &mut Context) {
+    /// Sends a reply to the client through the node that received the request.
+    fn send_reply(&self, node: &NodeId, client: &NodeId, reply: Body, cx: &mut Context) {
         if node == cx.id() {
-            return cx.send_body(client, answer);
+            return cx.send_body(client, reply);
         }
         let client = client.clone();
-        let body = answer.parse().expect("JSON");
-        self.tell(node, "answer", Passed { client, body }, cx);
+        let body = reply.parse().expect("JSON");
+        self.send(node, "answer", Forwarded { client, body }, cx);
     }
 }
 
 impl Node for Raft {
     fn init(&mut self, members: &[NodeId], cx: &mut Context) {
-        (self.ballot, self.log) = Log::restore(cx);
+        (self.hard_state, self.log) = Log::restore(cx);
         let others = members.iter().filter(|&id| id != cx.id());
         self.peers = others.cloned().collect();
-        self.be_patient(cx);
+        self.reset_election_timer(cx);
         if self.peers.is_empty() {
             self.campaign(cx);
         }
-        cx.set_timer(self.election / HEARTBEATS);
+        cx.set_timer(self.election_timeout / HEARTBEATS_PER_TIMEOUT);
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         let (src, body) = (&message.src, &message.body);
-        let Ok(MessageKind { kind, term }) = body.parse::<MessageKind>() else {
+        let Ok(MessageHeader { kind, term }) = body.parse::<MessageHeader>() else {
             return;
         };
         if !self.peers.contains(src) {
             return match &*kind {
-                "read" | "write" | "cas" => self.ask(message, cx),
+                "read" | "write" | "cas" => self.on_client_request(message, cx),
                 _ => requests::unknown(cx, message),
             };
         }
-        if term > self.ballot.term {
-            self.enter(Ballot { term, vote: None }, cx);
+        if term > self.hard_state.term {
+            self.enter_term(HardState { term, vote: None }, cx);
         }
-        let current = term == self.ballot.term;
+        let current = term == self.hard_state.term;
         match &*kind {
             "propose" => {
-                if let Ok(passed) = body.parse() {
-                    self.ask_for(src, passed, cx);
+                if let Ok(forwarded) = body.parse() {
+                    self.on_forwarded_request(src, forwarded, cx);
                 }
             }
             "answer" => {
-                if let Ok(Passed { client, body }) = body.parse() {
+                if let Ok(Forwarded { client, body }) = body.parse() {
                     cx.send_body(&client, Body::from_json(body.get().to_owned().into()));
                 }
             }
             "append" if !current => {
-                // Its leader learns that there is a later term.
-                let (stored, refused) = (0, true);
-                self.tell(src, "appended", Appended { stored, refused }, cx);
+                // The rejection informs the stale leader of the newer term.
+                let (stored, rejected) = (0, true);
+                self.send(src, "appended", AppendReply { stored, rejected }, cx);
             }
             _ if !current => {}
             "candidacy" => {
-                if let Ok(candidacy) = body.parse() {
-                    self.consider(src, &candidacy, cx);
+                if let Ok(request) = body.parse() {
+                    self.on_request_vote(src, &request, cx);
                 }
             }
-            "vote" => self.count(src.clone(), cx),
+            "vote" => self.record_vote(src.clone(), cx),
             "append" => {
                 if let Ok(append) = body.parse() {
-                    self.follow(src, append, cx);
+                    self.on_append_entries(src, append, cx);
                 }
             }
             "appended" => {
-                if let Ok(appended) = body.parse() {
-                    self.note(src, &appended, cx);
+                if let Ok(reply) = body.parse() {
+                    self.on_append_reply(src, &reply, cx);
                 }
             }
             _ => {}
@@ -472,11 +492,11 @@ impl Node for Raft {
     fn timeout(&mut self, _timer: Timer, cx: &mut Context) {
         if matches!(self.role, RaftRole::Leader(_)) {
             for peer in self.peers.clone() {
-                self.append(&peer, true, cx);
+                self.send_entries(&peer, true, cx);
             }
-        } else if cx.now() >= self.deadline {
+        } else if cx.now() >= self.election_deadline {
             self.campaign(cx);
         }
-        cx.set_timer(self.election / HEARTBEATS);
+        cx.set_timer(self.election_timeout / HEARTBEATS_PER_TIMEOUT);
     }
 }

@@ -1,28 +1,36 @@
 //! Anti-entropy with Bloom filters.
 //!
 //! ```text
-//!   A ── filter of what A has ──► B     B sends what is surely not in it, and its own
-//!   A ◄─ what A lacks, and the ── B     filter, if rumors are to go both ways: what
-//!   A    filter of what B has           A alone has it cannot see in A's
-//!   A ──── what B lacks ────────► B
+//!   A ──────── A's filter ────────► B     B sends the rumors that are not in the filter.
+//!   A ◄─ rumors that A lacks, ───── B     With push-pull it also sends its own filter,
+//!   A    and B's filter                   because A's filter cannot show what B lacks.
+//!   A ──── rumors that B lacks ───► B
 //! ```
 //!
-//! - Idea: a set in `bits` bits per rumor. What is not in the filter the peer lacks for
-//!   sure; what seems to be in it the peer lacks with a small probability (0.8% with 10
-//!   bits). A new salt in every message makes other rumors suffer each time, so that none
-//!   stays hidden. The filter comes with a hash of what is in it: equal sets end there.
-//! - Source: Bloom, CACM 13 (1970); Kirsch & Mitzenmacher, "Less Hashing, Same
-//!   Performance", ESA 2006, for two hashes in place of many; Byers, Considine,
-//!   Mitzenmacher, Rost, SIGCOMM 2002, for reconciliation by filters.
-//! - Parameters: `bits` (10) per rumor; `interval` (100ms), `flow` (push-pull), `peer`
-//!   (random), `among` (others), `batch` (1000), as in [`anti_entropy`](super).
-//! - Cost: per node and round one message of `bits`·N/8 bytes if sets are equal; two such
-//!   otherwise, and the rumors. Both are counted through in every round.
-//! - Survives loss, cuts, kills and wiped stores.
+//! The digest takes `bits` bits per rumor. The peer certainly lacks a rumor that is not in its
+//! filter. A false positive (0.8% with 10 bits) hides a missing rumor, but every filter has a new
+//! salt, so no rumor stays hidden. The filter includes a hash of its keys, which ends the exchange
+//! early if the sets are equal.
 //!
-//! The filter is written out here because it is part of the protocol: where its bits are
-//! has to be the same for every program, and the crates for filters keep that to
-//! themselves.
+//! The filter is implemented here because its bit layout is part of the wire protocol, and existing
+//! Bloom filter crates keep their layout private.
+//!
+//! # Parameters
+//! - `bits` (10): filter bits per rumor.
+//! - The [common parameters](super#parameters) of anti-entropy.
+//!
+//! # Cost
+//! With N rumors, each node sends one message of `bits`·N/8 bytes per round if the sets are equal.
+//! Otherwise an exchange takes two such messages plus the missing rumors. Both nodes scan their
+//! entire sets in every round.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions, kills and wiped storage.
+//!
+//! # References
+//! - Bloom, CACM 13 (1970).
+//! - Kirsch & Mitzenmacher, "Less Hashing, Same Performance", ESA 2006, for double hashing.
+//! - Byers, Considine, Mitzenmacher, Rost, SIGCOMM 2002, for set reconciliation with filters.
 
 use std::f64::consts::LN_2;
 
@@ -31,100 +39,101 @@ use serde::{Deserialize, Serialize};
 
 use super::hash::mix;
 use super::{
-    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
+    AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, KeyRange, PEER, Summary,
 };
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Rumor, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Rumor, StrategyInfo, Wire, wire};
 
-/// The digest that is a Bloom filter. See the module.
+/// The Bloom filter digest. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Bloom;
+pub(crate) struct Bloom;
 
-/// The filter of what a node has in a span of the key space.
+/// A Bloom filter of a node's keys in one range of the key space.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "filter")]
-pub struct Filter {
-    span: Span,
-    /// The hash of the keys in it.
+pub(crate) struct Filter {
+    span: KeyRange,
+    /// The set hash of the keys in the filter.
     #[serde(with = "wire::key")]
     hash: u64,
     #[serde(with = "wire::key")]
     salt: u64,
-    /// How many bits each key sets.
+    /// The number of bits that each key sets.
     hashes: u32,
     #[serde(with = "wire::bytes")]
     bits: Vec<u8>,
 }
 
-/// More would be no better with any filter that fits into a message.
-const MOST_HASHES: u32 = 64;
+/// The limit on bits set per key. More would not improve any filter that fits in a message.
+const MAX_HASHES: u32 = 64;
 
 impl Filter {
-    /// The filter of these keys with so many bits for each.
-    fn new(span: Span, own: &[(u64, Rumor)], bits: usize, salt: u64) -> Filter {
-        let keys = || own.iter().map(|&(key, _)| key);
+    /// Builds a filter of the keys in `entries`, with `bits` bits per key.
+    fn new(span: KeyRange, entries: &[(u64, Rumor)], bits: usize, salt: u64) -> Filter {
+        let keys = || entries.iter().map(|&(key, _)| key);
         let hashes = (bits as f64 * LN_2).round() as u32;
         let mut filter = Filter {
             span,
             hash: keys().collect::<Summary>().hash,
             salt,
-            hashes: hashes.clamp(1, MOST_HASHES),
-            bits: vec![0; (own.len() * bits).div_ceil(8)],
+            hashes: hashes.clamp(1, MAX_HASHES),
+            bits: vec![0; (entries.len() * bits).div_ceil(8)],
         };
         for key in keys() {
-            for at in filter.positions(key) {
-                filter.bits[at >> 3] |= 1 << (at & 7);
+            for bit in filter.positions(key) {
+                filter.bits[bit >> 3] |= 1 << (bit & 7);
             }
         }
         filter
     }
 
-    /// False if the key is surely not in it.
+    /// Returns `false` if `key` is certainly not in the filter.
     fn may_contain(&self, key: u64) -> bool {
         !self.bits.is_empty()
             && self
                 .positions(key)
-                .all(|at| self.bits[at >> 3] >> (at & 7) & 1 == 1)
+                .all(|bit| self.bits[bit >> 3] >> (bit & 7) & 1 == 1)
     }
 
-    /// Which bits a key sets: an arithmetic progression modulo 2^32, scaled to the size.
+    /// Returns the bits that `key` sets: an arithmetic progression modulo 2^32, scaled to fit.
     fn positions(&self, key: u64) -> impl Iterator<Item = usize> + use<> {
         let mixed = mix(key ^ self.salt);
         let (start, step) = (mixed as u32, (mixed >> 32) as u32 | 1);
         let len = self.bits.len() as u64 * 8;
-        let points = (0..self.hashes).map(move |at| start.wrapping_add(step.wrapping_mul(at)));
+        let points =
+            (0..self.hashes).map(move |index| start.wrapping_add(step.wrapping_mul(index)));
         points.map(move |point| ((u64::from(point) * len) >> 32) as usize)
     }
 }
 
 impl Wire for Filter {
     fn is_valid(&self) -> bool {
-        self.hashes <= MOST_HASHES
+        self.hashes <= MAX_HASHES
     }
 }
 
-/// Says what a node has in a span, in filters of at most `batch` words.
-fn filters(
-    span: Span,
-    own: &[(u64, Rumor)],
+/// Appends filters of `entries` to the reply, each of at most `batch` 64-bit words.
+fn push_filters(
+    span: KeyRange,
+    entries: &[(u64, Rumor)],
     flow: Flow,
-    cx: &mut Context<Entropy<Bloom>>,
+    cx: &mut Context<AntiEntropy<Bloom>>,
     out: &mut DigestReply<Filter>,
 ) {
     let config = cx.config();
     let bits = config.digest;
-    let bound = (config.batch.saturating_mul(64) / bits).max(1);
-    for (span, piece) in span.cut(own, bound) {
-        let filter = Filter::new(span, piece, bits, cx.rng().next_u64());
-        out.says.push((flow, filter));
+    let max_keys = (config.batch.saturating_mul(64) / bits).max(1);
+    for (span, chunk) in span.split(entries, max_keys) {
+        let filter = Filter::new(span, chunk, bits, cx.rng().next_u64());
+        out.digests.push((flow, filter));
     }
 }
 
 impl Digest for Bloom {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "bloom",
         family: "anti-entropy",
-        summary: "swaps what is not in a peer's Bloom filter, newly salted in every round",
+        summary: "anti-entropy with Bloom filters that are salted differently in every round",
         parameters: &[
             INTERVAL,
             FLOW,
@@ -135,10 +144,10 @@ impl Digest for Bloom {
                 name: "bits",
                 kind: Kind::Count,
                 default: "10",
-                summary: "the filter's bits per rumor; each 5 more make it err a tenth as often",
+                summary: "filter bits per value; 5 more bits give a tenth of the false positives",
             },
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
 
     type Config = usize;
@@ -148,10 +157,7 @@ impl Digest for Bloom {
     fn configure(settings: &Settings) -> Result<usize, ConfigError> {
         let bits = settings.number("bits");
         if bits > 64 {
-            return Err(ConfigError::new(format!(
-                "a filter with {bits} bits per rumor is longer than the list of all keys: use at \
-                 most 64, or `full-set`"
-            )));
+            return Err(ConfigError::FilterTooLarge(bits));
         }
         Ok(bits)
     }
@@ -160,36 +166,36 @@ impl Digest for Bloom {
         Bloom
     }
 
-    fn reveal(
+    fn describe(
         &mut self,
         flow: Flow,
-        _own: Summary,
-        cx: &mut Context<Entropy<Self>>,
+        _summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Filter>,
     ) {
-        let own = Span::WHOLE.of(cx);
-        filters(Span::WHOLE, &own, flow, cx, out);
+        let entries = KeyRange::FULL.entries(cx);
+        push_filters(KeyRange::FULL, &entries, flow, cx, out);
     }
 
     fn compare(
         &mut self,
         flow: Flow,
-        theirs: &Filter,
-        _own: Summary,
-        cx: &mut Context<Entropy<Self>>,
+        remote: &Filter,
+        _summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Filter>,
     ) {
-        let own = theirs.span.of(cx);
-        let summary: Summary = own.iter().map(|&(key, _)| key).collect();
-        if summary.hash == theirs.hash {
+        let entries = remote.span.entries(cx);
+        let summary: Summary = entries.iter().map(|&(key, _)| key).collect();
+        if summary.hash == remote.hash {
             return;
         }
-        if flow.take {
-            let lacking = own.iter().filter(|&&(key, _)| !theirs.may_contain(key));
-            out.lacks.extend(lacking.map(|&(_, rumor)| rumor));
+        if flow.pull {
+            let missing = entries.iter().filter(|&&(key, _)| !remote.may_contain(key));
+            out.missing.extend(missing.map(|&(_, rumor)| rumor));
         }
-        if flow.give {
-            filters(theirs.span, &own, Flow::PULL, cx, out);
+        if flow.push {
+            push_filters(remote.span, &entries, Flow::PULL, cx, out);
         }
     }
 }
@@ -208,65 +214,71 @@ mod tests {
     }
 
     #[test]
-    fn what_is_in_a_filter_is_never_missed_and_the_rest_seldom_seems_to_be_in_it() {
+    fn error_rates_match_theory() {
         let mut rng = Seed(4).rng();
-        for (bits, least, most) in [(5, 0.07, 0.12), (10, 0.006, 0.011), (20, 0.0, 0.0004)] {
-            let mut wrong = 0;
+        for (bits, min_rate, max_rate) in [(5, 0.07, 0.12), (10, 0.006, 0.011), (20, 0.0, 0.0004)] {
+            let mut false_positives = 0;
             for _ in 0..10 {
-                let filter = Filter::new(Span::WHOLE, &keyed(0..5_000), bits, rng.next_u64());
+                let filter = Filter::new(KeyRange::FULL, &keyed(0..5_000), bits, rng.next_u64());
                 assert!(
                     keyed(0..5_000)
                         .iter()
                         .all(|&(key, _)| filter.may_contain(key))
                 );
                 let others = keyed(5_000..15_000);
-                wrong += others
+                false_positives += others
                     .iter()
                     .filter(|&&(key, _)| filter.may_contain(key))
                     .count();
             }
-            // In theory 0.092, 0.0082 and 0.00007.
-            let share = wrong as f64 / 100_000.0;
-            assert!((least..=most).contains(&share), "{bits} bits: {share}");
+            // The theoretical rates are 0.092, 0.0082 and 0.00007.
+            let rate = false_positives as f64 / 100_000.0;
+            assert!((min_rate..=max_rate).contains(&rate), "{bits} bits: {rate}");
         }
-        let empty = Filter::new(Span::WHOLE, &[], 10, 1);
+        let empty = Filter::new(KeyRange::FULL, &[], 10, 1);
         assert!(!empty.may_contain(7));
     }
 
     #[test]
-    fn with_another_salt_others_are_hidden() {
+    fn false_positives_depend_on_the_salt() {
         let hidden = |salt| -> Vec<u64> {
-            let filter = Filter::new(Span::WHOLE, &keyed(0..1_000), 5, salt);
+            let filter = Filter::new(KeyRange::FULL, &keyed(0..1_000), 5, salt);
             let others = keyed(1_000..2_000).into_iter().map(|(key, _)| key);
             others.filter(|&key| filter.may_contain(key)).collect()
         };
-        let (one, other) = (hidden(mix(1)), hidden(mix(2)));
-        let both = one.iter().filter(|key| other.contains(key)).count();
-        // About 92 each; 8.5 in common if they are independent.
-        assert!(one.len() > 60 && other.len() > 60 && both < 25, "{both}");
+        let (first, second) = (hidden(mix(1)), hidden(mix(2)));
+        let common = first.iter().filter(|key| second.contains(key)).count();
+        // Each salt gives about 92 false positives, and independent salts share about 8.5.
+        assert!(
+            first.len() > 60 && second.len() > 60 && common < 25,
+            "{common}"
+        );
     }
 
     #[test]
-    fn even_a_filter_of_one_bit_per_rumor_hides_none_for_ever() {
+    fn converges_with_one_bit_per_rumor() {
         let mut cluster =
-            StrategyCluster::<Entropy<Bloom>>::from_spec("bloom:bits=1,flow=pull", 2, Seed(8));
+            StrategyCluster::<AntiEntropy<Bloom>>::from_spec("bloom:bits=1,flow=pull", 2, Seed(8));
         for rumor in 0..1_000 {
             cluster.broadcast(u32::from(rumor % 2 == 0), rumor);
         }
-        let mut left = Vec::new();
+        let mut remaining = Vec::new();
         for _ in 0..40 {
             cluster.exchange(0);
-            left.push(1_000 - cluster.nodes.known.count(Peer(0)));
+            remaining.push(1_000 - cluster.nodes.known.count(Peer(0)));
         }
-        assert!(left[0] > 200, "the first filter hides many: {left:?}");
-        assert_eq!(left[39], 0, "{left:?}");
+        assert!(
+            remaining[0] > 200,
+            "the first filter should hide many rumors: {remaining:?}"
+        );
+        assert_eq!(remaining[39], 0, "{remaining:?}");
     }
 
     #[test]
-    fn a_filter_of_more_bits_than_a_key_has_is_refused() {
+    fn rejects_more_than_64_bits() {
         let error = crate::registry::resolve("bloom:bits=65")
             .err()
-            .expect("too many");
+            .expect("65 bits are rejected");
         assert!(error.to_string().contains("at most 64"), "{error}");
     }
 }

@@ -1,20 +1,23 @@
-//! What every digest's strategy has in common: rounds and exchanges.
+//! The rounds and exchanges that all anti-entropy strategies share.
 //!
 //! ```text
-//!   push          A ── what do you have? ──► B        pull    A ── here is what I have ──► B
-//!                 A ◄─ here is what I have ─ B                A ◄──── what A lacks ─────── B
-//!                 A ──── what B lacks ─────► B
+//!   push       A ──────── ask ────────► B     pull    A ───── A's digest ──────► B
+//!              A ◄──── B's digest ───── B             A ◄─ rumors that A lacks ─ B
+//!              A ─ rumors that B lacks ► B
 //!
-//!   push-pull     A ── here is what I have ──► B      digests that begin with a hash ask
-//!                 A ◄─ what A lacks; I lack … ─ B     first, whichever way rumors go:
-//!                 A ───── what B lacks ──────► B      silence means that sets are equal
+//!   push-pull  A ────────────── A's digest ──────────────► B
+//!              A ◄─ rumors that A lacks, keys that B lacks B
+//!              A ────────── rumors that B lacks ─────────► B
 //! ```
 //!
-//! Contract: a message carries at most `batch` rumors; of more, some drawn at random, and
-//! the others in later rounds. Digests too large for a message come in several, each
-//! answered by itself. A node keeps nothing of an exchange, so what is lost costs no more
-//! than waiting for the next round; and if the network's latency is above the interval, the
-//! next round begins before the last one ended, and the same rumors are handed over twice.
+//! Digests that compare a hash first start every exchange with `ask`, regardless of the direction.
+//! The peer does not reply if the sets are equal.
+//!
+//! A message carries at most `batch` rumors. If more are missing, a random subset is sent and the
+//! rest follow in later rounds. A digest that is too large for one message is split, and each part
+//! is answered independently. Nodes keep no per-exchange state, so a lost message only delays
+//! convergence until the next round. If the network latency exceeds the interval, rounds overlap
+//! and the same rumors are sent twice.
 
 use std::fmt;
 use std::time::Duration;
@@ -23,139 +26,140 @@ use rand::RngExt as _;
 
 use super::{Flow, Message, Summary};
 use crate::parameters::{ConfigError, Settings};
-use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag, Wire};
+use crate::strategy::{Context, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire};
 
-/// How a node says what it has.
-pub trait Digest: Sized + Send {
-    /// The strategy with this digest.
-    const ABOUT: About;
+/// A compact description of a node's set of rumors, which peers compare to find differences.
+pub(crate) trait Digest: Sized + Send {
+    /// The metadata of the strategy that uses this digest.
+    const INFO: StrategyInfo;
 
-    /// A round begins with the question even if rumors are to come: equal sets cost a
-    /// hash, whatever the digest.
-    const ASKS: bool = false;
+    /// `true` if every round starts with [`Message::Ask`], even when the node pulls. Comparing
+    /// equal sets then costs only a hash, regardless of the size of the digest.
+    const ASK_FIRST: bool = false;
 
-    /// The question carries the set's hash.
-    const HASH: bool = true;
+    /// `true` if [`Message::Ask`] includes the hash of the set.
+    const ASK_WITH_HASH: bool = true;
 
-    /// Parameters beside the common ones.
+    /// The digest's own parameters.
     type Config: Clone + fmt::Debug + Send + Sync;
 
-    /// What is said of the set.
+    /// The wire representation of the digest.
     type Message: Wire + fmt::Debug + Send;
 
-    /// What is stored beside the rumors.
+    /// The record that the digest stores in addition to the rumors.
     type Record: Wire + fmt::Debug + Send;
 
-    /// The parameters as a spec gives them.
+    /// Builds the digest's configuration from the parameters of a node spec.
     ///
     /// # Errors
     /// Returns an error if the parameters contradict each other.
     fn configure(settings: &Settings) -> Result<Self::Config, ConfigError>;
 
-    /// Of the empty set.
+    /// Creates the digest of the empty set.
     fn new(config: &Self::Config) -> Self;
 
-    /// Takes back a stored record.
-    fn on_record(&mut self, record: Self::Record, cx: &mut Context<Entropy<Self>>) {
+    /// Restores a record that an earlier incarnation stored.
+    fn on_record(&mut self, record: Self::Record, cx: &mut Context<AntiEntropy<Self>>) {
         let _ = (record, cx);
     }
 
-    /// What is known was inserted.
-    fn start(&mut self, cx: &mut Context<Entropy<Self>>) {
+    /// Starts an incarnation, after all restored rumors have been inserted.
+    fn start(&mut self, cx: &mut Context<AntiEntropy<Self>>) {
         let _ = cx;
     }
 
-    /// A client gave this node a rumor, which was inserted.
-    fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Entropy<Self>>) {
+    /// Handles a new rumor from a client, after it has been inserted.
+    fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<AntiEntropy<Self>>) {
         let _ = (rumor, cx);
     }
 
-    /// The set, `own` by now, has a rumor more.
-    fn insert(&mut self, rumor: Rumor, own: Summary, cx: &mut Context<Entropy<Self>>) {
-        let _ = (rumor, own, cx);
+    /// Adds `rumor` to the digest. `summary` already includes the rumor.
+    fn insert(&mut self, rumor: Rumor, summary: Summary, cx: &mut Context<AntiEntropy<Self>>) {
+        let _ = (rumor, summary, cx);
     }
 
-    /// Says what the set has. `flow` is as this node sees it.
-    fn reveal(
+    /// Appends this node's digest to `out`. `flow` is from this node's point of view.
+    fn describe(
         &mut self,
         flow: Flow,
-        own: Summary,
-        cx: &mut Context<Entropy<Self>>,
+        summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Self::Message>,
     );
 
-    /// Finds out in what the set differs from that of a peer. `flow` is as the peer sees
-    /// it: if it takes, what it lacks is wanted in the answer; if it gives, what this node
-    /// lacks.
+    /// Compares this node's set with a peer's digest, and appends the differences to `out`.
+    ///
+    /// `flow` is from the peer's point of view. If the peer pulls, the reply has the rumors that
+    /// the peer lacks. If the peer pushes, the reply requests the rumors that this node lacks.
     fn compare(
         &mut self,
         flow: Flow,
-        theirs: &Self::Message,
-        own: Summary,
-        cx: &mut Context<Entropy<Self>>,
+        remote: &Self::Message,
+        summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Self::Message>,
     );
 }
 
-/// What there is to say to a peer.
+/// The output of a [`Digest`]: rumors to deliver locally, and data to send to the peer.
 #[derive(Debug)]
-pub struct DigestReply<M> {
-    /// What came with the message itself.
-    pub learnt: Vec<Rumor>,
-    /// What the peer lacks.
-    pub lacks: Vec<Rumor>,
-    /// The keys of what this node lacks.
-    pub wants: Vec<u64>,
-    /// Digests.
-    pub says: Vec<(Flow, M)>,
+pub(crate) struct DigestReply<M> {
+    /// Rumors that arrived inside the digest message, to be delivered.
+    pub received: Vec<Rumor>,
+    /// Rumors that the peer lacks.
+    pub missing: Vec<Rumor>,
+    /// The keys of rumors that this node lacks.
+    pub wanted: Vec<u64>,
+    /// Digests to send, each in its own message.
+    pub digests: Vec<(Flow, M)>,
 }
 
 impl<M> Default for DigestReply<M> {
     fn default() -> Self {
         DigestReply {
-            learnt: Vec::new(),
-            lacks: Vec::new(),
-            wants: Vec::new(),
-            says: Vec::new(),
+            received: Vec::new(),
+            missing: Vec::new(),
+            wanted: Vec::new(),
+            digests: Vec::new(),
         }
     }
 }
 
-/// The strategy with a digest. See the module.
+/// The anti-entropy strategy with digest `D`. See the [module documentation](self).
 #[derive(Debug)]
-pub struct Entropy<D> {
+pub(crate) struct AntiEntropy<D> {
     digest: D,
-    own: Summary,
-    /// Where the next round's peer stands in the list, once there was one.
+    summary: Summary,
+    /// The index of the next round-robin peer, or `None` before the first round.
     next: Option<u32>,
 }
 
-/// The parameters: common ones and the digest's own.
+/// The parameters of an anti-entropy strategy.
 #[derive(Clone, Debug)]
-pub struct Config<C> {
+pub(crate) struct Config<C> {
     interval: Duration,
     flow: Flow,
     round_robin: bool,
-    /// Choose from the topology's neighbours only.
-    neighbours: bool,
-    /// At most so many rumors, or words of a digest, in one message.
+    /// `true` if peers are chosen only from the topology's neighbors.
+    neighbors_only: bool,
+    /// The maximum number of rumors, or 64-bit words of a digest, in one message.
     pub batch: usize,
-    /// The digest's own.
+    /// The digest's own parameters.
     pub digest: C,
 }
 
-impl<D: Digest> Entropy<D> {
-    /// What it says of its set.
+impl<D: Digest> AntiEntropy<D> {
+    /// Returns the digest.
     #[cfg(test)]
     pub(super) fn digest(&self) -> &D {
         &self.digest
     }
 
-    /// Whom the next round is with.
-    fn partner(&mut self, cx: &mut Context<Self>) -> Option<Peer> {
+    /// Chooses the peer for the next round.
+    fn choose_peer(&mut self, cx: &mut Context<Self>) -> Option<Peer> {
         let config = cx.config();
-        let among = match config.neighbours {
-            true => cx.neighbours(),
+        let among = match config.neighbors_only {
+            true => cx.neighbors(),
             false => cx.others(),
         };
         if !config.round_robin {
@@ -165,57 +169,67 @@ impl<D: Digest> Entropy<D> {
         if len == 0 {
             return None;
         }
-        // Not all from the first one: they would all ask the same peer.
-        let at = self.next.unwrap_or_else(|| cx.rng().random_range(0..len)) % len;
-        self.next = Some(at + 1);
-        Some(among.get(at))
+        // Start at a random index. Otherwise all nodes would contact the same peer.
+        let index = self.next.unwrap_or_else(|| cx.rng().random_range(0..len)) % len;
+        self.next = Some(index + 1);
+        Some(among.get(index))
     }
 
-    /// Begins an exchange.
-    fn open(&mut self, peer: Peer, cx: &mut Context<Self>) {
+    /// Starts an exchange with `peer`.
+    fn start_exchange(&mut self, peer: Peer, cx: &mut Context<Self>) {
         let flow = cx.config().flow;
-        if !flow.take && self.own.count == 0 {
+        if !flow.pull && self.summary.count == 0 {
             return;
         }
-        if D::ASKS || !flow.take {
-            let hash = D::HASH.then_some(self.own.hash);
+        if D::ASK_FIRST || !flow.pull {
+            let hash = D::ASK_WITH_HASH.then_some(self.summary.hash);
             return cx.send(peer, Message::Ask { flow, hash });
         }
-        let mut answer = DigestReply::default();
-        self.digest.reveal(flow, self.own, cx, &mut answer);
-        self.answer(peer, answer, cx);
+        let mut reply = DigestReply::default();
+        self.digest.describe(flow, self.summary, cx, &mut reply);
+        self.send_reply(peer, reply, cx);
     }
 
-    fn answer(&mut self, peer: Peer, answer: DigestReply<D::Message>, cx: &mut Context<Self>) {
-        for rumor in answer.learnt {
-            self.learn(rumor, cx);
+    fn send_reply(&mut self, peer: Peer, reply: DigestReply<D::Message>, cx: &mut Context<Self>) {
+        for rumor in reply.received {
+            self.deliver(rumor, cx);
         }
         let batch = cx.config().batch;
-        let rumors = some(answer.lacks, batch, cx);
-        let wants = some(answer.wants, batch, cx);
-        if !rumors.is_empty() || !wants.is_empty() {
-            cx.send(peer, Message::Rumors { rumors, wants });
+        let rumors = truncate_randomly(reply.missing, batch, cx);
+        let wanted = truncate_randomly(reply.wanted, batch, cx);
+        if !rumors.is_empty() || !wanted.is_empty() {
+            cx.send(
+                peer,
+                Message::Rumors {
+                    rumors,
+                    wants: wanted,
+                },
+            );
         }
-        for (flow, digest) in answer.says {
+        for (flow, digest) in reply.digests {
             cx.send(peer, Message::Digest { flow, digest });
         }
     }
 
-    fn learn(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
+    fn deliver(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
             self.insert(rumor, cx);
         }
     }
 
     fn insert(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.own.insert(cx.key(rumor));
-        self.digest.insert(rumor, self.own, cx);
+        self.summary.insert(cx.key(rumor));
+        self.digest.insert(rumor, self.summary, cx);
     }
 }
 
-/// At most `bound` of them. Of more, a run that begins anywhere: peers who answer the same
-/// question send different ones.
-fn some<D: Digest, T>(mut items: Vec<T>, bound: usize, cx: &mut Context<Entropy<D>>) -> Vec<T> {
+/// Truncates `items` to at most `bound`, starting at a random offset so that peers that answer the
+/// same request send different items.
+fn truncate_randomly<D: Digest, T>(
+    mut items: Vec<T>,
+    bound: usize,
+    cx: &mut Context<AntiEntropy<D>>,
+) -> Vec<T> {
     if items.len() > bound {
         let first = cx.rng().random_range(0..items.len());
         items.rotate_left(first);
@@ -224,9 +238,9 @@ fn some<D: Digest, T>(mut items: Vec<T>, bound: usize, cx: &mut Context<Entropy<
     items
 }
 
-impl<D: Digest> Strategy for Entropy<D> {
-    const ABOUT: About = D::ABOUT;
-    const STORES: bool = true;
+impl<D: Digest> Strategy for AntiEntropy<D> {
+    const INFO: StrategyInfo = D::INFO;
+    const DURABLE: bool = true;
 
     type Config = Config<D::Config>;
     type Message = Message<D::Message>;
@@ -238,19 +252,19 @@ impl<D: Digest> Strategy for Entropy<D> {
             flow: match settings.choice("flow") {
                 "push" => Flow::PUSH,
                 "pull" => Flow::PULL,
-                _ => Flow::BOTH,
+                _ => Flow::PUSH_PULL,
             },
             round_robin: settings.choice("peer") == "round-robin",
-            neighbours: settings.choice("among") == "neighbours",
+            neighbors_only: settings.choice("among") == "neighbours",
             batch: settings.number("batch"),
             digest: D::configure(settings)?,
         })
     }
 
     fn new(config: &Self::Config) -> Self {
-        Entropy {
+        AntiEntropy {
             digest: D::new(&config.digest),
-            own: Summary::default(),
+            summary: Summary::default(),
             next: None,
         }
     }
@@ -274,31 +288,34 @@ impl<D: Digest> Strategy for Entropy<D> {
     }
 
     fn on_receive(&mut self, from: Peer, message: &Self::Message, cx: &mut Context<Self>) {
-        let mut answer = DigestReply::default();
+        let mut reply = DigestReply::default();
         match message {
-            Message::Ask { hash, .. } if *hash == Some(self.own.hash) => {}
+            Message::Ask { hash, .. } if *hash == Some(self.summary.hash) => {}
             Message::Ask { flow, .. } => {
-                let flow = flow.turned();
-                self.digest.reveal(flow, self.own, cx, &mut answer);
+                let flow = flow.reversed();
+                self.digest.describe(flow, self.summary, cx, &mut reply);
             }
             Message::Digest { flow, digest } => {
                 self.digest
-                    .compare(*flow, digest, self.own, cx, &mut answer);
+                    .compare(*flow, digest, self.summary, cx, &mut reply);
             }
-            Message::Rumors { rumors, wants } => {
+            Message::Rumors {
+                rumors,
+                wants: wanted,
+            } => {
                 for &rumor in rumors {
-                    self.learn(rumor, cx);
+                    self.deliver(rumor, cx);
                 }
-                let wanted = wants.iter().filter_map(|&key| cx.find(key));
-                answer.lacks = wanted.filter(|&rumor| cx.has(rumor)).collect();
+                let wanted = wanted.iter().filter_map(|&key| cx.find(key));
+                reply.missing = wanted.filter(|&rumor| cx.has(rumor)).collect();
             }
         }
-        self.answer(from, answer, cx);
+        self.send_reply(from, reply, cx);
     }
 
     fn on_timer(&mut self, _round: Tag, cx: &mut Context<Self>) {
-        if let Some(peer) = self.partner(cx) {
-            self.open(peer, cx);
+        if let Some(peer) = self.choose_peer(cx) {
+            self.start_exchange(peer, cx);
         }
         cx.set_cycle_timer(cx.config().interval, Tag(0));
     }

@@ -1,90 +1,100 @@
-//! Anti-entropy down a hash tree.
+//! Anti-entropy with a Merkle tree.
 //!
 //! ```text
-//!   A ── what do you have? mine hashes to h ──► B     equal: silence
-//!   A ◄──── hashes of the 16 parts of B's ───── B
-//!   A ── of the parts that differ the hashes ─► B     …, each step to 16 times smaller
-//!   A    of their 16 parts                            parts, until they are small
-//!   A ◄─────── all keys in those parts ──────── B
-//!   A ──────── what B lacks; I lack … ────────► B
-//!   A ◄──────────── what A lacks ────────────── B
+//!   A ─────────── ask, with A's hash ──────────► B     no reply if equal
+//!   A ◄─────── hashes of B's 16 buckets ──────── B
+//!   A ─ for each bucket that differs, the ─────► B     repeated with 16 times smaller
+//!   A   hashes of its 16 children                      buckets, down to the leaves
+//!   A ◄─────── all keys in those buckets ─────── B
+//!   A ─ rumors that B lacks, keys that A lacks ► B
+//!   A ◄───────── rumors that A lacks ─────────── B
 //! ```
 //!
-//! - Idea: hashed keys are spread evenly, so their first 4·l bits cut a set into 16^l parts
-//!   of about the same size; a tree over the parts has in each inner node the hash of all
-//!   below. Only where hashes differ there is something to find. Hashes are sums, so a
-//!   rumor more costs an addition per level. The tree grows a level as soon as its leaves
-//!   have more than `leaf` rumors on average, so its depth follows the size of the set;
-//!   peers' trees need not be equally deep.
-//! - Source: Merkle, CRYPTO 1987, for the tree; DeCandia et al., "Dynamo", SOSP 2007,
-//!   section 4.7, for anti-entropy with it.
-//! - Parameters: `leaf` (32); `interval` (100ms), `flow` (push-pull), `peer` (random),
-//!   `among` (others), `batch` (1000), as in [`anti_entropy`](super).
-//! - Cost: per node and round one message of 8 bytes (60 in JSON) if sets are equal;
-//!   otherwise about log16(N / `leaf`) + 4 messages, and per difference 128 bytes a level
-//!   and 8 bytes for each of `leaf` keys.
-//! - Survives loss, cuts, kills and wiped stores.
+//! Hashed keys are uniformly distributed, so their first 4·l bits split a set into 16^l buckets of
+//! about equal size. Each inner node of the tree holds the hash of all keys below it, and an
+//! exchange descends only where the hashes differ. Hashes are sums, so a new rumor costs one
+//! addition per level. The tree gains a level when its leaves hold more than `leaf` rumors on
+//! average. Peers can compare trees of different depths.
+//!
+//! # Parameters
+//! - `leaf` (32): the maximum average number of rumors per leaf.
+//! - The [common parameters](super#parameters) of anti-entropy.
+//!
+//! # Cost
+//! Each node sends one message of 8 bytes (60 in JSON) per round if the sets are equal. Otherwise
+//! an exchange of N rumors takes about log16(N / `leaf`) + 4 messages. Each difference costs 128
+//! bytes per level, plus 8 bytes for each of `leaf` keys.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions, kills and wiped storage.
+//!
+//! # References
+//! - Merkle, CRYPTO 1987, for the tree.
+//! - DeCandia et al., "Dynamo", SOSP 2007, section 4.7, for its use in anti-entropy.
 
 use serde::{Deserialize, Serialize};
 
 use super::hash::{mix, weight};
-use super::listing::differences;
-use super::{AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Summary};
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Rumor, Wire, wire};
+use super::listing::diff_keys;
+use super::{AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, PEER, Summary};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Rumor, StrategyInfo, Wire, wire};
 
-/// The digest that is a tree of hashes. See the module.
+/// The Merkle tree digest. See the [module documentation](self).
 #[derive(Clone, Debug)]
-pub struct Merkle {
-    /// What the node has in each part of the last level, by hashed key.
+pub(crate) struct Merkle {
+    /// The keys and rumors in each bucket of the last level, sorted by hashed key.
     leaves: Vec<Vec<(u64, Rumor)>>,
     count: usize,
-    /// The hashes of all parts, from level 1 on.
+    /// The hashes of the buckets of each level, starting at level 1.
     levels: Vec<Vec<u64>>,
-    leaf: usize,
+    leaf_size: usize,
 }
 
-/// A part has so many parts on the next level.
-const PARTS: u64 = 16;
-/// The bits that tell them apart.
-const BITS: u32 = 4;
-/// Parts of this level are single hashed keys.
-const DEEPEST: u32 = u64::BITS / BITS;
+/// The number of children of each bucket.
+const ARITY: u64 = 16;
+/// The number of key bits that select a child.
+const BITS_PER_LEVEL: u32 = 4;
+/// The level at which each bucket is a single hashed key.
+const MAX_DEPTH: u32 = u64::BITS / BITS_PER_LEVEL;
 
-/// What is said of some parts of one level; a part is the bits its hashed keys begin with.
+/// A digest of some buckets of one level. A bucket is identified by the common prefix of its
+/// hashed keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Parts {
-    /// The hashes of each one's 16 parts.
+pub(crate) enum BucketDigest {
+    /// The hashes of the 16 children of each bucket.
     #[serde(rename = "hashes")]
     Hashes {
-        /// Their level, 0 for the whole set.
+        /// The level of the buckets. Level 0 is the whole set.
         level: u32,
-        /// Which ones.
-        #[serde(with = "wire::keys")]
-        parts: Vec<u64>,
-        /// 16 each.
+        /// The prefixes of the buckets.
+        #[serde(rename = "parts", with = "wire::keys")]
+        buckets: Vec<u64>,
+        /// The children's hashes, 16 per bucket.
         #[serde(with = "wire::keys")]
         hashes: Vec<u64>,
     },
-    /// The keys in each one.
+    /// The keys in each bucket.
     #[serde(rename = "have")]
     Keys {
-        /// Their level.
+        /// The level of the buckets.
         level: u32,
-        /// Which ones.
-        #[serde(with = "wire::keys")]
-        parts: Vec<u64>,
-        /// How many keys are in each.
+        /// The prefixes of the buckets.
+        #[serde(rename = "parts", with = "wire::keys")]
+        buckets: Vec<u64>,
+        /// The number of keys in each bucket.
         counts: Vec<u64>,
-        /// One part's after the other's.
+        /// The keys of all buckets, concatenated.
         #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
 }
 
-/// The part of a level that a hashed key is in.
-fn part(spot: u64, level: u32) -> u64 {
-    spot.checked_shr(u64::BITS - BITS * level).unwrap_or(0)
+/// Returns the bucket of `level` that contains a hashed key.
+fn bucket_of(hashed_key: u64, level: u32) -> u64 {
+    hashed_key
+        .checked_shr(u64::BITS - BITS_PER_LEVEL * level)
+        .unwrap_or(0)
 }
 
 impl Merkle {
@@ -93,118 +103,125 @@ impl Merkle {
     }
 
     fn add(&mut self, key: u64, rumor: Rumor) {
-        let spot = mix(key);
-        let at = part(spot, self.depth()) as usize;
-        let leaf = &mut self.leaves[at];
-        match leaf.binary_search_by_key(&spot, |own| mix(own.0)) {
-            Ok(at) => leaf[at] = (key, rumor),
-            Err(at) => {
-                leaf.insert(at, (key, rumor));
+        let hashed_key = mix(key);
+        let index = bucket_of(hashed_key, self.depth()) as usize;
+        let leaf = &mut self.leaves[index];
+        match leaf.binary_search_by_key(&hashed_key, |entry| mix(entry.0)) {
+            Ok(index) => leaf[index] = (key, rumor),
+            Err(index) => {
+                leaf.insert(index, (key, rumor));
                 self.count += 1;
             }
         }
         for (level, hashes) in (1..).zip(&mut self.levels) {
-            let hash = &mut hashes[part(spot, level) as usize];
+            let hash = &mut hashes[bucket_of(hashed_key, level) as usize];
             *hash = hash.wrapping_add(weight(key));
         }
-        if self.count > self.leaf.saturating_mul(self.leaves.len()) && self.depth() + 1 < DEEPEST {
+        if self.count > self.leaf_size.saturating_mul(self.leaves.len())
+            && self.depth() + 1 < MAX_DEPTH
+        {
             let level = self.depth() + 1;
-            let mut hashes = vec![0u64; 1 << (BITS * level)];
+            let mut hashes = vec![0u64; 1 << (BITS_PER_LEVEL * level)];
             let mut leaves = vec![Vec::new(); hashes.len()];
             for &(key, rumor) in self.leaves.iter().flatten() {
-                let at = part(mix(key), level) as usize;
-                hashes[at] = hashes[at].wrapping_add(weight(key));
-                leaves[at].push((key, rumor));
+                let index = bucket_of(mix(key), level) as usize;
+                hashes[index] = hashes[index].wrapping_add(weight(key));
+                leaves[index].push((key, rumor));
             }
             self.leaves = leaves;
             self.levels.push(hashes);
         }
     }
 
-    /// What is in a part, by hashed key.
-    fn within(&self, level: u32, which: u64) -> impl Iterator<Item = (u64, Rumor)> {
-        // A peer's tree may be deeper or flatter: the part is some of one leaf, or whole leaves.
-        let deeper = BITS * level.saturating_sub(self.depth());
-        let flatter = BITS * self.depth().saturating_sub(level);
-        let leaves = &self.leaves[(which >> deeper << flatter) as usize..][..1 << flatter];
-        let all = leaves.iter().flatten().copied();
-        all.filter(move |own| deeper == 0 || part(mix(own.0), level) == which)
+    /// Returns the keys and rumors in a bucket, sorted by hashed key.
+    fn entries(&self, level: u32, bucket: u64) -> impl Iterator<Item = (u64, Rumor)> {
+        // The peer's tree may have another depth, so the bucket is part of a leaf or many leaves.
+        let extra_bits = BITS_PER_LEVEL * level.saturating_sub(self.depth());
+        let missing_bits = BITS_PER_LEVEL * self.depth().saturating_sub(level);
+        let leaves =
+            &self.leaves[(bucket >> extra_bits << missing_bits) as usize..][..1 << missing_bits];
+        let entries = leaves.iter().flatten().copied();
+        entries.filter(move |entry| extra_bits == 0 || bucket_of(mix(entry.0), level) == bucket)
     }
 
-    /// The hash of a part.
-    fn hash(&self, level: u32, part: u64) -> u64 {
+    /// Returns the hash of a bucket.
+    fn hash(&self, level: u32, bucket: u64) -> u64 {
         match level
             .checked_sub(1)
-            .and_then(|at| self.levels.get(at as usize))
+            .and_then(|index| self.levels.get(index as usize))
         {
-            Some(hashes) => hashes[part as usize],
+            Some(hashes) => hashes[bucket as usize],
             None => {
-                let keys = self.within(level, part).map(|(key, _)| key);
+                let keys = self.entries(level, bucket).map(|(key, _)| key);
                 keys.collect::<Summary>().hash
             }
         }
     }
 
-    /// Says what there is in these parts, in messages of at most `batch` words or one part.
-    fn describe(
+    /// Appends digests of `buckets` to the reply. Each message holds at most `batch` 64-bit words,
+    /// or a single bucket.
+    fn describe_buckets(
         &self,
         level: u32,
-        parts: &[u64],
+        buckets: &[u64],
         flow: Flow,
         batch: usize,
-        out: &mut DigestReply<Parts>,
+        out: &mut DigestReply<BucketDigest>,
     ) {
         if level < self.depth() {
-            for some in parts.chunks((batch / PARTS as usize).max(1)) {
-                let known = &self.levels[level as usize];
-                let mut hashes = Vec::with_capacity(some.len() * PARTS as usize);
-                for part in some {
-                    hashes.extend_from_slice(&known[(part * PARTS) as usize..][..PARTS as usize]);
+            for chunk in buckets.chunks((batch / ARITY as usize).max(1)) {
+                let level_hashes = &self.levels[level as usize];
+                let mut hashes = Vec::with_capacity(chunk.len() * ARITY as usize);
+                for bucket in chunk {
+                    hashes.extend_from_slice(
+                        &level_hashes[(bucket * ARITY) as usize..][..ARITY as usize],
+                    );
                 }
-                let parts = some.to_vec();
-                let said = Parts::Hashes {
+                let buckets = chunk.to_vec();
+                let digest = BucketDigest::Hashes {
                     level,
-                    parts,
+                    buckets,
                     hashes,
                 };
-                out.says.push((flow, said));
+                out.digests.push((flow, digest));
             }
             return;
         }
-        let (mut some, mut counts, mut keys) = (Vec::new(), Vec::new(), Vec::new());
-        let mut own = Vec::new();
-        for &part in parts {
-            self.within(level, part).for_each(|(key, _)| own.push(key));
-            if !some.is_empty() && keys.len() + some.len() + own.len() >= batch {
-                let said = Parts::Keys {
+        let (mut chunk, mut counts, mut keys) = (Vec::new(), Vec::new(), Vec::new());
+        let mut bucket_keys = Vec::new();
+        for &bucket in buckets {
+            self.entries(level, bucket)
+                .for_each(|(key, _)| bucket_keys.push(key));
+            if !chunk.is_empty() && keys.len() + chunk.len() + bucket_keys.len() >= batch {
+                let digest = BucketDigest::Keys {
                     level,
-                    parts: std::mem::take(&mut some),
+                    buckets: std::mem::take(&mut chunk),
                     counts: std::mem::take(&mut counts),
                     keys: std::mem::take(&mut keys),
                 };
-                out.says.push((flow, said));
+                out.digests.push((flow, digest));
             }
-            some.push(part);
-            counts.push(own.len() as u64);
-            keys.append(&mut own);
+            chunk.push(bucket);
+            counts.push(bucket_keys.len() as u64);
+            keys.append(&mut bucket_keys);
         }
-        if !some.is_empty() {
-            let said = Parts::Keys {
+        if !chunk.is_empty() {
+            let digest = BucketDigest::Keys {
                 level,
-                parts: some,
+                buckets: chunk,
                 counts,
                 keys,
             };
-            out.says.push((flow, said));
+            out.digests.push((flow, digest));
         }
     }
 }
 
 impl Digest for Merkle {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "merkle",
         family: "anti-entropy",
-        summary: "compares a hash tree with a peer's, from the root down to what differs",
+        summary: "anti-entropy that descends a Merkle tree to find the differences",
         parameters: &[
             INTERVAL,
             FLOW,
@@ -215,97 +232,108 @@ impl Digest for Merkle {
                 name: "leaf",
                 kind: Kind::Count,
                 default: "32",
-                summary: "the tree grows a level when its leaves have more rumors on average",
+                summary: "average number of values per leaf above which the tree gains a level",
             },
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
-    const ASKS: bool = true;
+    const ASK_FIRST: bool = true;
 
     type Config = usize;
-    type Message = Parts;
+    type Message = BucketDigest;
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<usize, ConfigError> {
         Ok(settings.number("leaf"))
     }
 
-    fn new(&leaf: &usize) -> Merkle {
+    fn new(&leaf_size: &usize) -> Merkle {
         Merkle {
             leaves: vec![Vec::new()],
             count: 0,
             levels: Vec::new(),
-            leaf,
+            leaf_size,
         }
     }
 
-    fn insert(&mut self, rumor: Rumor, _own: Summary, cx: &mut Context<Entropy<Self>>) {
+    fn insert(&mut self, rumor: Rumor, _summary: Summary, cx: &mut Context<AntiEntropy<Self>>) {
         self.add(cx.key(rumor), rumor);
     }
 
-    fn reveal(
+    fn describe(
         &mut self,
         flow: Flow,
-        _own: Summary,
-        cx: &mut Context<Entropy<Self>>,
-        out: &mut DigestReply<Parts>,
+        _summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
+        out: &mut DigestReply<BucketDigest>,
     ) {
-        self.describe(0, &[0], flow, cx.config().batch, out);
+        self.describe_buckets(0, &[0], flow, cx.config().batch, out);
     }
 
     fn compare(
         &mut self,
         flow: Flow,
-        theirs: &Parts,
-        _own: Summary,
-        cx: &mut Context<Entropy<Self>>,
-        out: &mut DigestReply<Parts>,
+        remote: &BucketDigest,
+        _summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
+        out: &mut DigestReply<BucketDigest>,
     ) {
-        match theirs {
-            Parts::Hashes {
+        match remote {
+            BucketDigest::Hashes {
                 level,
-                parts,
+                buckets,
                 hashes,
             } => {
-                let below = parts
+                let children = buckets
                     .iter()
-                    .flat_map(|part| part * PARTS..(part + 1) * PARTS);
-                let differ = below.zip(hashes);
-                let differ = differ.filter(|&(part, &hash)| self.hash(level + 1, part) != hash);
-                let differ: Vec<u64> = differ.map(|(part, _)| part).collect();
-                self.describe(level + 1, &differ, flow.turned(), cx.config().batch, out);
+                    .flat_map(|bucket| bucket * ARITY..(bucket + 1) * ARITY);
+                let differing = children.zip(hashes);
+                let differing =
+                    differing.filter(|&(bucket, &hash)| self.hash(level + 1, bucket) != hash);
+                let differing: Vec<u64> = differing.map(|(bucket, _)| bucket).collect();
+                self.describe_buckets(
+                    level + 1,
+                    &differing,
+                    flow.reversed(),
+                    cx.config().batch,
+                    out,
+                );
             }
-            Parts::Keys {
+            BucketDigest::Keys {
                 level,
-                parts,
+                buckets,
                 counts,
                 keys,
             } => {
-                let (mut rest, mut own) = (&keys[..], Vec::new());
-                for (&part, &count) in parts.iter().zip(counts) {
-                    let (listed, others) = rest.split_at(rest.len().min(count as usize));
+                let (mut rest, mut local) = (&keys[..], Vec::new());
+                for (&bucket, &count) in buckets.iter().zip(counts) {
+                    let (remote_keys, others) = rest.split_at(rest.len().min(count as usize));
                     rest = others;
-                    let mut listed = listed.to_vec();
-                    listed.sort_unstable();
-                    own.clear();
-                    self.within(*level, part).for_each(|one| own.push(one));
-                    own.sort_unstable();
-                    differences(&listed, &own, flow, out);
+                    let mut remote_keys = remote_keys.to_vec();
+                    remote_keys.sort_unstable();
+                    local.clear();
+                    self.entries(*level, bucket)
+                        .for_each(|entry| local.push(entry));
+                    local.sort_unstable();
+                    diff_keys(&remote_keys, &local, flow, out);
                 }
             }
         }
     }
 }
 
-impl Wire for Parts {
-    /// Checks that every part exists in the tree.
+impl Wire for BucketDigest {
+    /// Checks that every bucket exists in the tree.
     fn is_valid(&self) -> bool {
-        let (level, parts, levels) = match self {
+        let (level, buckets, levels) = match self {
             // The hashes belong to the next level, which must exist too.
-            Parts::Hashes { level, parts, .. } => (*level, parts, DEEPEST - 1),
-            Parts::Keys { level, parts, .. } => (*level, parts, DEEPEST),
+            BucketDigest::Hashes { level, buckets, .. } => (*level, buckets, MAX_DEPTH - 1),
+            BucketDigest::Keys { level, buckets, .. } => (*level, buckets, MAX_DEPTH),
         };
-        level < levels && parts.iter().all(|part| part >> (BITS * level) == 0)
+        level < levels
+            && buckets
+                .iter()
+                .all(|bucket| bucket >> (BITS_PER_LEVEL * level) == 0)
     }
 }
 
@@ -314,56 +342,64 @@ mod tests {
     use swelkie_protocol::Seed;
 
     use super::*;
-    use crate::strategy::probe::Plain;
+    use crate::strategy::probe::PlainNames;
     use crate::testing::StrategyCluster;
 
-    fn tree(keys: std::ops::Range<u64>, leaf: usize) -> Merkle {
-        let mut tree = Merkle::new(&leaf);
+    fn tree(keys: std::ops::Range<u64>, leaf_size: usize) -> Merkle {
+        let mut tree = Merkle::new(&leaf_size);
         keys.for_each(|key| tree.add(key, Rumor(key as u32)));
         tree
     }
 
     #[test]
-    fn every_part_has_the_hash_of_what_is_in_it_however_deep_the_tree_is() {
+    fn bucket_hashes_are_independent_of_depth() {
         let (flat, deep) = (tree(0..3_000, 10_000), tree(0..3_000, 8));
         assert_eq!((flat.depth(), deep.depth()), (0, 3));
         for level in 0..5 {
             let mut count = 0;
-            for part in 0..1 << (BITS * level) {
-                let keys: Vec<u64> = deep.within(level, part).map(|(key, _)| key).collect();
-                assert!(keys.iter().all(|&key| super::part(mix(key), level) == part));
+            for bucket in 0..1 << (BITS_PER_LEVEL * level) {
+                let keys: Vec<u64> = deep.entries(level, bucket).map(|(key, _)| key).collect();
+                assert!(
+                    keys.iter()
+                        .all(|&key| super::bucket_of(mix(key), level) == bucket)
+                );
                 count += keys.len();
                 let hash = keys.into_iter().collect::<Summary>().hash;
-                assert_eq!(deep.hash(level, part), hash);
-                assert_eq!(flat.hash(level, part), hash);
+                assert_eq!(deep.hash(level, bucket), hash);
+                assert_eq!(flat.hash(level, bucket), hash);
             }
             assert_eq!(count, 3_000);
         }
     }
 
     #[test]
-    fn trees_grow_with_their_sets_and_leaves_stay_small() {
+    fn depth_grows_with_the_set() {
         for (count, depth) in [(0, 0), (32, 0), (33, 1), (512, 1), (513, 2), (20_000, 3)] {
             assert_eq!(tree(0..count, 32).depth(), depth, "{count}");
         }
     }
 
     #[test]
-    fn trees_of_different_depth_find_what_differs() {
-        for (here, there) in [(3_000, 3), (3, 3_000), (0, 700), (520, 500)] {
+    fn reconciles_trees_of_different_depths() {
+        for (local_count, remote_count) in [(3_000, 3), (3, 3_000), (0, 700), (520, 500)] {
             let mut cluster =
-                StrategyCluster::<Entropy<Merkle>>::from_spec("merkle:batch=10000", 2, Seed(3));
-            (0..here).for_each(|rumor| cluster.broadcast(0, rumor));
-            (0..there).for_each(|rumor| cluster.broadcast(1, rumor * 5));
+                StrategyCluster::<AntiEntropy<Merkle>>::from_spec("merkle:batch=10000", 2, Seed(3));
+            (0..local_count).for_each(|rumor| cluster.broadcast(0, rumor));
+            (0..remote_count).for_each(|rumor| cluster.broadcast(1, rumor * 5));
             cluster.exchange(0);
-            let both = (0..there).filter(|rumor| rumor * 5 < here).count() as u32;
-            assert!(cluster.all_know(here + there - both), "{here}, {there}");
+            let common = (0..remote_count)
+                .filter(|rumor| rumor * 5 < local_count)
+                .count() as u32;
+            assert!(
+                cluster.all_know(local_count + remote_count - common),
+                "{local_count}, {remote_count}"
+            );
         }
     }
 
     #[test]
-    fn messages_that_name_no_part_are_not_read() {
-        let mut names = Plain::default();
+    fn rejects_nonexistent_buckets() {
+        let mut names = PlainNames::default();
         for text in [
             r#"{"type":"hashes","level":16,"parts":"","hashes":""}"#,
             r#"{"type":"hashes","level":15,"parts":"","hashes":""}"#,
@@ -371,7 +407,10 @@ mod tests {
             r#"{"type":"have","level":99,"parts":"AQAAAAAAAAA=","counts":[1],"keys":""}"#,
             r#"{"type":"have","level":1,"parts":"EAAAAAAAAAA=","counts":[1],"keys":""}"#,
         ] {
-            assert!(wire::decode::<Parts>(text, &mut names).is_err(), "{text}");
+            assert!(
+                wire::decode::<BucketDigest>(text, &mut names).is_err(),
+                "{text}"
+            );
         }
     }
 }

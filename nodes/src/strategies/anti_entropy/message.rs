@@ -1,4 +1,4 @@
-//! What two nodes of an exchange say to each other.
+//! The messages of an anti-entropy exchange.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::value::RawValue;
@@ -6,73 +6,75 @@ use serde_json::value::RawValue;
 use crate::strategy::wire::tagged::{self, Tagged};
 use crate::strategy::{Rumor, Wire, wire};
 
-/// Which way rumors are to go, as the sender of a message sees it.
+/// The directions in which rumors are transferred, from the point of view of a message's sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Flow {
-    /// From the sender to the other.
-    pub give: bool,
-    /// From the other to the sender.
-    pub take: bool,
+pub(crate) struct Flow {
+    /// `true` if rumors go from the sender to the receiver.
+    #[serde(rename = "give")]
+    pub push: bool,
+    /// `true` if rumors go from the receiver to the sender.
+    #[serde(rename = "take")]
+    pub pull: bool,
 }
 
 impl Flow {
-    /// The one who begins tells the other what it lacks.
-    pub const PUSH: Flow = Flow {
-        give: true,
-        take: false,
+    /// The initiator sends the rumors that the peer lacks.
+    pub(crate) const PUSH: Flow = Flow {
+        push: true,
+        pull: false,
     };
-    /// The other tells the one who begins.
-    pub const PULL: Flow = Flow {
-        give: false,
-        take: true,
+    /// The peer sends the rumors that the initiator lacks.
+    pub(crate) const PULL: Flow = Flow {
+        push: false,
+        pull: true,
     };
-    /// Both tell each other.
-    pub const BOTH: Flow = Flow {
-        give: true,
-        take: true,
+    /// Each node sends the rumors that the other lacks.
+    pub(crate) const PUSH_PULL: Flow = Flow {
+        push: true,
+        pull: true,
     };
 
-    /// As the other sees it.
+    /// Returns the same flow from the other node's point of view.
     #[must_use]
-    pub fn turned(self) -> Flow {
+    pub(crate) fn reversed(self) -> Flow {
         Flow {
-            give: self.take,
-            take: self.give,
+            push: self.pull,
+            pull: self.push,
         }
     }
 }
 
-/// One message of an exchange. Each says all that its receiver needs, so that one lost,
-/// late or repeated does no harm and nodes keep nothing of an exchange.
+/// A message of an exchange. Every message is self-contained, so nodes keep no per-exchange state,
+/// and lost, delayed or duplicated messages are harmless.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(remote = "Self", bound = "", rename_all = "snake_case")]
-pub enum Message<M> {
-    /// What do you have? To be answered with digests unless the set's hash is the same.
+pub(crate) enum Message<M> {
+    /// A request for the receiver's digest. It gets no reply if the set hashes are equal.
     Ask {
-        /// The hash of what the sender has.
+        /// The hash of the sender's set.
         #[serde(
             serialize_with = "serialize_hash",
             deserialize_with = "deserialize_hash"
         )]
         hash: Option<u64>,
-        /// Which way rumors are to go.
+        /// The directions in which to transfer rumors.
         #[serde(flatten)]
         flow: Flow,
     },
-    /// Here is what I have.
+    /// The sender's digest.
     #[serde(skip)]
     Digest {
-        /// Which way rumors are to go.
+        /// The directions in which to transfer rumors.
         flow: Flow,
-        /// What the sender has, or a part of it.
+        /// The digest of the sender's set, or of a part of it.
         digest: M,
     },
-    /// Here is what you lack, and this I lack.
+    /// The rumors that the receiver lacks, and a request for those that the sender lacks.
     Rumors {
-        /// What the receiver lacks.
+        /// The rumors that the receiver lacks.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// The keys of what the sender lacks.
+        /// The keys of the rumors that the sender lacks.
         #[serde(with = "wire::keys")]
         wants: Vec<u64>,
     },
@@ -139,10 +141,10 @@ impl<M: Wire> Wire for Message<M> {
         }
     }
 
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
             Message::Ask { .. } => 0,
-            Message::Digest { digest, .. } => digest.carried(),
+            Message::Digest { digest, .. } => digest.rumor_count(),
             Message::Rumors { rumors, .. } => rumors.len(),
         }
     }

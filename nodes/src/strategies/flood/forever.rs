@@ -1,41 +1,46 @@
-//! Forward without memory: the node that gossips for ever.
+//! Flooding without duplicate suppression, which causes a broadcast storm.
 //!
 //! ```text
-//!   c1 ── 7 ──► n1 ─┬─► n2 ─┬─► n1 ─┬─► …      every walk through the topology is walked
+//!   c1 ── 7 ──► n1 ─┬─► n2 ─┬─► n1 ─┬─► …      a copy follows every walk in the topology
 //!                   │       └─► n3 ─┴─► …
 //!                   └─► n3 ─┬─► n1 ─┬─► …
 //!                           └─► n2 ─┴─► …
 //! ```
 //!
-//! - Idea: a node tells all its neighbours what it hears, at once, whether it knew it or
-//!   not and whoever told it. That nobody needs to remember anything is the idea, and that
-//!   nothing ever ends it is what a comparison has to show: the broadcast storm.
-//! - Source: Ni, Tseng, Chen, Sheu, "The broadcast storm problem in a mobile ad hoc
-//!   network", MobiCom 1999; here without even its nodes' memory of what they passed on.
-//! - Parameters: none.
-//! - Cost: without end. Where everybody has k neighbours, one rumor is kʰ messages at the
-//!   h-th hop; with two nodes it is one message to and fro for ever. On a network that
-//!   loses a share above 1 − 1/k of all messages it dies out.
-//! - Promises nothing: a run is over when a queue is full or the time is up. Until then it
-//!   answers every read, and rather survives loss, because everything is told so often.
+//! A node immediately forwards every rumor that it receives to all of its neighbors, including
+//! duplicates and including the sender. Forwarding needs no state, but it never terminates. The
+//! strategy exists to show the broadcast storm in comparisons. It has no parameters.
+//!
+//! # Cost
+//! Unbounded. If every node has k neighbors, one rumor causes kʰ messages at hop h. With two nodes,
+//! one message bounces back and forth forever. The storm dies out if the network loses a fraction
+//! of messages greater than 1 − 1/k.
+//!
+//! # Fault tolerance
+//! There are no guarantees: a run ends when a queue is full or the time limit is reached. Until
+//! then, the node answers every read, and its redundancy usually masks message loss.
+//!
+//! # References
+//! Ni, Tseng, Chen, Sheu, "The broadcast storm problem in a mobile ad hoc network", MobiCom 1999.
+//! Unlike the nodes in the paper, these do not remember what they have forwarded.
 
 use super::once::Push;
-use crate::parameters::{ConfigError, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy};
+use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
 
-/// The flood-forever strategy. See the module.
+/// The `flood-forever` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Forever;
 
 impl Strategy for Forever {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "flood-forever",
         family: "flood",
-        summary: "tells its neighbours all it hears, known or not: a storm",
+        summary: "floods without duplicate suppression, which causes a broadcast storm",
         parameters: &[],
-        promises: Promises::CHANCE,
+        promises: Guarantees::NONE,
     };
-    const STORMS: bool = true;
+    const CAUSES_STORM: bool = true;
 
     type Config = ();
     type Message = Push;
@@ -50,12 +55,12 @@ impl Strategy for Forever {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Push { rumor });
+        cx.send_to_all(cx.neighbors(), None, Push { rumor });
     }
 
     fn on_receive(&mut self, _from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
         cx.deliver(rumor);
-        cx.tell(cx.neighbours(), None, Push { rumor });
+        cx.send_to_all(cx.neighbors(), None, Push { rumor });
     }
 }
 
@@ -69,38 +74,39 @@ mod tests {
     use crate::testing::{Cluster, line};
 
     #[test]
-    fn everything_heard_is_told_to_all_neighbours_known_or_not() {
+    fn forwards_duplicates_to_all_neighbors() {
         let mut probe = Probe::<Forever>::new("flood-forever", 9);
-        probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = vec![(vec![2, 3], "Push { rumor: Rumor(7) }".to_owned())];
+        probe.neighbors = vec![Peer(2), Peer(3)];
+        let expected = vec![(vec![2, 3], "Push { rumor: Rumor(7) }".to_owned())];
         for _ in 0..3 {
-            assert_eq!(probe.receive(2, Push { rumor: Rumor(7) }), told);
+            assert_eq!(probe.receive(2, Push { rumor: Rumor(7) }), expected);
         }
         assert_eq!(probe.known(), [7]);
     }
 
-    /// Messages sent within so many hops of one broadcast, and who knows it then.
-    fn storm(nodes: usize, near: &[Vec<usize>], hops: u64) -> (usize, usize) {
+    /// Returns the number of messages that one broadcast causes within `hops` hops, and the number
+    /// of nodes that it reaches.
+    fn storm(nodes: usize, topology: &[Vec<usize>], hops: u64) -> (usize, usize) {
         let mut cluster = Cluster::new(7, nodes, || registry::build("flood-forever").unwrap());
-        cluster.topology(near);
+        cluster.topology(topology);
         cluster.request(0, r#"{"type":"broadcast","message":1}"#);
         cluster.run_for(Duration::from_millis(hops));
         let sent = cluster.sent();
-        assert!(!cluster.is_idle(), "it never ends");
+        assert!(!cluster.is_idle(), "the storm should never end");
         let read = |node| cluster.read(node, "messages").len();
         (sent, (0..nodes).map(read).sum())
     }
 
     #[test]
-    fn each_hop_multiplies_the_copies_by_the_number_of_neighbours() {
-        let near: Vec<Vec<usize>> = (0..4)
+    fn messages_grow_exponentially_with_hops() {
+        let topology: Vec<Vec<usize>> = (0..4)
             .map(|node| (0..4).filter(|&other| other != node).collect())
             .collect();
-        // 3 + 9 + 27 + …: a hop takes a millisecond.
-        assert_eq!(storm(4, &near, 0), (3, 1));
-        assert_eq!(storm(4, &near, 1), (3 + 9, 4));
-        assert_eq!(storm(4, &near, 8).0, (3usize.pow(10) - 3) / 2);
-        // Between two nodes one copy goes to and fro.
+        // 3 + 9 + 27 + …, at one hop per millisecond.
+        assert_eq!(storm(4, &topology, 0), (3, 1));
+        assert_eq!(storm(4, &topology, 1), (3 + 9, 4));
+        assert_eq!(storm(4, &topology, 8).0, (3usize.pow(10) - 3) / 2);
+        // With two nodes, one copy bounces back and forth.
         assert_eq!(storm(2, &line(2), 1000), (1001, 2));
     }
 }

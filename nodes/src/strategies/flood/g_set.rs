@@ -1,80 +1,87 @@
-//! A grow-only set as a CRDT, spread in deltas until everybody acknowledged them.
+//! A grow-only set (G-Set) CRDT that resends deltas until every node acknowledges them.
 //!
-//! - Idea: every `gossip` interval each node tells each other node the elements that
-//!   node may lack, until it acknowledges them ([`replica`](super::replica) has the
-//!   picture). A set only grows, so order, repetition and delay do not matter. An
-//!   element is stored before it is acknowledged, and told again after a restart. The
-//!   topology plays no part: everybody tells everybody.
-//! - Source: the grow-only set of Shapiro, Preguiça, Baquero, Zawirski, "A comprehensive
-//!   study of Convergent and Commutative Replicated Data Types", INRIA RR-7506 (2011),
-//!   section 3.3.1; deltas until acknowledged as in Almeida, Shoker, Baquero, "Delta
-//!   State Replicated Data Types", JPDC 111 (2018).
-//! - Parameters: `gossip` (100ms) the interval, up to four times as long for a silent
-//!   node; `batch` (1000) elements in a message.
-//! - Cost: up to 2·n·(n−1) messages per interval in which something was added, each with
-//!   everything that is due, however many adds there were; silent when idle. Elements
-//!   take up to one interval per hop; all nodes are one hop away.
-//! - Survives loss, cuts that heal, kills, delay, duplicates, reordering. Does not
-//!   survive a wiped store: what nobody else had is lost, and what others had is not told
-//!   to that node again.
+//! Once per `gossip` interval, each node sends every other node the values that the other node may
+//! lack, until they are acknowledged. See [`replica`](super::replica) for the protocol. The set
+//! only grows, so reordering, duplication and delay do not matter. A value is stored before it is
+//! acknowledged, and is sent again after a restart. The topology is ignored.
+//!
+//! # Parameters
+//! - `gossip` (100ms): the interval. It backs off to four times as long for an unresponsive node.
+//! - `batch` (1000): the maximum number of values per message.
+//!
+//! # Cost
+//! Up to 2·n·(n−1) messages per interval in which a value was added, regardless of the number of
+//! values. An idle cluster sends nothing. Every node is one hop away, and a hop takes up to one
+//! interval.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions that heal, kills, delay, duplication and reordering. Does not
+//! tolerate wiped storage: values that no other node had are lost, and the other nodes do not
+//! resend values that the wiped node had acknowledged.
+//!
+//! # References
+//! - Shapiro, Preguiça, Baquero, Zawirski, "A comprehensive study of Convergent and Commutative
+//!   Replicated Data Types", INRIA RR-7506 (2011), section 3.3.1, for the G-Set.
+//! - Almeida, Shoker, Baquero, "Delta State Replicated Data Types", JPDC 111 (2018), for resending
+//!   deltas until they are acknowledged.
 
 use super::replica::{BATCH, Policy, Replica};
-use crate::parameters::{Kind, Parameter, Promises};
-use crate::strategy::About;
+use crate::parameters::{Guarantees, Kind, Parameter};
+use crate::strategy::StrategyInfo;
 
-/// The g-set strategy. See the module.
-pub type GSet = Replica<InIntervals>;
+/// The `g-set` strategy. See the [module documentation](self).
+pub type GSet = Replica<Periodic>;
 
-/// Tells everybody in intervals.
+/// The [`Policy`] that sends to all other nodes once per interval.
 #[derive(Clone, Copy, Debug)]
-pub struct InIntervals;
+pub struct Periodic;
 
-impl Policy for InIntervals {
-    const ABOUT: About = About {
+impl Policy for Periodic {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "g-set",
         family: "flood",
-        summary: "a grow-only set as a CRDT, stored, spread in intervals until acknowledged",
+        summary: "a durable grow-only set CRDT that sends deltas until they are acknowledged",
         parameters: &[
             Parameter {
                 name: "gossip",
                 kind: Kind::Duration,
                 default: "100ms",
-                summary: "the interval in which others are told, up to 4 times as long while they \
-                          are silent",
+                summary: "time between deltas; backs off to 4 times as long while a peer is \
+                          unresponsive",
             },
             BATCH,
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
     const INTERVAL: &'static str = "gossip";
-    const AT_ONCE: bool = false;
+    const EAGER: bool = false;
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use super::super::replica::Pace;
+    use super::super::replica::Config;
     use super::*;
     use crate::strategy::StrategyNode;
-    use crate::testing::{Bench, Cluster};
+    use crate::testing::{Cluster, TestBench};
     use swelkie_protocol::Seed;
 
     fn node() -> StrategyNode<GSet> {
         let interval = Duration::from_millis(100);
-        StrategyNode::new(Pace {
+        StrategyNode::new(Config {
             interval,
             batch: 1000,
         })
     }
 
     #[test]
-    fn adds_of_one_interval_travel_in_one_message_to_each_node() {
-        let mut bench = Bench::new(node());
+    fn batches_adds_per_interval() {
+        let mut bench = TestBench::new(node());
         assert_eq!(
             bench.receive("c1", r#"{"type":"add","element":1,"msg_id":5}"#),
             [
-                r#"store {"neighbours":"everybody"}"#,
+                r#"store {"neighbours":"all"}"#,
                 r#"store {"rumor":1}"#,
                 r#"c1 {"type":"add_ok","in_reply_to":5}"#,
             ]
@@ -90,9 +97,9 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_node_tells_everybody_although_no_client_speaks_to_it() {
+    fn restarted_node_resends_without_client_request() {
         let stored = b"{\"rumor\":1}\n{\"rumor\":2}\n".to_vec();
-        let mut bench = Bench::start(node(), "n1", &["n1", "n2"], Seed(2), stored);
+        let mut bench = TestBench::start(node(), "n1", &["n1", "n2"], Seed(2), stored);
         assert_eq!(bench.wait(), [r#"n2 {"type":"gossip","messages":[1,2]}"#]);
     }
 

@@ -1,17 +1,17 @@
-//! Telling all neighbours.
+//! Flooding: every node forwards rumors to all of its neighbors.
 //!
-//! - [`once`]: what is new is told once.
-//! - [`forever`]: all that is heard is told, for ever.
-//! - [`own_file`]: what is new is stored and told once.
-//! - [`retry`]: until each acknowledges it, stored.
-//! - [`g_set`]: the same in intervals, and to everybody.
+//! - [`once`]: forwards each new rumor once.
+//! - [`forever`]: forwards every copy, including duplicates.
+//! - [`own_file`]: stores each new rumor and forwards it once.
+//! - [`retry`]: stores each new rumor and resends it until every neighbor acknowledges it.
+//! - [`g_set`]: like `retry`, but sends periodically and to all other nodes.
 //!
-//! [`replica`] is what [`retry`] and [`g_set`] share.
+//! [`replica`] implements the protocol that [`retry`] and [`g_set`] share.
 
 pub mod forever;
 pub mod g_set;
 pub mod once;
-pub mod own_file;
+pub(crate) mod own_file;
 pub mod replica;
 pub mod retry;
 

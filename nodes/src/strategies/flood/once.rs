@@ -1,30 +1,31 @@
-//! Forward once: the simplest broadcast.
+//! Plain flooding: the simplest broadcast, and the baseline of every comparison.
 //!
 //! ```text
-//!   c1 ── broadcast 7 ──► n1 ──► n2 ──► n3      each node tells the neighbours that
-//!      ◄─ broadcast_ok ──      └► n4 ──► n5     did not tell it, the first time only
+//!   c1 ── broadcast 7 ──► n1 ──► n2 ──► n3
+//!      ◄─ broadcast_ok ──      └► n4 ──► n5
 //! ```
 //!
-//! - Idea: what is new is told to the topology's neighbours except its sender, at
-//!   once and once. Between nodes it is a `broadcast` without `msg_id`, which
-//!   nobody answers.
-//! - Source: folklore; the baseline of every comparison.
-//! - Parameters: none.
-//! - Cost: 2·links − (nodes − 1) messages per broadcast in all, and as few hops as
-//!   the topology has.
-//! - Survives delay and reordering. Does not survive loss, cuts or kills: nothing
-//!   is repeated and nothing is stored.
+//! When a node first receives a rumor, it immediately forwards the rumor to all of its neighbors
+//! except the sender. Nodes forward with a `broadcast` message that has no `msg_id` and gets no
+//! reply. The strategy has no parameters.
+//!
+//! # Cost
+//! 2·links − (nodes − 1) messages per broadcast, and the fewest hops that the topology allows.
+//!
+//! # Fault tolerance
+//! Tolerates delay and reordering. Does not tolerate message loss, partitions or kills, because
+//! nothing is resent or stored.
 
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
-/// The flood strategy. See the module.
+/// The `flood` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Flood;
 
-/// What nodes say: here is a rumor.
+/// A message that carries one rumor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "broadcast")]
 pub struct Push {
@@ -34,18 +35,18 @@ pub struct Push {
 }
 
 impl Wire for Push {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         1
     }
 }
 
 impl Strategy for Flood {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "flood",
         family: "flood",
-        summary: "tells its neighbours once what is new; keeps it in memory only",
+        summary: "forwards each new value to its neighbors once; in memory only",
         parameters: &[],
-        promises: Promises::CALM,
+        promises: Guarantees::FAULT_FREE,
     };
 
     type Config = ();
@@ -61,12 +62,12 @@ impl Strategy for Flood {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        cx.tell(cx.neighbours(), None, Push { rumor });
+        cx.send_to_all(cx.neighbors(), None, Push { rumor });
     }
 
     fn on_receive(&mut self, from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
-            cx.tell(cx.neighbours(), Some(from), Push { rumor });
+            cx.send_to_all(cx.neighbors(), Some(from), Push { rumor });
         }
     }
 }
@@ -78,28 +79,28 @@ mod tests {
     use super::*;
     use crate::strategy::StrategyNode;
     use crate::strategy::probe::Probe;
-    use crate::testing::{Bench, Cluster, line};
+    use crate::testing::{Cluster, TestBench, line};
 
     fn node() -> StrategyNode<Flood> {
         StrategyNode::new(())
     }
 
     #[test]
-    fn what_is_new_is_told_once_to_the_neighbours_except_its_sender() {
+    fn forwards_once_to_neighbors_except_sender() {
         let mut probe = Probe::<Flood>::new("flood", 9);
-        probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = |to: &[u32], rumor: u32| {
+        probe.neighbors = vec![Peer(2), Peer(3)];
+        let pushed = |to: &[u32], rumor: u32| {
             vec![(to.to_vec(), format!("Push {{ rumor: Rumor({rumor}) }}"))]
         };
-        assert_eq!(probe.broadcast(5), told(&[2, 3], 5));
-        assert_eq!(probe.receive(2, Push { rumor: Rumor(7) }), told(&[3], 7));
+        assert_eq!(probe.broadcast(5), pushed(&[2, 3], 5));
+        assert_eq!(probe.receive(2, Push { rumor: Rumor(7) }), pushed(&[3], 7));
         assert_eq!(probe.receive(3, Push { rumor: Rumor(7) }), []);
         assert_eq!(probe.known(), [5, 7]);
     }
 
     #[test]
-    fn a_client_sees_any_value_as_it_was_written_and_peers_are_told_in_the_same_text() {
-        let mut node = Bench::new(node());
+    fn preserves_the_text_of_values() {
+        let mut node = TestBench::new(node());
         let topology =
             r#"{"type":"topology","topology":{"n1":["n2","n3"],"n2":["n1"]},"msg_id":1}"#;
         assert_eq!(
@@ -127,8 +128,8 @@ mod tests {
             node.receive("n3", r#"{"type":"broadcast","message":7}"#)
                 .is_empty()
         );
-        let again = node.receive("c1", r#"{"type":"broadcast","message":7,"msg_id":6}"#);
-        assert_eq!(again, [r#"c1 {"type":"broadcast_ok","in_reply_to":6}"#]);
+        let duplicate = node.receive("c1", r#"{"type":"broadcast","message":7,"msg_id":6}"#);
+        assert_eq!(duplicate, [r#"c1 {"type":"broadcast_ok","in_reply_to":6}"#]);
         assert_eq!(
             node.receive("c1", r#"{"type":"read","msg_id":7}"#),
             [r#"c1 {"type":"read_ok","messages":[{"b": 1,"a":2},7],"in_reply_to":7}"#]
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn every_node_of_a_line_hears_everything_when_nothing_is_lost() {
+    fn reaches_all_nodes_without_loss() {
         let mut cluster = Cluster::new(7, 6, || Box::new(node()));
         cluster.topology(&line(6));
         for value in 0..30 {
@@ -153,7 +154,7 @@ mod tests {
                 "n{node}"
             );
         }
-        // Each of the 5 links carries each message once: a line has no cycle.
+        // A line has no cycles, so each of the 5 links carries each value once.
         assert_eq!(cluster.sent(), 30 * 5);
     }
 }

@@ -1,36 +1,43 @@
-//! One file per node: forward once, and keep what was heard in a file of one's own.
+//! Flooding with a write-ahead log in a separate file for each node.
 //!
 //! ```text
-//!   n1 ── 7 ──► n2   stores 7, tells its neighbours
-//!               n2   killed, restarts: 7 is there, and is told to all neighbours once more
-//!   n1 ── 8 ──► n2   while it was down: n1 does not know, n2 never hears of it
+//!   n1 ── 7 ──► n2   stores 7 and forwards it
+//!               n2   is killed, restarts, reads 7 and sends it to all neighbors again
+//!   n1 ── 8 ──► n2   is down: n1 does not notice, and n2 never receives 8
 //! ```
 //!
-//! - Idea: what is new is appended to the node's own file, then told to the topology's
-//!   neighbours except its sender, once. No other node opens the file, so nothing is
-//!   locked. A node that restarts reads its file and tells its neighbours all of it, once:
-//!   what the kill kept it from sending is sent after all.
-//! - Source: folklore; a write-ahead log (Gray, "Notes on Data Base Operating Systems",
-//!   1978) in front of the flood.
-//! - Parameters: `batch` (1000) rumors in a message after a restart.
-//! - Cost: flood's messages, and one append per node and rumor. After a restart every rumor
-//!   travels once more over the node's links.
-//! - Survives delay and reordering, and a kill of what it acknowledged: that is there again,
-//!   and if everybody is killed at once everybody hears the rest from the others' files.
-//!   Does not survive loss or cuts, nor a kill amid traffic: what is sent to a node that is
-//!   down is lost like any message, nobody repeats it, and the node does not ask.
+//! A node appends each new rumor to its own file, and then forwards the rumor once to all of its
+//! neighbors except the sender. No other node opens the file, so no locking is needed. After a
+//! restart, a node sends everything in its file to its neighbors once. This covers any rumors that
+//! it was killed before forwarding.
+//!
+//! # Parameters
+//! - `batch` (1000): the maximum number of rumors per message after a restart.
+//!
+//! # Cost
+//! The messages of [`flood`](super::once), plus one append per node and rumor. After a restart,
+//! every rumor crosses the node's links once more.
+//!
+//! # Fault tolerance
+//! Tolerates delay and reordering, and acknowledged rumors survive a kill. If all nodes are killed
+//! at once, they exchange the contents of their files when they restart. Does not tolerate message
+//! loss, partitions, or a kill while messages are in flight: a message to a node that is down is
+//! lost, the sender does not retry, and the restarted node does not ask for what it missed.
+//!
+//! # References
+//! Gray, "Notes on Data Base Operating Systems" (1978), for the write-ahead log.
 
 use serde::{Deserialize, Serialize};
 
 use super::replica::BATCH;
-use crate::parameters::{ConfigError, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
-/// The own-file strategy. See the module.
+/// The `own-file` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OwnFile;
 
-/// What nodes say: here are rumors.
+/// A message that carries a batch of rumors.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "gossip")]
 pub struct Batch {
@@ -40,26 +47,26 @@ pub struct Batch {
 }
 
 impl Wire for Batch {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         self.rumors.len()
     }
 }
 
 impl Strategy for OwnFile {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "own-file",
         family: "flood",
-        summary: "stores what is new in its own file and tells its neighbours once",
+        summary: "stores each new value in its own file and forwards it to its neighbors once",
         parameters: &[BATCH],
-        promises: Promises {
-            everybody: true,
-            loss: false,
-            kill: true,
+        promises: Guarantees {
+            reaches_all: true,
+            tolerates_loss: false,
+            survives_kill: true,
         },
     };
-    const STORES: bool = true;
+    const DURABLE: bool = true;
 
-    /// Rumors in a message.
+    /// The maximum number of rumors per message.
     type Config = usize;
     type Message = Batch;
     type Record = NoRecord;
@@ -72,24 +79,24 @@ impl Strategy for OwnFile {
         OwnFile
     }
 
-    fn on_neighbours(&mut self, cx: &mut Context<Self>) {
+    fn on_neighbors(&mut self, cx: &mut Context<Self>) {
         let stored: Vec<Rumor> = cx.known().collect();
         for batch in stored.chunks(*cx.config()) {
             let rumors = batch.to_vec();
-            cx.tell(cx.neighbours(), None, Batch { rumors });
+            cx.send_to_all(cx.neighbors(), None, Batch { rumors });
         }
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         let rumors = vec![rumor];
-        cx.tell(cx.neighbours(), None, Batch { rumors });
+        cx.send_to_all(cx.neighbors(), None, Batch { rumors });
     }
 
     fn on_receive(&mut self, from: Peer, message: &Batch, cx: &mut Context<Self>) {
         let mut new = message.rumors.clone();
         new.retain(|&rumor| cx.deliver(rumor));
         if !new.is_empty() {
-            cx.tell(cx.neighbours(), Some(from), Batch { rumors: new });
+            cx.send_to_all(cx.neighbors(), Some(from), Batch { rumors: new });
         }
     }
 }
@@ -101,14 +108,14 @@ mod tests {
     use super::*;
     use crate::registry;
     use crate::strategy::StrategyNode;
-    use crate::testing::{Bench, Cluster, line};
+    use crate::testing::{Cluster, TestBench, line};
     use swelkie_protocol::Seed;
 
     const TOPOLOGY: &str = r#"{"type":"topology","topology":{"n1":["n2","n3"]},"msg_id":1}"#;
 
     #[test]
-    fn what_is_new_is_in_the_file_before_anybody_hears_of_it_and_is_told_once() {
-        let mut bench = Bench::new(StrategyNode::<OwnFile>::new(1000));
+    fn stores_before_forwarding_once() {
+        let mut bench = TestBench::new(StrategyNode::<OwnFile>::new(1000));
         bench.receive("c0", TOPOLOGY);
         let gossip = r#"{"type":"gossip","messages":[7,8]}"#;
         assert_eq!(
@@ -124,10 +131,10 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_node_tells_its_neighbours_what_is_in_its_file_in_batches() {
+    fn restarted_node_resends_file_in_batches() {
         let stored = b"{\"rumor\":1}\n{\"rumor\":2}\n{\"rumor\":3}\n".to_vec();
         let node = StrategyNode::<OwnFile>::new(2);
-        let mut bench = Bench::start(node, "n1", &["n1", "n2", "n3"], Seed(2), stored);
+        let mut bench = TestBench::start(node, "n1", &["n1", "n2", "n3"], Seed(2), stored);
         assert_eq!(
             bench.receive("c0", TOPOLOGY)[2..],
             [
@@ -139,8 +146,8 @@ mod tests {
         );
     }
 
-    /// Five nodes in a line that got four values each while nothing arrived.
-    fn cut_off() -> Cluster {
+    /// Returns a line of five nodes that each received four values during a total partition.
+    fn cluster_after_partition() -> Cluster {
         let mut cluster = Cluster::new(3, 5, || registry::build("own-file").unwrap());
         cluster.topology(&line(5));
         cluster.set_partitioned(true);
@@ -153,19 +160,19 @@ mod tests {
         cluster
     }
 
-    fn shown(cluster: &mut Cluster) -> Vec<usize> {
+    fn read_counts(cluster: &mut Cluster) -> Vec<usize> {
         let mut read = |node| cluster.read(node, "messages").len();
         (0..5).map(&mut read).collect()
     }
 
     #[test]
-    fn what_was_lost_on_its_way_is_not_told_again_and_a_restarted_node_does_not_ask() {
-        let mut cluster = cut_off();
+    fn lost_messages_are_not_recovered() {
+        let mut cluster = cluster_after_partition();
         cluster.run_for(Duration::from_secs(60));
-        assert_eq!(shown(&mut cluster), [4; 5]);
+        assert_eq!(read_counts(&mut cluster), [4; 5]);
         cluster.restart(2, false);
         cluster.run_for(Duration::from_secs(60));
-        // Everybody has heard what was in the file of n2, and it what is in no other's.
-        assert_eq!(shown(&mut cluster), [8, 8, 4, 8, 8]);
+        // Every node receives the values in n2's file, but n2 receives nothing from the others.
+        assert_eq!(read_counts(&mut cluster), [8, 8, 4, 8, 8]);
     }
 }

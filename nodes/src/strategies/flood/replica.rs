@@ -1,4 +1,4 @@
-//! Told until acknowledged: the machinery that `flood-retry` and `g-set` share.
+//! Retransmission until acknowledged: the protocol that `flood-retry` and `g-set` share.
 //!
 //! ```text
 //!   n1                                       n2
@@ -6,17 +6,17 @@
 //!    ├── gossip [7] ────────── lost ✗         │
 //!    │   … retry …                            │
 //!    ├── gossip [7, 8] ──────────────────────►│ store 7, 8
-//!    │◄───────────────────── gossip_ok [7,8] ─┤   and pass them on
-//!    │ n2 lacks nothing: silence              │
+//!    │◄───────────────────── gossip_ok [7,8] ─┤   and forward them
+//!    │ n2 lacks nothing, so n1 stops          │
 //! ```
 //!
-//! A rumor is stored before anybody is told of it, acknowledgements included. An
-//! acknowledgement names the rumors, so it is true whichever incarnation reads it and
-//! however late it comes. Who tells of a rumor has it. A peer that does not answer is
-//! told again after the interval, then after twice and four times as long.
+//! A rumor is stored before it is forwarded or acknowledged. An acknowledgment lists the rumors
+//! themselves, so it stays valid across delays and restarts. Receiving a rumor from a peer also
+//! counts as an acknowledgment. Retries to an unresponsive peer back off from one interval to two
+//! and then four.
 //!
-//! Memory: per peer what it lacks and nothing once it lacks nothing, so a quiet node
-//! remembers nothing. There is an entry for a peer exactly as long as its timer runs.
+//! A node keeps state only for peers with unacknowledged rumors, so an idle node keeps none. A peer
+//! has an entry exactly as long as its retry timer is pending.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -27,65 +27,65 @@ use swelkie_protocol::Time;
 
 use crate::parameters::{ConfigError, Kind, Parameter, Settings};
 use crate::strategy::{
-    About, Context, Neighbours, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire,
+    Context, Neighbors, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire,
 };
 
-/// What distinguishes one strategy with this machinery from another.
+/// The choices that distinguish the strategies built on [`Replica`].
 pub trait Policy: fmt::Debug + Send + 'static {
-    /// What it is called and promises.
-    const ABOUT: About;
+    /// The strategy's name, parameters and guarantees.
+    const INFO: StrategyInfo;
 
-    /// The parameter that sets [`Pace::interval`].
+    /// The name of the parameter that sets [`Config::interval`].
     const INTERVAL: &'static str;
 
-    /// Whether what is new is told at once to the topology's neighbours; otherwise it is
-    /// told to everybody when the interval has passed.
-    const AT_ONCE: bool;
+    /// If `true`, new rumors are sent immediately to the topology's neighbors. If `false`, they are
+    /// sent to all other nodes when the interval has elapsed.
+    const EAGER: bool;
 }
 
-/// How fast a replica tells its peers.
+/// The parameters of a [`Replica`].
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
-    /// How long to wait for an acknowledgement before telling again.
+pub struct Config {
+    /// The time to wait for an acknowledgment before resending.
     pub interval: Duration,
-    /// At most so many rumors in one message.
+    /// The maximum number of rumors per message.
     pub batch: usize,
 }
 
-impl Default for Pace {
-    /// The defaults of `flood-retry`.
-    fn default() -> Pace {
-        Pace {
+impl Default for Config {
+    /// Returns the defaults of `flood-retry`.
+    fn default() -> Config {
+        Config {
             interval: Duration::from_millis(200),
             batch: 1000,
         }
     }
 }
 
-/// The parameter for [`Pace::batch`].
+/// The parameter that sets [`Config::batch`].
 pub(super) const BATCH: Parameter = Parameter {
     name: "batch",
     kind: Kind::Count,
     default: "1000",
-    summary: "at most so many values in one message",
+    summary: "maximum number of values per message",
 };
 
-/// The longest wait is 2^this intervals.
+/// The maximum number of times that the retry interval doubles.
 const MAX_DOUBLINGS: u32 = 2;
 
-/// What replicas say to each other.
+/// A message between replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplicaMessage {
-    /// Here are rumors.
+    /// A batch of rumors.
     #[serde(rename = "gossip")]
-    Told {
+    Gossip {
         /// The rumors.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
     },
-    /// I have stored these.
+    /// An acknowledgment that the sender has stored these rumors.
     #[serde(rename = "gossip_ok")]
-    Stored {
+    Ack {
         /// The rumors.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
@@ -93,87 +93,89 @@ pub enum ReplicaMessage {
 }
 
 impl Wire for ReplicaMessage {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
-            ReplicaMessage::Told { rumors } => rumors.len(),
-            ReplicaMessage::Stored { .. } => 0,
+            ReplicaMessage::Gossip { rumors } => rumors.len(),
+            ReplicaMessage::Ack { .. } => 0,
         }
     }
 }
 
-/// A node with this machinery. See the module.
+/// A strategy that resends rumors until acknowledged. See the [module documentation](self).
 #[derive(Debug)]
 pub struct Replica<M> {
-    /// Those who lack something, by peer.
-    lagging: Vec<Lagging>,
-    manner: PhantomData<M>,
+    /// The peers that have a pending retry timer, sorted by peer.
+    backlogs: Vec<Backlog>,
+    policy: PhantomData<M>,
 }
 
 #[derive(Debug)]
-struct Lagging {
+struct Backlog {
     peer: Peer,
-    /// What it has not acknowledged, by rumor.
+    /// The rumors that the peer has not acknowledged, in ascending order.
     missing: Vec<MissingRumor>,
-    /// How often the interval is doubled, because it is silent.
+    /// The number of times that the retry interval has doubled because the peer is unresponsive.
     doublings: u32,
-    /// It acknowledged something since the timer was set.
-    heard: bool,
-    /// The last message to it was full.
-    more: bool,
+    /// `true` if the peer has sent an acknowledgment since the timer was set.
+    acked: bool,
+    /// `true` if the last message to the peer was a full batch.
+    last_batch_full: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct MissingRumor {
     rumor: Rumor,
-    /// When it was told last, or `NEVER`.
-    told: Time,
+    /// The time at which the rumor was last sent, or `NEVER`.
+    sent_at: Time,
 }
 
 const NEVER: Time = Time::MAX;
 
 impl<M: Policy> Replica<M> {
-    fn peers<'a>(cx: &Context<'a, Self>) -> Neighbours<'a> {
-        if M::AT_ONCE {
-            cx.neighbours()
+    fn peers<'a>(cx: &Context<'a, Self>) -> Neighbors<'a> {
+        if M::EAGER {
+            cx.neighbors()
         } else {
             cx.others()
         }
     }
 
-    /// The entry of a peer, with its timer set.
-    fn lagging(&mut self, peer: Peer, cx: &mut Context<Self>) -> &mut Lagging {
-        let at = match self.find(peer) {
-            Ok(at) => at,
-            Err(at) => {
+    /// Returns the entry for `peer`. If there is none, creates it and starts its retry timer.
+    fn backlog(&mut self, peer: Peer, cx: &mut Context<Self>) -> &mut Backlog {
+        let index = match self.find(peer) {
+            Ok(index) => index,
+            Err(index) => {
                 cx.set_timer(cx.config().interval, Tag(peer.0));
-                self.lagging.insert(at, Lagging::new(peer));
-                at
+                self.backlogs.insert(index, Backlog::new(peer));
+                index
             }
         };
-        &mut self.lagging[at]
+        &mut self.backlogs[index]
     }
 
     fn find(&self, peer: Peer) -> Result<usize, usize> {
-        self.lagging.binary_search_by_key(&peer, |entry| entry.peer)
+        self.backlogs
+            .binary_search_by_key(&peer, |entry| entry.peer)
     }
 
-    /// Tells, or notes to tell, what is new to all peers but the one it came from.
-    fn pass_on(&mut self, new: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
-        let told = if M::AT_ONCE { cx.now() } else { NEVER };
+    /// Sends or queues new rumors for all peers except the one that they came from.
+    fn forward(&mut self, new: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
+        let sent_at = if M::EAGER { cx.now() } else { NEVER };
         let peers = Self::peers(cx);
         for peer in peers.iter().filter(|&peer| Some(peer) != from) {
-            let entry = self.lagging(peer, cx);
-            new.iter().for_each(|&rumor| entry.lacks(rumor, told));
+            let entry = self.backlog(peer, cx);
+            new.iter()
+                .for_each(|&rumor| entry.mark_missing(rumor, sent_at));
         }
-        if M::AT_ONCE {
-            cx.tell(peers, from, ReplicaMessage::Told { rumors: new });
+        if M::EAGER {
+            cx.send_to_all(peers, from, ReplicaMessage::Gossip { rumors: new });
         }
     }
 
-    /// Every peer may lack everything; whom this node no longer tells lacks nothing.
-    fn begin(&mut self, cx: &mut Context<Self>) {
+    /// Marks every known rumor as missing at every current peer, and stops sending to former peers.
+    fn resync(&mut self, cx: &mut Context<Self>) {
         let peers = Self::peers(cx);
-        for entry in &mut self.lagging {
+        for entry in &mut self.backlogs {
             if !peers.contains(entry.peer) {
                 entry.missing.clear();
             }
@@ -183,139 +185,143 @@ impl<M: Policy> Replica<M> {
             return;
         }
         for peer in peers.iter() {
-            let entry = self.lagging(peer, cx);
-            known.iter().for_each(|&rumor| entry.lacks(rumor, NEVER));
-            if M::AT_ONCE {
-                entry.tell(cx);
+            let entry = self.backlog(peer, cx);
+            known
+                .iter()
+                .for_each(|&rumor| entry.mark_missing(rumor, NEVER));
+            if M::EAGER {
+                entry.send_due(cx);
             }
         }
     }
 }
 
-impl Lagging {
-    fn new(peer: Peer) -> Lagging {
-        Lagging {
+impl Backlog {
+    fn new(peer: Peer) -> Backlog {
+        Backlog {
             peer,
             missing: Vec::new(),
             doublings: 0,
-            heard: false,
-            more: false,
+            acked: false,
+            last_batch_full: false,
         }
     }
 
-    /// It may lack this rumor, which it was told at this time.
-    fn lacks(&mut self, rumor: Rumor, told: Time) {
-        let missing = MissingRumor { rumor, told };
+    /// Records that the peer may lack `rumor`, which was last sent at `sent_at`.
+    fn mark_missing(&mut self, rumor: Rumor, sent_at: Time) {
+        let missing = MissingRumor { rumor, sent_at };
         if self.missing.last().is_none_or(|last| last.rumor < rumor) {
             return self.missing.push(missing);
         }
-        if let Err(at) = self.position(rumor) {
-            self.missing.insert(at, missing);
+        if let Err(index) = self.position(rumor) {
+            self.missing.insert(index, missing);
         }
     }
 
-    /// It has these.
-    fn has(&mut self, rumors: &[Rumor]) {
+    /// Records that the peer has `rumors`.
+    fn mark_received(&mut self, rumors: &[Rumor]) {
         if let [rumor] = rumors {
-            if let Ok(at) = self.position(*rumor) {
-                self.missing.remove(at);
+            if let Ok(index) = self.position(*rumor) {
+                self.missing.remove(index);
             }
             return;
         }
-        let mut there = rumors.to_vec();
-        there.sort_unstable();
+        let mut sorted = rumors.to_vec();
+        sorted.sort_unstable();
         self.missing
-            .retain(|missing| there.binary_search(&missing.rumor).is_err());
+            .retain(|missing| sorted.binary_search(&missing.rumor).is_err());
     }
 
     fn position(&self, rumor: Rumor) -> Result<usize, usize> {
-        self.missing.binary_search_by_key(&rumor, |it| it.rumor)
+        self.missing
+            .binary_search_by_key(&rumor, |missing| missing.rumor)
     }
 
-    /// Sends what was never told or not acknowledged in time; whether there was any.
-    fn tell<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) -> bool {
-        let (now, Pace { interval, batch }) = (cx.now(), *cx.config());
+    /// Sends a batch of unsent or overdue rumors. Returns `true` if there were any.
+    fn send_due<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) -> bool {
+        let (now, Config { interval, batch }) = (cx.now(), *cx.config());
         let overdue = |missing: &&mut MissingRumor| {
-            missing.told == NEVER || now.since(missing.told) >= interval
+            missing.sent_at == NEVER || now.since(missing.sent_at) >= interval
         };
         let mut rumors = Vec::new();
         for missing in self.missing.iter_mut().filter(overdue).take(batch) {
             rumors.push(missing.rumor);
-            missing.told = now;
+            missing.sent_at = now;
         }
-        self.more = rumors.len() == batch;
-        let any = !rumors.is_empty();
-        if any {
-            cx.send(self.peer, ReplicaMessage::Told { rumors });
+        self.last_batch_full = rumors.len() == batch;
+        let has_rumors = !rumors.is_empty();
+        if has_rumors {
+            cx.send(self.peer, ReplicaMessage::Gossip { rumors });
         }
-        any
+        has_rumors
     }
 
-    /// Its timer fired, and something is missing: tells it and sets the timer again.
-    fn remind<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) {
-        let silent = !self.heard && self.missing.iter().any(|missing| missing.told != NEVER);
-        if self.tell(cx) && silent {
+    /// Handles the retry timer: resends the overdue rumors and sets the timer again.
+    fn retry<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) {
+        let unresponsive =
+            !self.acked && self.missing.iter().any(|missing| missing.sent_at != NEVER);
+        if self.send_due(cx) && unresponsive {
             self.doublings = (self.doublings + 1).min(MAX_DOUBLINGS);
         }
-        self.heard = false;
+        self.acked = false;
         let wait = cx.config().interval.saturating_mul(1 << self.doublings);
         cx.set_timer(wait, Tag(self.peer.0));
     }
 
-    /// It says that it has stored these.
-    fn acknowledged<M: Policy>(&mut self, rumors: &[Rumor], cx: &mut Context<Replica<M>>) {
-        self.has(rumors);
-        // It is back, or there is more than fitted into one message: no need to wait.
-        let hurry = self.more || self.doublings > 0;
-        self.heard = true;
+    /// Handles an acknowledgment of `rumors`.
+    fn on_ack<M: Policy>(&mut self, rumors: &[Rumor], cx: &mut Context<Replica<M>>) {
+        self.mark_received(rumors);
+        // Send immediately if the peer has recovered, or if the last batch was full.
+        let send_now = self.last_batch_full || self.doublings > 0;
+        self.acked = true;
         self.doublings = 0;
-        if hurry {
-            self.tell(cx);
+        if send_now {
+            self.send_due(cx);
         }
     }
 }
 
 impl<M: Policy> Strategy for Replica<M> {
-    const ABOUT: About = M::ABOUT;
-    const STORES: bool = true;
+    const INFO: StrategyInfo = M::INFO;
+    const DURABLE: bool = true;
 
-    type Config = Pace;
+    type Config = Config;
     type Message = ReplicaMessage;
     type Record = NoRecord;
 
-    fn configure(settings: &Settings) -> Result<Pace, ConfigError> {
-        Ok(Pace {
+    fn configure(settings: &Settings) -> Result<Config, ConfigError> {
+        Ok(Config {
             interval: settings.duration(M::INTERVAL),
             batch: settings.number(BATCH.name),
         })
     }
 
-    fn new(_config: &Pace) -> Replica<M> {
+    fn new(_config: &Config) -> Replica<M> {
         Replica {
-            lagging: Vec::new(),
-            manner: PhantomData,
+            backlogs: Vec::new(),
+            policy: PhantomData,
         }
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        if !M::AT_ONCE {
-            self.begin(cx);
+        if !M::EAGER {
+            self.resync(cx);
         }
     }
 
-    fn on_neighbours(&mut self, cx: &mut Context<Self>) {
-        if M::AT_ONCE {
-            self.begin(cx);
+    fn on_neighbors(&mut self, cx: &mut Context<Self>) {
+        if M::EAGER {
+            self.resync(cx);
         }
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.pass_on(vec![rumor], None, cx);
+        self.forward(vec![rumor], None, cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &ReplicaMessage, cx: &mut Context<Self>) {
         match message {
-            ReplicaMessage::Told { rumors } => {
+            ReplicaMessage::Gossip { rumors } => {
                 let mut new = Vec::new();
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
@@ -323,35 +329,35 @@ impl<M: Policy> Strategy for Replica<M> {
                     }
                 }
                 if new.len() < rumors.len()
-                    && let Ok(at) = self.find(from)
+                    && let Ok(index) = self.find(from)
                 {
-                    self.lagging[at].has(rumors);
+                    self.backlogs[index].mark_received(rumors);
                 }
                 if !new.is_empty() {
-                    self.pass_on(new, Some(from), cx);
+                    self.forward(new, Some(from), cx);
                 }
                 let rumors = rumors.clone();
-                cx.send(from, ReplicaMessage::Stored { rumors });
+                cx.send(from, ReplicaMessage::Ack { rumors });
             }
-            ReplicaMessage::Stored { rumors } => {
-                if let Ok(at) = self.find(from) {
-                    self.lagging[at].acknowledged(rumors, cx);
+            ReplicaMessage::Ack { rumors } => {
+                if let Ok(index) = self.find(from) {
+                    self.backlogs[index].on_ack(rumors, cx);
                 }
             }
         }
     }
 
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
-        let Ok(at) = self.find(Peer(tag.0)) else {
+        let Ok(index) = self.find(Peer(tag.0)) else {
             return;
         };
-        if self.lagging[at].missing.is_empty() {
-            self.lagging.remove(at);
+        if self.backlogs[index].missing.is_empty() {
+            self.backlogs.remove(index);
         } else {
-            self.lagging[at].remind(cx);
+            self.backlogs[index].retry(cx);
         }
-        if self.lagging.is_empty() {
-            self.lagging = Vec::new();
+        if self.backlogs.is_empty() {
+            self.backlogs = Vec::new();
         }
     }
 }

@@ -1,63 +1,71 @@
-//! Flood that keeps its promise: store, forward, repeat until acknowledged.
+//! Reliable flooding: store, forward, and resend until acknowledged.
 //!
-//! - Idea: a rumor is stored before it is acknowledged to anybody, told at once to the
-//!   topology's neighbours except its sender, and told again until each of them says
-//!   that it has stored it ([`replica`](super::replica) has the picture). A node that
-//!   restarts tells its neighbours all it stored.
-//! - Source: folklore; reliable flooding with acknowledgements as link-state routing
-//!   does it: RFC 2328 (OSPF), sections 13.3, 13.5 and 13.6.
-//! - Parameters: `retry` (200ms) how long to wait for an acknowledgement, up to four
-//!   times as long while a neighbour is silent; `batch` (1000) rumors in a message.
-//! - Cost: about twice flood's messages (each is acknowledged) when nothing is lost; at
-//!   a share p of loss each is told about 1/(1−p)² times. Silent when idle. After a
-//!   restart, or a new topology, every rumor travels once more over the node's links,
-//!   `batch` to a message.
-//! - Survives loss, cuts that heal, kills (all nodes at once, too), delay, duplicates.
-//!   Does not survive a wiped store: what no neighbour had is lost, and what they know
-//!   that node to have had they do not tell it again. Nor a crash of the machine:
-//!   records are written, not synced.
+//! A node stores each new rumor before acknowledging it. The node immediately forwards the rumor to
+//! all of its neighbors except the sender, and resends it until each neighbor acknowledges that it
+//! has stored the rumor. See [`replica`](super::replica) for the protocol. After a restart, a node
+//! sends all stored rumors to its neighbors.
+//!
+//! # Parameters
+//! - `retry` (200ms): the time to wait for an acknowledgment. It backs off to four times as long
+//!   for an unresponsive neighbor.
+//! - `batch` (1000): the maximum number of rumors per message.
+//!
+//! # Cost
+//! Without loss, about twice the messages of [`flood`](super::once), because each is acknowledged.
+//! At a loss rate of p, each rumor is sent about 1/(1−p)² times per link. An idle cluster sends
+//! nothing. After a restart or a topology change, every rumor crosses the node's links once more,
+//! in batches.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions that heal, kills (even of all nodes at once), delay and
+//! duplication. Does not tolerate wiped storage: rumors that no neighbor had are lost, and
+//! neighbors do not resend rumors that the wiped node had acknowledged. Does not tolerate a machine
+//! crash either, because records are written but not synced.
+//!
+//! # References
+//! RFC 2328 (OSPF), sections 13.3, 13.5 and 13.6, for reliable flooding in link-state routing.
 
 use super::replica::{BATCH, Policy, Replica};
-use crate::parameters::{Kind, Parameter, Promises};
-use crate::strategy::About;
+use crate::parameters::{Guarantees, Kind, Parameter};
+use crate::strategy::StrategyInfo;
 
-/// The flood-retry strategy. See the module.
-pub type Retry = Replica<AtOnce>;
+/// The `flood-retry` strategy. See the [module documentation](self).
+pub type Retry = Replica<Eager>;
 
-/// Tells the topology's neighbours at once.
+/// The [`Policy`] that immediately forwards to the topology's neighbors.
 #[derive(Clone, Copy, Debug)]
-pub struct AtOnce;
+pub struct Eager;
 
-impl Policy for AtOnce {
-    const ABOUT: About = About {
+impl Policy for Eager {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "flood-retry",
         family: "flood",
-        summary: "stores what is new and tells its neighbours until each acknowledges",
+        summary: "stores each new value and resends it until every neighbor acknowledges it",
         parameters: &[
             Parameter {
                 name: "retry",
                 kind: Kind::Duration,
                 default: "200ms",
-                summary: "how long to wait for an acknowledgement, up to 4 times as long while \
-                          there is none",
+                summary: "time to wait for an acknowledgment; backs off to 4 times as long while \
+                          a neighbor is unresponsive",
             },
             BATCH,
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
     const INTERVAL: &'static str = "retry";
-    const AT_ONCE: bool = true;
+    const EAGER: bool = true;
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use super::super::replica::{Pace, ReplicaMessage};
+    use super::super::replica::{Config, ReplicaMessage};
     use super::*;
     use crate::strategy::probe::Probe;
     use crate::strategy::{Peer, Rumor, Strategy, StrategyNode};
-    use crate::testing::{Bench, Cluster, line};
+    use crate::testing::{Cluster, TestBench, line};
     use swelkie_protocol::Seed;
     use swelkie_protocol::Time;
 
@@ -65,12 +73,12 @@ mod tests {
 
     fn node(batch: usize) -> StrategyNode<Retry> {
         let interval = Duration::from_millis(200);
-        StrategyNode::new(Pace { interval, batch })
+        StrategyNode::new(Config { interval, batch })
     }
 
     #[test]
-    fn a_value_is_stored_before_anybody_hears_of_it() {
-        let mut bench = Bench::new(node(3));
+    fn stores_before_sending() {
+        let mut bench = TestBench::new(node(3));
         bench.receive("c0", TOPOLOGY);
         let sent = bench.receive(
             "c1",
@@ -98,44 +106,48 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_neighbour_is_told_again_less_and_less_often_until_it_acknowledges() {
-        let mut bench = Bench::new(node(3));
+    fn retries_back_off_until_acknowledged() {
+        let mut bench = TestBench::new(node(3));
         bench.receive("c0", TOPOLOGY);
         bench.receive("c1", r#"{"type":"broadcast","message":1,"msg_id":5}"#);
         bench.receive("n2", r#"{"type":"gossip_ok","messages":[1]}"#);
-        let mut told = Vec::new();
-        while told.len() < 6 {
+        let mut retry_times = Vec::new();
+        while retry_times.len() < 6 {
             let sent = bench.wait();
             if !sent.is_empty() {
                 assert_eq!(sent, [r#"n3 {"type":"gossip","messages":[1]}"#]);
-                told.push(bench.now().as_millis());
+                retry_times.push(bench.now().as_millis());
             }
         }
-        assert_eq!(told, [200, 600, 1400, 2200, 3000, 3800]);
+        assert_eq!(retry_times, [200, 600, 1400, 2200, 3000, 3800]);
         bench.receive("n3", r#"{"type":"gossip_ok","messages":[1]}"#);
         while bench.has_timer() {
             assert!(
                 bench.wait().is_empty(),
-                "silence when nobody lacks anything"
+                "nothing should be sent once all neighbors have acknowledged"
             );
         }
     }
 
     #[test]
-    fn a_neighbour_that_is_back_is_told_the_rest_at_once_and_as_often_as_at_first() {
+    fn acknowledgment_resets_backoff() {
         let mut probe = Probe::<Retry>::new("flood-retry", 2);
         probe.broadcast(1);
         probe.broadcast(2);
         for _ in 0..2 {
             assert_eq!(probe.wait().len(), 1);
         }
-        assert_eq!(probe.now.nanos(), 600_000_000, "next at 1400 ms");
+        assert_eq!(
+            probe.now.nanos(),
+            600_000_000,
+            "the next retry is due at 1400 ms"
+        );
         probe.now = Time(900_000_000);
-        let rest = vec![(vec![1], "Told { rumors: [Rumor(2)] }".to_owned())];
+        let rest = vec![(vec![1], "Gossip { rumors: [Rumor(2)] }".to_owned())];
         assert_eq!(
             probe.receive(
                 1,
-                ReplicaMessage::Stored {
+                ReplicaMessage::Ack {
                     rumors: vec![Rumor(1)]
                 }
             ),
@@ -148,10 +160,10 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_node_tells_what_it_stored_in_batches_as_they_are_acknowledged() {
+    fn restarted_node_resends_batch_by_batch() {
         let stored = ["1", "2", "\"x\"", "4"].map(|value| format!("{{\"rumor\":{value}}}\n"));
-        let stored = stored.concat() + "{\"rumor\":5"; // cut short by the kill
-        let mut bench = Bench::start(node(3), "n1", &["n1", "n2"], Seed(2), stored.into());
+        let stored = stored.concat() + "{\"rumor\":5"; // truncated by the kill
+        let mut bench = TestBench::start(node(3), "n1", &["n1", "n2"], Seed(2), stored.into());
         let sent = bench.receive(
             "c0",
             r#"{"type":"topology","topology":{"n1":["n2"]},"msg_id":1}"#,
@@ -166,18 +178,18 @@ mod tests {
     }
 
     #[test]
-    fn without_a_topology_a_restarted_node_tells_everybody_although_no_client_speaks_to_it() {
-        let mut bench = Bench::new(node(3));
+    fn restart_without_topology_resends_to_all() {
+        let mut bench = TestBench::new(node(3));
         bench.receive("c1", r#"{"type":"add","element":1,"msg_id":5}"#);
         let stored = bench.stored.clone();
-        let mut bench = Bench::start(node(3), "n1", &["n1", "n2"], Seed(2), stored);
-        // Told at once when it started, and now again.
+        let mut bench = TestBench::start(node(3), "n1", &["n1", "n2"], Seed(2), stored);
+        // The node sent the value when it started. This is the retry.
         assert_eq!(bench.wait(), [r#"n2 {"type":"gossip","messages":[1]}"#]);
     }
 
     #[test]
-    fn a_late_acknowledgement_of_a_value_this_life_does_not_know_changes_nothing() {
-        let mut bench = Bench::new(node(3));
+    fn ignores_acknowledgment_of_unknown_value() {
+        let mut bench = TestBench::new(node(3));
         bench.receive("c0", TOPOLOGY);
         assert!(
             bench
@@ -189,45 +201,45 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_node_remembers_nothing_about_its_peers() {
+    fn idle_node_keeps_no_peer_state() {
         let mut probe = Probe::<Retry>::new("flood-retry", 4);
-        let fresh = format!("{:?}", probe.node);
+        let initial_state = format!("{:?}", probe.node);
         for rumor in [5, 3, 9, 4] {
             assert_eq!(probe.broadcast(rumor).len(), 1);
         }
         for peer in [1, 2] {
             let all = [3, 4, 5, 9].map(Rumor).to_vec();
-            assert_eq!(
-                probe.receive(peer, ReplicaMessage::Stored { rumors: all }),
-                []
-            );
+            assert_eq!(probe.receive(peer, ReplicaMessage::Ack { rumors: all }), []);
         }
-        // Who tells of a rumor has it, and is told that it arrived.
-        let told = probe.receive(
+        // Receiving a rumor from a peer counts as an acknowledgment, and is itself acknowledged.
+        let sent = probe.receive(
             3,
-            ReplicaMessage::Told {
+            ReplicaMessage::Gossip {
                 rumors: [9, 5, 3, 4].map(Rumor).to_vec(),
             },
         );
-        assert_eq!(told.len(), 1);
+        assert_eq!(sent.len(), 1);
         for _ in 0..3 {
             assert_eq!(probe.wait(), []);
         }
         assert!(probe.timers.is_empty());
-        assert_eq!(format!("{:?}", probe.node), fresh);
+        assert_eq!(format!("{:?}", probe.node), initial_state);
     }
 
     #[test]
-    fn a_peer_that_is_no_neighbour_any_more_is_told_nothing_more() {
+    fn stops_sending_to_former_neighbors() {
         let mut probe = Probe::<Retry>::new("flood-retry", 4);
-        probe.neighbours = vec![Peer(1), Peer(2)];
+        probe.neighbors = vec![Peer(1), Peer(2)];
         probe.broadcast(7);
-        probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = probe.call(Strategy::on_neighbours);
-        assert_eq!(told, [(vec![3], "Told { rumors: [Rumor(7)] }".to_owned())]);
+        probe.neighbors = vec![Peer(2), Peer(3)];
+        let sent = probe.call(Strategy::on_neighbors);
+        assert_eq!(
+            sent,
+            [(vec![3], "Gossip { rumors: [Rumor(7)] }".to_owned())]
+        );
         for _ in 0..9 {
-            let told = probe.wait();
-            assert!(told.iter().all(|(to, _)| *to != [1]), "{told:?}");
+            let sent = probe.wait();
+            assert!(sent.iter().all(|(to, _)| *to != [1]), "{sent:?}");
         }
     }
 
@@ -238,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn every_node_hears_everything_although_half_of_all_messages_are_lost() {
+    fn converges_under_heavy_loss() {
         for seed in 0..10 {
             let mut cluster = cluster(seed);
             cluster.set_loss(0.5);
@@ -257,7 +269,7 @@ mod tests {
                     "n{node}"
                 );
             }
-            assert!(cluster.is_idle(), "no message, no timer once all have all");
+            assert!(cluster.is_idle(), "a converged cluster should be idle");
         }
     }
 }

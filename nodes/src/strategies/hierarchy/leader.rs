@@ -1,55 +1,68 @@
-//! Teams with leaders, who have leaders: up, across, down, and no further than meant.
+//! Hierarchical broadcast through team leaders, with priorities and restricted audiences.
 //!
-//! - Idea: news goes up to the team's leader, who tells the team and its own leader, who
-//!   tells the leaders below; [`organisation`](super::organisation) says who they may be.
-//!   Each step is stored, acknowledged, and repeated until it is. How fast and how far is
-//!   up to the rumor. `urgent`: its origin tells the whole audience at once; the leaders
-//!   tell it again in a batch, in case the origin is lost. `bulk`: each step waits for a
-//!   batch. Its `sensitivity` names the level of the unit that may know; nothing is ever
-//!   sent to anybody outside it.
+//! A node sends each rumor to its team's leader. The leader forwards the rumor to the team and to
+//! its own leader, which forwards it to the other leaders below. [`swelkie_protocol::hierarchy`]
+//! defines the units. At each hop, the rumor is stored and is resent until it is acknowledged.
 //!
 //! ```text
-//!   n8 ─► n6 ─► n0 ─► n1, n2            normal, for everyone: n8 tells its leader n6, who
-//!          │    ├──► n3 ─► n4, n5      tells its team, and the leader of leaders n0
-//!          └► n7└──► n9 ─► …
+//!   n8 ─► n6 ─► n0 ─► n1, n2            a normal rumor for everyone: n8 sends it to its
+//!          │    ├──► n3 ─► n4, n5       leader n6, which forwards it to its team and to
+//!          └► n7└──► n9 ─► …            the top leader n0
 //! ```
 //!
-//! - Succession: a unit's leader is its first member whom one does not suspect. Who says
-//!   nothing for `patience` though an answer is due is suspected, by each node for itself;
-//!   the successor hears of it and waits no longer than `retry`. Any sign of life ends a
-//!   suspicion, and whoever is suspected is asked for one again and again; so a leader that returns leads
-//!   again. Two leaders at once tell things twice, which is all they do: an obligation
-//!   ends only with an acknowledgement, whoever leads.
+//! A rumor's attributes control its speed and scope:
+//! - The origin sends an `urgent` rumor directly to its whole audience. Leaders resend it in a
+//!   batch, in case the origin fails.
+//! - A `bulk` rumor waits for a batch at each hop.
+//! - The `sensitivity` selects the level of the unit that may receive the rumor. The rumor is never
+//!   sent outside that unit.
+//!
+//! # Failover
+//! Each node takes the first member of a unit that it does not suspect to be the unit's leader. A
+//! node suspects a peer that owes it a reply and has sent nothing for `timeout`. The successor
+//! learns of the suspicion, and then waits at most `retry` for the leader. Suspected peers are
+//! pinged repeatedly, and any message from a peer clears the suspicion, so a leader that returns
+//! leads again. Two simultaneous leaders only cause duplicates, because a node resends a rumor
+//! until it is acknowledged, regardless of leadership.
 //!
 //! ```text
-//!   n2  news ──► n0 ✗  again ──► n0 ✗  again ──► n0 ✗   patience is over
-//!       news, suspected n0 ──► n1                       n1 leads, asks n0 now and then,
-//!   n1  ping ──► n0 …  ping ──► n0 pong                 and hands it what it missed
+//!   n2  gossip ──► n0 ✗  retry ──► n0 ✗  retry ──► n0 ✗   the timeout expires
+//!       gossip, suspected: n0 ──► n1                      n1 leads, pings n0 periodically,
+//!   n1  ping ──► n0 …  ping ──► n0 pong                   and sends n0 what it missed
 //! ```
 //!
-//! - Source: hierarchical gossip after van Renesse, Birman, Vogels, "Astrolabe", ACM TOCS
-//!   21 (2003), section 3 (zones and their representatives), with fixed succession instead
-//!   of election; suspicion that any sign of life ends after Das, Gupta, Motivala, "SWIM",
-//!   DSN 2002, section 4.2.
-//! - Parameters: `team` (3), `branching` (3) the organisation's shape; `retry` (250ms) how
-//!   long to wait for an acknowledgement; `patience` (700ms) how long for any sign of life;
-//!   `batch` (250ms) how long bulk waits at each step; `watch` (2s) how long after telling
-//!   a leader it is asked whether it is still there to pass it on. `retry` should exceed a
-//!   round trip, or news is told twice; `patience` two of them.
-//! - Cost: 2·(audience − 1) messages, news and acknowledgements, if normal, and a ping and
-//!   a pong per team once no more comes; about twice that if urgent; less the more bulk
-//!   shares a batch. Hops: 1 if urgent, otherwise at most twice the depth. The leader of
-//!   all has (branching − 1)·(depth − 1) + team − 1 links. Silent when idle, but for pings
-//!   of whoever is missed, about one a second. A successor is told everything once.
-//! - Survives loss, cuts that heal, kills of any nodes, all at once too, duplicates, delay,
-//!   two leaders at a time, a leader that is gone for good. A restarted node tells what it
-//!   knows once more over its links. Does not survive a wiped store. What only nodes know
-//!   that never return is lost, and what a leader was told and could not pass on for `watch`
-//!   before it is gone for good reaches its part of the organisation only with the next
-//!   suspicion. State grows with a node's links; an urgent rumor's origin keeps one to each
-//!   of the audience.
+//! # Parameters
+//! - `team` (3) and `branching` (3): the shape of the hierarchy.
+//! - `retry` (250ms): the time to wait for an acknowledgment. If it does not exceed a round trip,
+//!   rumors are sent twice.
+//! - `timeout` (700ms): the time without a message after which a peer is suspected. It should
+//!   exceed two round trips.
+//! - `batch` (250ms): the time that a bulk rumor waits at each hop.
+//! - `watch` (2s): the delay between a leader's acknowledgment and a ping, which checks that the
+//!   leader stayed up to forward the rumor.
+//!
+//! # Cost
+//! A normal rumor takes 2·(audience − 1) messages including acknowledgments, plus a ping and a pong
+//! per team when traffic stops. An urgent rumor takes about twice as many, and bulk rumors take
+//! fewer the more of them share a batch. An urgent rumor takes one hop, and any other at most twice
+//! the depth. An idle cluster sends only pings to suspected peers, about one per second. A
+//! successor receives every rumor once, and a restarted node resends every rumor over its links.
+//!
+//! State grows with a node's links. The top leader has (branching − 1)·(depth − 1) + team − 1
+//! links. The origin of an urgent rumor keeps a link to each member of the audience.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions that heal, kills of any or all nodes, duplication, delay, two
+//! simultaneous leaders, and the permanent failure of a leader. Does not tolerate wiped storage. A
+//! rumor is lost if only permanently failed nodes have it. If a leader cannot forward a rumor for
+//! `watch` and then fails permanently, the rumor reaches its unit only after the next suspicion.
+//!
+//! # References
+//! - van Renesse, Birman, Vogels, "Astrolabe", ACM TOCS 21 (2003), section 3, for zones and their
+//!   representatives. This strategy uses a fixed order of succession instead of elections.
+//! - Das, Gupta, Motivala, "SWIM", DSN 2002, section 4.2, for refutable suspicion.
 
-mod care;
+mod failure_detector;
 mod link;
 mod message;
 #[cfg(test)]
@@ -58,151 +71,149 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use swelkie_protocol::hierarchy::{HierarchyShape, Organisation, Unit};
+use swelkie_protocol::hierarchy::{Hierarchy, HierarchyShape, Unit};
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Priority, Rumor, Strategy, Tag};
-use care::arm;
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Priority, Rumor, Strategy, StrategyInfo, Tag};
+use failure_detector::arm_timer;
 use link::PeerLink;
 
 pub use message::Message;
 
-/// The leader strategy. See the module.
+/// The `leader` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct Leader {
-    /// Those it has had anything to do with.
+    /// The state of each peer that this node has dealt with.
     links: BTreeMap<Peer, PeerLink>,
-    /// Those who owe it a sign of life for too long.
+    /// The peers whose reply is overdue.
     suspected: BTreeSet<Peer>,
-    /// Whether a timer for the next batch is set.
+    /// `true` if the batch timer is pending.
     batching: bool,
 }
 
-/// Its parameters.
+/// The parameters of [`Leader`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    /// The organisation's.
+    /// The shape of the hierarchy.
     pub shape: HierarchyShape,
     retry: Duration,
-    patience: Duration,
+    timeout: Duration,
     batch: Duration,
     watch: Duration,
 }
 
-/// The timer of the next batch; a link's timer has its peer's number.
+/// The tag of the batch timer. The tag of a link's timer is its peer's number.
 const BATCH: Tag = Tag(u32::MAX);
-/// At most so many rumors in one message.
-const MOST: usize = 1000;
+/// The maximum number of rumors per message.
+const MAX_BATCH: usize = 1000;
 
-/// What is to be told to whom now.
-type Fresh = BTreeMap<Peer, Vec<Rumor>>;
+/// The rumors to send to each peer immediately.
+type Outbox = BTreeMap<Peer, Vec<Rumor>>;
 
-fn organisation(cx: &Context<Leader>) -> Organisation {
-    Organisation::new(cx.config().shape, cx.size())
+fn hierarchy(cx: &Context<Leader>) -> Hierarchy {
+    Hierarchy::new(cx.config().shape, cx.size())
 }
 
 impl Leader {
-    /// Who leads a unit, as far as this node knows: its first member that it does not
-    /// suspect, itself never; the first of all if it suspects all.
+    /// Returns the first member of `unit` that this node does not suspect, or the first member if
+    /// it suspects all of them. A node never suspects itself.
     fn leader(&self, unit: Unit) -> Peer {
-        let there = |peer: &Peer| !self.suspected.contains(peer);
-        unit.members().find(there).unwrap_or(Peer(unit.first))
+        let is_trusted = |peer: &Peer| !self.suspected.contains(peer);
+        unit.members().find(is_trusted).unwrap_or(Peer(unit.first))
     }
 
-    /// Whom this node has to tell what is for its unit of a level: its leader, and if it
-    /// leads itself, who leads the parts of what it leads.
-    fn charges(&self, level: u8, cx: &Context<Self>) -> Vec<Peer> {
-        let (organisation, me) = (organisation(cx), cx.id());
-        let mut charges = Vec::new();
-        for unit in (1..=level).map(|level| organisation.unit(me, level)) {
+    /// Returns the peers to which this node forwards a rumor whose audience is its unit of `level`:
+    /// the leaders of the children of each unit that it leads, and then its own leader.
+    fn forwarding_targets(&self, level: u8, cx: &Context<Self>) -> Vec<Peer> {
+        let (hierarchy, me) = (hierarchy(cx), cx.id());
+        let mut targets = Vec::new();
+        for unit in (1..=level).map(|level| hierarchy.unit(me, level)) {
             let leader = self.leader(unit);
             if leader != me {
-                charges.push(leader);
+                targets.push(leader);
                 break;
             }
-            let leaders = organisation.parts(unit).map(|part| match part.level {
-                0 => Peer(part.first),
-                _ => self.leader(part),
+            let leaders = hierarchy.children(unit).map(|child| match child.level {
+                0 => Peer(child.first),
+                _ => self.leader(child),
             });
-            charges.extend(leaders.filter(|&leader| leader != me));
+            targets.extend(leaders.filter(|&leader| leader != me));
         }
-        charges
+        targets
     }
 
-    /// Notes to whom these rumors are owed from now on, and tells or batches them.
-    fn spread(&mut self, rumors: impl Iterator<Item = Rumor>, cx: &mut Context<Self>) {
-        let (organisation, now, batch) = (organisation(cx), cx.now(), cx.config().batch);
-        let mut charges: Vec<Option<Vec<Peer>>> = vec![None; usize::from(organisation.depth()) + 1];
-        let mut fresh = Fresh::new();
+    /// Sends `rumors` to the peers that need them, or queues them for a batch, by priority.
+    fn forward(&mut self, rumors: impl Iterator<Item = Rumor>, cx: &mut Context<Self>) {
+        let (hierarchy, now, batch) = (hierarchy(cx), cx.now(), cx.config().batch);
+        let mut targets_by_level: Vec<Option<Vec<Peer>>> =
+            vec![None; usize::from(hierarchy.depth()) + 1];
+        let mut outbox = Outbox::new();
         for rumor in rumors {
             let attributes = cx.attributes(rumor);
-            let level = organisation.reach(attributes.sensitivity);
-            let charges =
-                charges[usize::from(level)].get_or_insert_with(|| self.charges(level, cx));
-            for &peer in &*charges {
+            let level = hierarchy.audience_level(attributes.sensitivity);
+            let targets = targets_by_level[usize::from(level)]
+                .get_or_insert_with(|| self.forwarding_targets(level, cx));
+            for &peer in &*targets {
                 let link = self.links.entry(peer).or_default();
-                if link.is_served(rumor) {
+                if link.is_acked_or_pending(rumor) {
                     continue;
                 }
                 match attributes.priority {
-                    Priority::Normal => fresh.entry(peer).or_default().push(rumor),
-                    Priority::Bulk => link.tell_later(rumor, now),
-                    // Its origin tells everybody. A leader makes sure of those below; that
-                    // he knows himself he mostly says in time.
-                    Priority::Urgent if peer > cx.id() => link.tell_later(rumor, now),
-                    Priority::Urgent => link.tell_later(rumor, now + batch + batch),
+                    Priority::Normal => outbox.entry(peer).or_default().push(rumor),
+                    Priority::Bulk => link.enqueue(rumor, now),
+                    // The origin sends an urgent rumor to the whole audience, so this is a backup.
+                    // Wait longer before sending upward, because the leader usually sends its
+                    // own copy first, which makes this one unnecessary.
+                    Priority::Urgent if peer > cx.id() => link.enqueue(rumor, now),
+                    Priority::Urgent => link.enqueue(rumor, now + batch + batch),
                 }
             }
         }
-        self.tell(fresh, cx);
+        self.send_reliably(outbox, cx);
         self.set_batch_timer(cx);
     }
 
-    /// Sends what is fresh, as often as it takes until it is acknowledged.
-    fn tell(
+    /// Sends rumors to each peer, and schedules retries until they are acknowledged.
+    fn send_reliably(
         &mut self,
-        fresh: impl IntoIterator<Item = (Peer, Vec<Rumor>)>,
+        outbox: impl IntoIterator<Item = (Peer, Vec<Rumor>)>,
         cx: &mut Context<Self>,
     ) {
         let now = cx.now();
-        let Config {
-            retry, patience, ..
-        } = *cx.config();
-        for (peer, rumors) in fresh {
+        let Config { retry, timeout, .. } = *cx.config();
+        for (peer, rumors) in outbox {
             let link = self.links.entry(peer).or_default();
             for &rumor in &rumors {
-                link.tell(rumor, now, patience);
+                link.mark_sent(rumor, now, timeout);
             }
-            arm(link, peer, now + retry, cx);
-            for part in rumors.chunks(MOST) {
-                let news = self.news(part);
-                cx.send(peer, news);
+            arm_timer(link, peer, now + retry, cx);
+            for chunk in rumors.chunks(MAX_BATCH) {
+                let message = self.gossip(chunk);
+                cx.send(peer, message);
             }
         }
     }
 
-    fn news(&self, rumors: &[Rumor]) -> Message {
-        Message::News {
+    fn gossip(&self, rumors: &[Rumor]) -> Message {
+        Message::Gossip {
             rumors: rumors.to_vec(),
             suspected: self.suspected.iter().copied().collect(),
         }
     }
 
-    /// Tells the whole audience at once.
-    fn flood(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
+    /// Sends `rumor` directly to its whole audience.
+    fn send_to_audience(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         let (me, sensitivity) = (cx.id(), cx.attributes(rumor).sensitivity);
-        let audience = organisation(cx).audience(me, sensitivity);
+        let audience = hierarchy(cx).audience(me, sensitivity);
         let now = cx.now();
-        let Config {
-            retry, patience, ..
-        } = *cx.config();
+        let Config { retry, timeout, .. } = *cx.config();
         for peer in audience.members().filter(|&peer| peer != me) {
             let link = self.links.entry(peer).or_default();
-            link.tell(rumor, now, patience);
-            arm(link, peer, now + retry, cx);
+            link.mark_sent(rumor, now, timeout);
+            arm_timer(link, peer, now + retry, cx);
         }
-        let news = self.news(&[rumor]);
-        cx.send_to(audience.members().filter(|&peer| peer != me), news);
+        let message = self.gossip(&[rumor]);
+        cx.send_to(audience.members().filter(|&peer| peer != me), message);
     }
 
     fn set_batch_timer(&mut self, cx: &mut Context<Self>) {
@@ -217,31 +228,31 @@ impl Leader {
         let due = self
             .links
             .iter()
-            .map(|(&peer, link)| (peer, link.batched(now)));
+            .map(|(&peer, link)| (peer, link.due_batch(now)));
         let due: Vec<_> = due.filter(|(_, rumors)| !rumors.is_empty()).collect();
-        self.tell(due, cx);
+        self.send_reliably(due, cx);
         self.batching = false;
         self.set_batch_timer(cx);
     }
 
-    /// Others may lead now: they must get what the old leader had or would have had.
-    fn reconsider(&mut self, cx: &mut Context<Self>) {
+    /// Forwards all known rumors again, so that new leaders get what their predecessors had.
+    fn forward_known(&mut self, cx: &mut Context<Self>) {
         let known: Vec<Rumor> = cx.known().collect();
-        self.spread(known.into_iter(), cx);
+        self.forward(known.into_iter(), cx);
     }
 
-    fn hear_news(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+    fn on_gossip(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let keys = rumors.iter().map(|&rumor| cx.key(rumor)).collect();
-        cx.send(from, Message::Stored { keys });
+        cx.send(from, Message::Ack { keys });
         let link = self.links.entry(from).or_default();
         let mut new = Vec::new();
         for &rumor in rumors {
-            link.has(rumor);
+            link.mark_acked(rumor);
             if cx.deliver(rumor) {
                 new.push(rumor);
             }
         }
-        self.spread(new.into_iter(), cx);
+        self.forward(new.into_iter(), cx);
     }
 }
 
@@ -263,48 +274,48 @@ const fn count(name: &'static str, default: &'static str, summary: &'static str)
     }
 }
 
-/// The organisation's shape as these settings give it.
+/// Returns the shape of the hierarchy that `settings` describe.
 fn shape(settings: &Settings) -> Result<HierarchyShape, ConfigError> {
     let number = |name| u32::try_from(settings.number(name)).unwrap_or(u32::MAX);
-    HierarchyShape::new(number("team"), number("branching")).map_err(ConfigError::new)
+    HierarchyShape::new(number("team"), number("branching")).map_err(ConfigError::from)
 }
 
-/// The organisation's shape that a spec gives, if it is one of this strategy.
+/// Returns the shape of the hierarchy, if `spec` is a valid spec of this strategy.
 #[must_use]
-pub fn shape_of(spec: &str) -> Option<HierarchyShape> {
+pub fn shape_from_spec(spec: &str) -> Option<HierarchyShape> {
     let (name, settings) = crate::registry::settings(spec).ok()?;
-    (name == Leader::ABOUT.name).then(|| shape(&settings).ok())?
+    (name == Leader::INFO.name).then(|| shape(&settings).ok())?
 }
 
 impl Strategy for Leader {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "leader",
         family: "hierarchy",
-        summary: "tells its leader, who tells the team and the leaders above, as urgently and as far as meant",
+        summary: "routes values through a hierarchy of leaders, by priority and sensitivity",
         parameters: &[
-            count("team", "3", "how many members a team has"),
+            count("team", "3", "number of members per team"),
             count(
                 "branching",
                 "3",
-                "how many teams make a department, and so on; at least 2",
+                "number of units per unit of the next level; at least 2",
             ),
-            duration("retry", "250ms", "how long to wait for an acknowledgement"),
+            duration("retry", "250ms", "time to wait for an acknowledgment"),
             duration(
-                "patience",
+                "timeout",
                 "700ms",
-                "how long to wait for a sign of life before another leads",
+                "time without a reply after which a leader's successor takes over",
             ),
-            duration("batch", "250ms", "how long what is bulk waits at each step"),
+            duration("batch", "250ms", "time that a bulk value waits at each hop"),
             duration(
                 "watch",
                 "2s",
-                "how long after passing news to a leader it is asked whether it is still there",
+                "delay before checking that a leader that acknowledged a value is still up",
             ),
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
 
-    const STORES: bool = true;
+    const DURABLE: bool = true;
 
     type Config = Config;
     type Message = Message;
@@ -314,7 +325,7 @@ impl Strategy for Leader {
         Ok(Config {
             shape: shape(settings)?,
             retry: settings.duration("retry"),
-            patience: settings.duration("patience"),
+            timeout: settings.duration("timeout"),
             batch: settings.duration("batch"),
             watch: settings.duration("watch"),
         })
@@ -325,25 +336,25 @@ impl Strategy for Leader {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        self.reconsider(cx);
+        self.forward_known(cx);
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         if cx.attributes(rumor).priority == Priority::Urgent {
-            self.flood(rumor, cx);
+            self.send_to_audience(rumor, cx);
         }
-        self.spread([rumor].into_iter(), cx);
+        self.forward([rumor].into_iter(), cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
-        self.meet(from, cx);
+        self.mark_alive(from, cx);
         match message {
-            Message::News { rumors, suspected } => {
-                self.hear_news(from, rumors, cx);
-                self.hear_of_suspects(suspected, cx);
+            Message::Gossip { rumors, suspected } => {
+                self.on_gossip(from, rumors, cx);
+                self.on_suspects(suspected, cx);
             }
-            Message::Stored { keys } => {
-                self.acknowledged(from, keys, cx);
+            Message::Ack { keys } => {
+                self.on_ack(from, keys, cx);
             }
             Message::Ping => cx.send(from, Message::Pong),
             Message::Pong => {}
@@ -353,7 +364,7 @@ impl Strategy for Leader {
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
         match tag {
             BATCH => self.send_batch(cx),
-            Tag(peer) => self.look_after(Peer(peer), cx),
+            Tag(peer) => self.on_link_timer(Peer(peer), cx),
         }
     }
 }

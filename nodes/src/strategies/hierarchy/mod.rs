@@ -1,7 +1,6 @@
-//! Leaders of teams, of departments, of everybody.
+//! Broadcast through a [hierarchy](swelkie_protocol::hierarchy) of teams and departments.
 //!
-//! - [`organisation`]: who is in which team, and who is meant to get what.
-//! - [`leader`]: news goes up through the leaders and down again, no further than it may.
+//! - [`leader`]: routes each rumor up through the leaders and back down, within its audience.
 
 pub mod leader;
 

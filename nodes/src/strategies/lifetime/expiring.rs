@@ -1,143 +1,151 @@
-//! Messages with a relevancy time: told again and again until they expire.
+//! Rumors with a time to live, which are resent periodically until they expire.
 //!
 //! ```text
-//!   n1 ── born ────┬────────┬── dies here, told no more        lifetime 1s
+//!   n1 ── created ─┬────────┬── expires, no longer sent        lifetime 1s
 //!                  │ age 0  │ age .4s
-//!   n2  ── cut off ✗ ───────▼── learns, .6s left ──────┬ dies
+//!   n2 partitioned ✗ ───────▼── delivers, .6s left ────┬ expires
 //!                                                      │ age 1s
-//!   n3  ── cut off ────────────────────────────────────▼ too late: ignored
+//!   n3 partitioned ────────────────────────────────────▼ too late: ignored
 //! ```
 //!
-//! - Idea: what is new is told to all neighbours at once; then, in each interval, a few
-//!   neighbours drawn at random are told everything that has not expired. After `lifetime`
-//!   since its birth nobody speaks of it any more, and who hears of it then ignores it.
-//!   Clocks are not synchronised: the age travels with the message. A node adds the time
-//!   it held it, by its own clock, and `transit` for the way; of different ages told it
-//!   believes the greatest.
-//! - Source: the relevancy time of opportunistic networks, and for age instead of a
-//!   timestamp RFC 9171 (Bundle Protocol 7), section 4.4.2 "Bundle Age".
-//! - Parameters: `lifetime` (1s), or never; `interval` (100ms); `fanout` (1) how many
-//!   neighbours are told per interval; `transit` (1ms) how long a message is assumed to
-//!   travel; `shown` (forever) whether clients see what has expired, or for its lifetime
-//!   only.
-//! - Cost: a flood, and `fanout`·`lifetime`/`interval` messages per node while anything
-//!   is alive, shared by all that is. Silent otherwise.
-//! - Survives single losses and cuts shorter than the lifetime: one that lasts longer it
-//!   does not, by design, nor kills, as nothing is stored.
+//! A node immediately forwards each new rumor to its neighbors. Then, once per interval, it sends
+//! all unexpired rumors to a few random neighbors. When a rumor's age reaches `lifetime`, nodes
+//! stop sending it and ignore any copies that they receive.
+//!
+//! Clocks are not synchronized, so messages carry each rumor's age. A node adds the time for which
+//! it held the rumor, by its own clock, and `transit` for each hop. If it receives different ages
+//! for a rumor, it keeps the greatest.
+//!
+//! # Parameters
+//! - `lifetime` (1s): the time to live, or `never`.
+//! - `interval` (100ms): the time between resends.
+//! - `fanout` (1): the number of neighbors per resend.
+//! - `transit` (1ms): the assumed latency of a message.
+//! - `shown` (`forever`): clients see a value `forever`, or only during its `lifetime`.
+//!
+//! # Cost
+//! One flood per rumor, plus `fanout`·`lifetime`/`interval` messages per node, which all unexpired
+//! rumors share. A node without unexpired rumors sends nothing.
+//!
+//! # Fault tolerance
+//! Tolerates occasional message loss, and partitions that are shorter than the lifetime. By design,
+//! it does not tolerate longer partitions. It does not tolerate kills, because nothing is stored.
+//!
+//! # References
+//! The relevancy time of opportunistic networks. RFC 9171 (Bundle Protocol 7), section 4.4.2,
+//! "Bundle Age", for sending an age instead of a timestamp.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
-/// The strategy of messages that expire. See the module.
+/// The `expiring` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct Expiring {
-    alive: Vec<Alive>,
-    /// The timer of the next interval is set.
-    ticking: bool,
+    live: Vec<LiveRumor>,
+    /// `true` if the timer for the next interval is pending.
+    timer_armed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Alive {
+struct LiveRumor {
     rumor: Rumor,
-    /// When it expires, by this node's clock.
-    dies: Time,
+    /// The expiry time on this node's clock.
+    expires_at: Time,
 }
 
-/// Its parameters.
+/// The parameters of [`Expiring`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     lifetime: Option<Duration>,
     interval: Duration,
     fanout: u32,
     transit: Duration,
-    /// Clients see what has expired.
-    forever: bool,
+    /// `true` if expired values stay visible to clients.
+    keep_expired: bool,
 }
 
-/// What nodes say: this is alive, and so old.
+/// A message that carries unexpired rumors and their ages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "aging")]
-pub struct Aging {
+pub struct AgedRumors {
     /// The rumors.
     #[serde(rename = "messages", with = "wire::rumors")]
     pub rumors: Vec<Rumor>,
-    /// How old each is when this is sent, in microseconds.
+    /// The age of each rumor at the time of sending, in microseconds.
     pub ages: Vec<u64>,
 }
 
-impl Wire for Aging {
+impl Wire for AgedRumors {
     fn is_valid(&self) -> bool {
         self.rumors.len() == self.ages.len()
     }
 
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         self.rumors.len()
     }
 }
 
 impl Strategy for Expiring {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "expiring",
         family: "lifetime",
-        summary: "floods, and tells neighbours again until messages are past their lifetime",
+        summary: "floods each value and resends it to neighbors until it expires",
         parameters: &[
             Parameter {
                 name: "lifetime",
                 kind: Kind::Period,
                 default: "1s",
-                summary: "how long a message matters, from its birth on",
+                summary: "time to live of a value, from its broadcast",
             },
             Parameter {
                 name: "interval",
                 kind: Kind::Duration,
                 default: "100ms",
-                summary: "how often neighbours are told what is alive",
+                summary: "time between resends of unexpired values",
             },
             Parameter {
                 name: "fanout",
                 kind: Kind::Count,
                 default: "1",
-                summary: "how many of them",
+                summary: "number of neighbors per resend",
             },
             Parameter {
                 name: "transit",
                 kind: Kind::Duration,
                 default: "1ms",
-                summary: "how much older a message is assumed to be when it arrives",
+                summary: "assumed latency, added to a value's age at each hop",
             },
             Parameter {
                 name: "shown",
                 kind: Kind::Choice(&["forever", "lifetime"]),
                 default: "forever",
-                summary: "whether clients see what has expired",
+                summary: "period for which clients can read a value",
             },
         ],
-        promises: Promises::CALM,
+        promises: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;
-    type Message = Aging;
+    type Message = AgedRumors;
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let lifetime = settings.period("lifetime");
         let transit = settings.duration("transit");
         if lifetime.is_some_and(|lifetime| lifetime <= transit) {
-            return Err(ConfigError::new(
-                "nothing outlives its first hop: set `lifetime` above `transit`",
-            ));
+            return Err(ConfigError::LifetimeTooShort);
         }
         Ok(Config {
             lifetime,
             interval: settings.duration("interval"),
             fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
             transit,
-            forever: settings.choice("shown") == "forever",
+            keep_expired: settings.choice("shown") == "forever",
         })
     }
 
@@ -147,85 +155,88 @@ impl Strategy for Expiring {
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         let config = cx.config();
-        let dies = config
+        let expires_at = config
             .lifetime
             .map_or(Time::MAX, |lifetime| cx.now() + lifetime);
-        self.flood(vec![Alive { rumor, dies }], None, cx);
+        self.flood(vec![LiveRumor { rumor, expires_at }], None, cx);
     }
 
-    fn on_receive(&mut self, from: Peer, said: &Aging, cx: &mut Context<Self>) {
-        let mut news = Vec::new();
-        for (&rumor, &age) in said.rumors.iter().zip(&said.ages) {
-            let Some(dies) = dies(age, cx) else {
+    fn on_receive(&mut self, from: Peer, message: &AgedRumors, cx: &mut Context<Self>) {
+        let mut new = Vec::new();
+        for (&rumor, &age) in message.rumors.iter().zip(&message.ages) {
+            let Some(expires_at) = expiry_time(age, cx) else {
                 continue;
             };
             if cx.deliver(rumor) {
-                news.push(Alive { rumor, dies });
-            } else if let Some(alive) = self.alive.iter_mut().find(|it| it.rumor == rumor) {
-                alive.dies = alive.dies.min(dies);
+                new.push(LiveRumor { rumor, expires_at });
+            } else if let Some(live) = self.live.iter_mut().find(|entry| entry.rumor == rumor) {
+                live.expires_at = live.expires_at.min(expires_at);
             }
         }
-        self.flood(news, Some(from), cx);
+        self.flood(new, Some(from), cx);
     }
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
-        self.ticking = false;
+        self.timer_armed = false;
         let now = cx.now();
-        let forever = cx.config().forever;
-        self.alive.retain(|alive| {
-            if alive.dies <= now && !forever {
-                cx.withdraw(alive.rumor);
+        let keep_expired = cx.config().keep_expired;
+        self.live.retain(|live| {
+            if live.expires_at <= now && !keep_expired {
+                cx.withdraw(live.rumor);
             }
-            alive.dies > now
+            live.expires_at > now
         });
-        if !self.alive.is_empty() {
-            let said = aging(&self.alive, cx);
-            cx.tell_some(cx.neighbours(), cx.config().fanout, None, said);
-            self.tick(cx);
+        if !self.live.is_empty() {
+            let message = aged_rumors(&self.live, cx);
+            cx.send_to_sample(cx.neighbors(), cx.config().fanout, None, message);
+            self.arm_timer(cx);
         }
     }
 }
 
 impl Expiring {
-    /// These are alive from now on, and all neighbours but one are told.
-    fn flood(&mut self, news: Vec<Alive>, except: Option<Peer>, cx: &mut Context<Self>) {
-        if !news.is_empty() {
-            let said = aging(&news, cx);
-            cx.tell(cx.neighbours(), except, said);
-            self.alive.extend(news);
-            self.tick(cx);
+    /// Starts tracking `new` rumors, and sends them to all neighbors other than `except`.
+    fn flood(&mut self, new: Vec<LiveRumor>, except: Option<Peer>, cx: &mut Context<Self>) {
+        if !new.is_empty() {
+            let message = aged_rumors(&new, cx);
+            cx.send_to_all(cx.neighbors(), except, message);
+            self.live.extend(new);
+            self.arm_timer(cx);
         }
     }
 
-    fn tick(&mut self, cx: &mut Context<Self>) {
-        if !self.ticking {
-            self.ticking = true;
+    fn arm_timer(&mut self, cx: &mut Context<Self>) {
+        if !self.timer_armed {
+            self.timer_armed = true;
             cx.set_cycle_timer(cx.config().interval, Tag::default());
         }
     }
 }
 
-/// When what was so many microseconds old as it was sent dies; none if it has.
-fn dies(age: u64, cx: &Context<Expiring>) -> Option<Time> {
+/// Returns the local expiry time of a rumor that was `age` microseconds old when it was sent, or
+/// `None` if it has already expired.
+fn expiry_time(age: u64, cx: &Context<Expiring>) -> Option<Time> {
     let Some(lifetime) = cx.config().lifetime else {
         return Some(Time::MAX);
     };
     let age = Duration::from_micros(age).saturating_add(cx.config().transit);
-    let left = lifetime.checked_sub(age)?;
-    (left > Duration::ZERO).then(|| cx.now() + left)
+    let remaining = lifetime.checked_sub(age)?;
+    (remaining > Duration::ZERO).then(|| cx.now() + remaining)
 }
 
-/// What is to be said of these now.
-fn aging(alive: &[Alive], cx: &Context<Expiring>) -> Aging {
-    let age = |alive: &Alive| {
-        let left = alive.dies - cx.now();
+/// Builds a message with the current ages of the `live` rumors.
+fn aged_rumors(live: &[LiveRumor], cx: &Context<Expiring>) -> AgedRumors {
+    let age = |live: &LiveRumor| {
+        let remaining = live.expires_at - cx.now();
         let lifetime = cx.config().lifetime;
-        let age = lifetime.map_or(Duration::ZERO, |lifetime| lifetime.saturating_sub(left));
+        let age = lifetime.map_or(Duration::ZERO, |lifetime| {
+            lifetime.saturating_sub(remaining)
+        });
         u64::try_from(age.as_micros()).unwrap_or(u64::MAX)
     };
-    Aging {
-        rumors: alive.iter().map(|alive| alive.rumor).collect(),
-        ages: alive.iter().map(age).collect(),
+    AgedRumors {
+        rumors: live.iter().map(|live| live.rumor).collect(),
+        ages: live.iter().map(age).collect(),
     }
 }
 
@@ -237,58 +248,63 @@ mod tests {
     use crate::testing::{Cluster, StrategyCluster, line};
     use swelkie_protocol::Seed;
 
-    fn said(rumors: &[u32], ages: &[u64]) -> Aging {
-        Aging {
+    fn aged(rumors: &[u32], ages: &[u64]) -> AgedRumors {
+        AgedRumors {
             rumors: rumors.iter().copied().map(Rumor).collect(),
             ages: ages.to_vec(),
         }
     }
 
     #[test]
-    fn age_travels_with_the_message_and_grows_while_it_is_held_and_on_its_way() {
+    fn age_includes_holding_and_transit_time() {
         let mut probe = Probe::<Expiring>::new("expiring:lifetime=300ms,transit=5ms", 9);
-        probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = |to: &[u32], aging: Aging| vec![(to.to_vec(), format!("{aging:?}"))];
-        let heard = probe.receive(2, said(&[7], &[80_000]));
-        assert_eq!(heard, told(&[3], said(&[7], &[85_000])));
+        probe.neighbors = vec![Peer(2), Peer(3)];
+        let expected =
+            |to: &[u32], message: AgedRumors| vec![(to.to_vec(), format!("{message:?}"))];
+        let forwarded = probe.receive(2, aged(&[7], &[80_000]));
+        assert_eq!(forwarded, expected(&[3], aged(&[7], &[85_000])));
         probe.now = probe.now + Duration::from_millis(50);
-        assert_eq!(probe.broadcast(8), told(&[2, 3], said(&[8], &[0])));
+        assert_eq!(probe.broadcast(8), expected(&[2, 3], aged(&[8], &[0])));
         let first = probe.wait();
-        assert_eq!(first[0].0.len(), 1, "one neighbour of two");
-        let both = format!("{:?}", said(&[7, 8], &[185_000, 50_000]));
+        assert_eq!(first[0].0.len(), 1, "expected one of the two neighbors");
+        let both = format!("{:?}", aged(&[7, 8], &[185_000, 50_000]));
         assert_eq!(first[0].1, both);
-        // Somebody knows better how old it is; what has expired is ignored.
-        probe.receive(3, said(&[8, 9], &[150_000, 295_000]));
+        // A greater age replaces a smaller one, and an expired rumor is ignored.
+        probe.receive(3, aged(&[8, 9], &[150_000, 295_000]));
         assert_eq!(probe.known(), [7, 8]);
         let second = probe.wait();
         assert_eq!(
             second[0].1,
-            format!("{:?}", said(&[7, 8], &[285_000, 255_000]))
+            format!("{:?}", aged(&[7, 8], &[285_000, 255_000]))
         );
         assert_eq!(probe.wait(), []);
-        assert!(probe.timers.is_empty(), "silent when nothing is alive");
+        assert!(probe.timers.is_empty(), "no timer once all rumors expire");
     }
 
     #[test]
-    fn a_cut_shorter_than_the_lifetime_is_survived_and_a_longer_one_not() {
-        for (cut, reached) in [(1500, true), (4500, false)] {
-            let make = || registry::build("expiring:lifetime=3s").expect("a spec");
+    fn tolerates_only_partitions_shorter_than_lifetime() {
+        for (partition_ms, reached) in [(1500, true), (4500, false)] {
+            let make = || registry::build("expiring:lifetime=3s").expect("the spec is valid");
             let mut cluster = Cluster::new(7, 5, make);
             cluster.topology(&line(5));
             cluster.set_partitioned(true);
             cluster.request(0, r#"{"type":"broadcast","message":7}"#);
-            cluster.run_for(Duration::from_millis(cut));
+            cluster.run_for(Duration::from_millis(partition_ms));
             cluster.set_partitioned(false);
             cluster.run_for(Duration::from_secs(10));
-            assert_eq!(!cluster.read(4, "messages").is_empty(), reached, "{cut} ms");
+            assert_eq!(
+                !cluster.read(4, "messages").is_empty(),
+                reached,
+                "{partition_ms} ms"
+            );
             assert_eq!(cluster.read(0, "messages"), [7]);
             assert!(cluster.is_idle());
         }
     }
 
     #[test]
-    fn clients_see_what_has_expired_only_if_so_asked() {
-        let make = || registry::build("expiring:shown=lifetime").expect("a spec");
+    fn hides_expired_values_if_configured() {
+        let make = || registry::build("expiring:shown=lifetime").expect("the spec is valid");
         let mut cluster = Cluster::new(7, 5, make);
         for value in [1, 2] {
             cluster.request(0, &format!(r#"{{"type":"broadcast","message":{value}}}"#));
@@ -297,13 +313,13 @@ mod tests {
         assert_eq!(cluster.read(3, "value"), [2]);
         cluster.run_for(Duration::from_millis(600));
         assert_eq!(cluster.read(3, "value"), [0i64; 0]);
-        // It is not news again, though.
+        // The node still knows the expired value, so a second broadcast has no effect.
         cluster.request(3, r#"{"type":"broadcast","message":1}"#);
         assert_eq!(cluster.read(3, "value"), [0i64; 0]);
     }
 
     #[test]
-    fn losses_are_made_up_for_during_the_lifetime() {
+    fn resends_repair_loss_within_lifetime() {
         let mut cluster =
             StrategyCluster::<Expiring>::from_spec("expiring:lifetime=5s", 30, Seed(2));
         cluster.set_loss(0.8);

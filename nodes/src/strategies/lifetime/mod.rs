@@ -1,10 +1,10 @@
-//! Lifetimes and strangers.
+//! Variants of flooding with expiry or long-range contacts.
 //!
-//! - [`expiring`]: what is past its relevancy time is not passed on.
-//! - [`strangers`]: now and then a node talks to one outside its neighbourhood.
+//! - [`expiring`]: resends each rumor until its time to live expires.
+//! - [`strangers`]: occasionally contacts nodes outside the neighborhood.
 
-pub mod expiring;
-pub mod strangers;
+pub(crate) mod expiring;
+pub(crate) mod strangers;
 
 pub use expiring::Expiring;
 pub use strangers::Strangers;

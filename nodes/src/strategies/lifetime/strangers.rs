@@ -1,107 +1,119 @@
-//! Talking to strangers: a flood of the neighbourhood, with leaps out of it.
+//! Flooding with random long-range shortcuts and anti-entropy.
 //!
 //! ```text
-//!   overlay in two parts           n1 greets n9, any member: "I know 3, digest d"
-//!     n1 ─ n2     n8 ─ n9          n9 has another digest:    "here is what I have"
-//!       \ /         \ /            n1: "here is what you lack; I lack 8"
-//!        n3          n7            n9 tells its neighbours what is new, and n1 of 8
+//!   disconnected overlay           n1 ── greet: digest ───────────► n9   a random member
+//!     n1 ─ n2     n8 ─ n9          n1 ◄─ have: all keys ─────────── n9   if digests differ
+//!       \ /         \ /            n1 ── rumors, wanted keys ─────► n9   n9 floods new rumors
+//!        n3          n7            n1 ◄─ wanted rumors ──────────── n9
 //! ```
 //!
-//! - Idea: what is new is told to the topology's neighbours, and with probability `leap`
-//!   to a stranger, one outside of the neighbourhood: a few of those make a small world
-//!   of any overlay. In each `interval` a node compares what it knows with a random
-//!   member, in all but small clusters a stranger, and both tell what the other lacks:
-//!   so an overlay that fell apart, or lost messages, is repaired.
-//! - Source: Watts, Strogatz, "Collective dynamics of small-world networks", Nature 393
-//!   (1998); the exchange is the anti-entropy of Demers et al., CSL-89-1, section 1.3.
-//! - Parameters: `leap` (10%); `interval` (200ms), or never.
-//! - Cost: a flood and `leap` messages per node and rumor; one small message per node
-//!   and interval, for ever, as long as all know the same; otherwise up to 3 more, one of
-//!   them 8 bytes for each rumor known, so it is for sets of thousands, not of millions.
-//! - Survives loss, cuts, an overlay in parts, and kills: what is delivered is stored
-//!   before it is acknowledged or passed on.
+//! A node forwards each new rumor to its neighbors and, with probability `leap`, to a *stranger*: a
+//! node outside its neighborhood. A few such shortcuts turn any overlay into a small-world network.
+//!
+//! Once per `interval`, a node also runs push-pull anti-entropy with a random member, which is
+//! usually a stranger unless the cluster is small. This repairs lost messages and bridges a
+//! disconnected overlay.
+//!
+//! # Parameters
+//! - `leap` (10%): the probability of also forwarding to a stranger.
+//! - `interval` (200ms): the time between anti-entropy rounds, or `never`.
+//!
+//! # Cost
+//! One flood per rumor, plus `leap` messages per node and rumor. While the sets are equal, each
+//! node sends one small message per interval, indefinitely. Otherwise a round takes up to three
+//! more messages. One of them has 8 bytes per known rumor, so the strategy suits sets of thousands
+//! of rumors, not millions.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions, a disconnected overlay and kills. A rumor is stored before
+//! it is acknowledged or forwarded.
+//!
+//! # References
+//! - Watts, Strogatz, "Collective dynamics of small-world networks", Nature 393 (1998).
+//! - Demers et al., CSL-89-1, section 1.3, for anti-entropy.
 
 use std::time::Duration;
 
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
-/// The strategy that talks to strangers. See the module.
+/// The `strangers` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Strangers {
-    /// The sum of the keys of all that is known.
+    /// The wrapping sum of the keys of all known rumors.
     digest: u64,
 }
 
-/// Its parameters.
+/// The parameters of [`Strangers`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     leap: f64,
     interval: Option<Duration>,
 }
 
-/// What nodes say.
+/// A message of the `strangers` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message {
-    /// This is new, or you lack it; and I lack those.
-    News {
-        /// What is told.
+    /// Rumors that are new or that the receiver lacks, and a request for missing ones.
+    #[serde(rename = "news")]
+    Gossip {
+        /// The rumors.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// Keys.
+        /// The keys of the rumors that the sender lacks.
         #[serde(with = "wire::keys")]
         wanted: Vec<u64>,
     },
-    /// This is the digest of what I know.
+    /// The first message of an anti-entropy round.
     Greet {
         /// The digest of the sender's set.
         #[serde(with = "wire::key")]
         digest: u64,
     },
-    /// Mine is another: these are the keys of what I know.
+    /// The reply to a digest that differs from the receiver's own.
     Have {
-        /// The keys of the rumors.
+        /// The keys of all rumors that the sender knows.
         #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
 }
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
-            Message::News { rumors, .. } => rumors.len(),
+            Message::Gossip { rumors, .. } => rumors.len(),
             Message::Greet { .. } | Message::Have { .. } => 0,
         }
     }
 }
 
 impl Strategy for Strangers {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "strangers",
         family: "lifetime",
-        summary: "floods, leaps to strangers, and compares notes with them; stores what is new",
+        summary: "durable flooding with random shortcuts to non-neighbors, plus anti-entropy",
         parameters: &[
             Parameter {
                 name: "leap",
-                kind: Kind::Share,
+                kind: Kind::Fraction,
                 default: "10%",
-                summary: "the probability with which a stranger too is told what is new",
+                summary: "probability of also forwarding a new value to a non-neighbor",
             },
             Parameter {
                 name: "interval",
                 kind: Kind::Period,
                 default: "200ms",
-                summary: "how often a node compares what it knows with a random member",
+                summary: "time between anti-entropy rounds with a random member",
             },
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
 
-    const STORES: bool = true;
+    const DURABLE: bool = true;
 
     type Config = Config;
     type Message = Message;
@@ -109,7 +121,7 @@ impl Strategy for Strangers {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            leap: settings.share("leap"),
+            leap: settings.fraction("leap"),
             interval: settings.period("interval"),
         })
     }
@@ -121,17 +133,17 @@ impl Strategy for Strangers {
     fn start(&mut self, cx: &mut Context<Self>) {
         let keys = cx.known().map(|rumor| cx.key(rumor));
         self.digest = keys.fold(0, u64::wrapping_add);
-        self.tick(cx);
+        self.arm_timer(cx);
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         self.digest = self.digest.wrapping_add(cx.key(rumor));
-        Strangers::spread(vec![rumor], None, cx);
+        Strangers::forward(vec![rumor], None, cx);
     }
 
-    fn on_receive(&mut self, from: Peer, say: &Message, cx: &mut Context<Self>) {
-        match say {
-            Message::News { rumors, wanted } => {
+    fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
+        match message {
+            Message::Gossip { rumors, wanted } => {
                 let mut new = Vec::new();
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
@@ -139,24 +151,29 @@ impl Strategy for Strangers {
                         new.push(rumor);
                     }
                 }
-                Strangers::spread(new, Some(from), cx);
+                Strangers::forward(new, Some(from), cx);
                 let wanted = wanted.iter().filter_map(|&key| cx.find(key));
                 let rumors: Vec<Rumor> = wanted.filter(|&rumor| cx.has(rumor)).collect();
-                Strangers::news(from, rumors, Vec::new(), cx);
+                Strangers::send_gossip(from, rumors, Vec::new(), cx);
             }
             Message::Greet { digest } if *digest == self.digest => {}
             Message::Greet { .. } => {
                 let keys = cx.known().map(|rumor| cx.key(rumor)).collect();
                 cx.send(from, Message::Have { keys });
             }
-            Message::Have { keys: theirs } => {
-                let mut theirs = theirs.clone();
-                theirs.sort_unstable();
-                let lacks = |rumor: &Rumor| theirs.binary_search(&cx.key(*rumor)).is_err();
-                let rumors: Vec<Rumor> = cx.known().filter(lacks).collect();
+            Message::Have { keys: remote_keys } => {
+                let mut remote_keys = remote_keys.clone();
+                remote_keys.sort_unstable();
+                let is_missing =
+                    |rumor: &Rumor| remote_keys.binary_search(&cx.key(*rumor)).is_err();
+                let rumors: Vec<Rumor> = cx.known().filter(is_missing).collect();
                 let known = |key: u64| cx.find(key).is_some_and(|rumor| cx.has(rumor));
-                let wanted = theirs.iter().copied().filter(|&key| !known(key)).collect();
-                Strangers::news(from, rumors, wanted, cx);
+                let wanted = remote_keys
+                    .iter()
+                    .copied()
+                    .filter(|&key| !known(key))
+                    .collect();
+                Strangers::send_gossip(from, rumors, wanted, cx);
             }
         }
     }
@@ -166,53 +183,53 @@ impl Strategy for Strangers {
             let digest = self.digest;
             cx.send(peer, Message::Greet { digest });
         }
-        self.tick(cx);
+        self.arm_timer(cx);
     }
 }
 
 impl Strangers {
-    fn tick(self, cx: &mut Context<Self>) {
+    fn arm_timer(self, cx: &mut Context<Self>) {
         if let Some(interval) = cx.config().interval {
             cx.set_cycle_timer(interval, Tag::default());
         }
     }
 
-    /// Tells the neighbours, and perhaps a stranger, what is new.
-    fn spread(rumors: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
+    /// Forwards new rumors to the neighbors and, with probability `leap`, to a stranger.
+    fn forward(rumors: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
         if rumors.is_empty() {
             return;
         }
         let leap = cx.config().leap;
         let stranger = if cx.rng().random_bool(leap) {
-            stranger(cx)
+            pick_stranger(cx)
         } else {
             None
         };
-        let dests = cx.neighbours().iter().chain(stranger);
+        let dests = cx.neighbors().iter().chain(stranger);
         let wanted = Vec::new();
         cx.send_to(
             dests.filter(|&peer| Some(peer) != from),
-            Message::News { rumors, wanted },
+            Message::Gossip { rumors, wanted },
         );
     }
 
-    fn news(to: Peer, rumors: Vec<Rumor>, wanted: Vec<u64>, cx: &mut Context<Self>) {
+    fn send_gossip(to: Peer, rumors: Vec<Rumor>, wanted: Vec<u64>, cx: &mut Context<Self>) {
         if !rumors.is_empty() || !wanted.is_empty() {
-            cx.send(to, Message::News { rumors, wanted });
+            cx.send(to, Message::Gossip { rumors, wanted });
         }
     }
 }
 
-/// One outside of the neighbourhood, drawn at random; none if there is none, or if the
-/// neighbourhood is nearly everybody and luck is bad.
-fn stranger(cx: &mut Context<Strangers>) -> Option<Peer> {
-    let neighbours = cx.neighbours();
-    if neighbours.len() + 1 >= cx.size() {
+/// Returns a random non-neighbor. Returns `None` if there is none, or if 32 draws find none, which
+/// can happen when nearly all members are neighbors.
+fn pick_stranger(cx: &mut Context<Strangers>) -> Option<Peer> {
+    let neighbors = cx.neighbors();
+    if neighbors.len() + 1 >= cx.size() {
         return None;
     }
     (0..32)
         .filter_map(|_| cx.pick(cx.others()))
-        .find(|&peer| !neighbours.contains(peer))
+        .find(|&peer| !neighbors.contains(peer))
 }
 
 #[cfg(test)]
@@ -224,64 +241,74 @@ mod tests {
     use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster, line};
     use swelkie_protocol::Seed;
 
-    fn news(rumors: &[u32], wanted: &[u64]) -> Message {
-        Message::News {
+    fn gossip(rumors: &[u32], wanted: &[u64]) -> Message {
+        Message::Gossip {
             rumors: rumors.iter().copied().map(Rumor).collect(),
             wanted: wanted.to_vec(),
         }
     }
 
     #[test]
-    fn who_knows_the_same_is_left_in_peace_and_others_are_told_what_they_lack() {
+    fn reconciles_only_when_digests_differ() {
         let mut probe = Probe::<Strangers>::new("strangers:leap=0", 9);
-        probe.neighbours = vec![Peer(2)];
+        probe.neighbors = vec![Peer(2)];
         probe.broadcast(1);
         probe.broadcast(2);
-        let [one, two, three] = [1, 2, 3].map(|rumor| probe.names.key(Rumor(rumor)));
-        let same = one.wrapping_add(two);
-        assert_eq!(probe.wait()[0].1, format!("Greet {{ digest: {same} }}"));
-        assert_eq!(probe.receive(4, Message::Greet { digest: same }), []);
-        let to = |peer: u32, say: Message| (vec![peer], format!("{say:?}"));
+        let [key1, key2, key3] = [1, 2, 3].map(|rumor| probe.names.key(Rumor(rumor)));
+        let own_digest = key1.wrapping_add(key2);
+        assert_eq!(
+            probe.wait()[0].1,
+            format!("Greet {{ digest: {own_digest} }}")
+        );
+        assert_eq!(probe.receive(4, Message::Greet { digest: own_digest }), []);
+        let to = |peer: u32, message: Message| (vec![peer], format!("{message:?}"));
         let have = to(
             4,
             Message::Have {
-                keys: vec![one, two],
+                keys: vec![key1, key2],
             },
         );
         assert_eq!(probe.receive(4, Message::Greet { digest: 7 }), [have]);
-        let answer = probe.receive(
+        let reply = probe.receive(
             4,
             Message::Have {
-                keys: vec![three, two],
+                keys: vec![key3, key2],
             },
         );
-        assert_eq!(answer, [to(4, news(&[1], &[three]))]);
-        let answer = probe.receive(4, news(&[3], &[two]));
-        assert_eq!(answer, [to(2, news(&[3], &[])), to(4, news(&[2], &[]))]);
-        let all = same.wrapping_add(three);
-        assert_eq!(probe.wait()[0].1, format!("Greet {{ digest: {all} }}"));
+        assert_eq!(reply, [to(4, gossip(&[1], &[key3]))]);
+        let reply = probe.receive(4, gossip(&[3], &[key2]));
+        assert_eq!(reply, [to(2, gossip(&[3], &[])), to(4, gossip(&[2], &[]))]);
+        let new_digest = own_digest.wrapping_add(key3);
+        assert_eq!(
+            probe.wait()[0].1,
+            format!("Greet {{ digest: {new_digest} }}")
+        );
     }
 
     #[test]
-    fn a_leap_goes_to_one_outside_of_the_neighbourhood() {
+    fn shortcut_targets_a_non_neighbor() {
         let mut probe = Probe::<Strangers>::new("strangers:leap=100%", 5);
-        probe.neighbours = vec![Peer(2), Peer(4)];
+        probe.neighbors = vec![Peer(2), Peer(4)];
         for rumor in 0..50 {
             let dests = &probe.broadcast(rumor)[0].0;
             assert_eq!(dests[..2], [2, 4]);
             assert!(matches!(dests[2..], [1 | 3]), "{dests:?}");
         }
-        probe.neighbours.clear();
-        assert_eq!(probe.broadcast(99)[0].0, [1, 2, 3, 4], "no strangers");
+        probe.neighbors.clear();
+        assert_eq!(
+            probe.broadcast(99)[0].0,
+            [1, 2, 3, 4],
+            "all members are neighbors"
+        );
     }
 
     fn ring(size: u32) -> Vec<Vec<Peer>> {
-        let near = |id: u32| vec![Peer((id + size - 1) % size), Peer((id + 1) % size)];
-        (0..size).map(near).collect()
+        let neighbors = |id: u32| vec![Peer((id + size - 1) % size), Peer((id + 1) % size)];
+        (0..size).map(neighbors).collect()
     }
 
     #[test]
-    fn a_few_leaps_make_a_small_world_of_a_ring() {
+    fn shortcuts_shorten_paths_in_a_ring() {
         let hops = |leap: &str| {
             let spec = format!("strangers:interval=never,leap={leap}");
             let hops: Vec<f64> = (0..50)
@@ -299,24 +326,25 @@ mod tests {
                     (last.nanos() / LATENCY.as_nanos() as u64) as f64
                 })
                 .collect();
-            Mean::of(&hops).mean
+            Mean::from_samples(&hops).mean
         };
         let (without, with) = (hops("0"), hops("10%"));
-        println!("hops around a ring of 400: {without}, with leaps {with}");
+        println!("hops around a ring of 400: {without}, with shortcuts {with}");
         assert!((without - 200.0).abs() < 1e-9);
         assert!(with < 50.0);
     }
 
     #[test]
-    fn an_overlay_in_two_parts_is_bridged_by_strangers_only() {
+    fn only_strangers_bridge_a_disconnected_overlay() {
         for (spec, reached) in [("strangers", 60), ("strangers:interval=never,leap=0", 30)] {
-            let mut parts = ring(30);
-            let there = ring(30);
-            let there = there
+            let mut topology = ring(30);
+            let second_ring = ring(30);
+            let second_ring = second_ring
                 .iter()
-                .map(|near| near.iter().map(|id| Peer(id.0 + 30)));
-            parts.extend(there.map(Iterator::collect));
-            let mut cluster = StrategyCluster::<Strangers>::with_topology(spec, 60, parts, Seed(5));
+                .map(|neighbors| neighbors.iter().map(|id| Peer(id.0 + 30)));
+            topology.extend(second_ring.map(Iterator::collect));
+            let mut cluster =
+                StrategyCluster::<Strangers>::with_topology(spec, 60, topology, Seed(5));
             cluster.set_loss(if reached == 60 { 0.3 } else { 0.0 });
             for rumor in 0..20 {
                 cluster.broadcast(rumor, rumor);
@@ -329,12 +357,12 @@ mod tests {
     }
 
     #[test]
-    fn loss_a_cut_and_kills_are_survived_and_a_lost_store_is_not() {
+    fn tolerates_all_faults_except_wipes() {
         (0..20).for_each(converges_after_faults);
     }
 
     fn converges_after_faults(seed: u64) {
-        let make = || registry::build("strangers").expect("a spec");
+        let make = || registry::build("strangers").expect("the spec is valid");
         let mut cluster = Cluster::new(seed, 6, make);
         cluster.topology(&line(6));
         cluster.set_partitioned(true);
@@ -353,8 +381,8 @@ mod tests {
         // A pull takes four messages, so only 0.7^4 = 24% succeed. Allow 50 rounds.
         cluster.run_for(Duration::from_secs(10));
         for node in 0..6 {
-            let kept: Vec<i64> = (0..20).filter(|value| value % 6 != 0).collect();
-            assert_eq!(cluster.read(node, "messages"), kept, "n{node}");
+            let surviving: Vec<i64> = (0..20).filter(|value| value % 6 != 0).collect();
+            assert_eq!(cluster.read(node, "messages"), surviving, "n{node}");
         }
     }
 }

@@ -4,30 +4,30 @@ use std::time::Duration;
 
 use crate::parameters::{Kind, Parameter, Settings};
 
-/// How rumors are mongered; all variants of the paper's section 1.4.
+/// The parameters of rumor mongering, covering all variants in section 1.4 of Demers et al.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// The caller tells what is hot.
+    /// `true` if the caller sends its hot rumors.
     pub(super) push: bool,
-    /// The caller asks what is hot.
+    /// `true` if the caller requests the peer's hot rumors.
     pub(super) pull: bool,
-    /// Interest is lost in contacts that were in vain; otherwise in contacts.
+    /// `true` if only unnecessary contacts reduce interest, and `false` if all do (blind).
     pub(super) feedback: bool,
-    /// Interest is lost with probability 1/k; otherwise after k.
+    /// `true` to lose interest with probability 1/k (coin), and `false` after k cycles (counter).
     pub(super) coin: bool,
-    /// Never if 0.
+    /// The coin's or counter's parameter. If 0, interest is never lost.
     pub(super) k: u32,
     pub(super) interval: Duration,
-    /// Calls the topology's neighbours only.
-    pub(super) neighbours: bool,
-    /// Calls that a node accepts per cycle; any number if 0.
+    /// `true` if peers are chosen only from the topology's neighbors.
+    pub(super) neighbors_only: bool,
+    /// The connection limit: the number of calls that a node accepts per cycle, or 0 for no limit.
     pub(super) limit: u32,
-    /// Calls that a node makes instead of refused ones, per cycle.
+    /// The hunt limit: the number of rejected calls that a node may replace per cycle.
     pub(super) hunt: u32,
 }
 
 impl Config {
-    /// As a spec sets them.
+    /// Reads the parameters of a node spec.
     pub(super) fn from_settings(settings: &Settings) -> Config {
         let number = |name| u32::try_from(settings.number(name)).unwrap_or(u32::MAX);
         let direction = settings.choice("direction");
@@ -38,14 +38,14 @@ impl Config {
             coin: settings.choice("loss") == "coin",
             k: number("k"),
             interval: settings.duration("interval"),
-            neighbours: settings.choice("among") == "neighbours",
+            neighbors_only: settings.choice("among") == "neighbours",
             limit: number("limit"),
             hunt: number("hunt"),
         }
     }
 
-    /// Whether those who are told say what they knew.
-    pub(super) fn wants_opinion(&self) -> bool {
+    /// Returns `true` if a receiver must report which rumors it already knew.
+    pub(super) fn needs_feedback(&self) -> bool {
         self.feedback && self.k > 0
     }
 }
@@ -55,48 +55,48 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         name: "direction",
         kind: Kind::Choice(&["push", "pull", "push-pull"]),
         default: "push",
-        summary: "whether the caller tells what is hot, asks for it, or both",
+        summary: "whether the caller sends hot rumors, requests them, or both",
     },
     Parameter {
         name: "interest",
         kind: Kind::Choice(&["feedback", "blind"]),
         default: "feedback",
-        summary: "lost in contacts that were in vain, or blindly in any",
+        summary: "contacts that reduce interest: only unnecessary ones, or all",
     },
     Parameter {
         name: "loss",
         kind: Kind::Choice(&["counter", "coin"]),
         default: "counter",
-        summary: "interest is lost after k such contacts in a row, or with probability 1/k in each",
+        summary: "lose interest after k such contacts in a row, or with probability 1/k on each",
     },
     Parameter {
         name: "k",
         kind: Kind::Number,
         default: "4",
-        summary: "how long interest lasts; 0: for ever",
+        summary: "persistence of interest in a rumor; 0 never loses interest",
     },
     Parameter {
         name: "interval",
         kind: Kind::Duration,
         default: "100ms",
-        summary: "the length of a cycle, in which a node makes one call",
+        summary: "length of a cycle, in which a node makes one call",
     },
     Parameter {
         name: "among",
         kind: Kind::Choice(&["others", "neighbours"]),
         default: "others",
-        summary: "whom to call: everybody else, or the topology's neighbours",
+        summary: "peers to call: all other nodes, or the topology's neighbors",
     },
     Parameter {
         name: "limit",
         kind: Kind::Number,
         default: "0",
-        summary: "how many calls a node accepts per cycle; 0: any number",
+        summary: "number of calls that a node accepts per cycle; 0 for no limit",
     },
     Parameter {
         name: "hunt",
         kind: Kind::Number,
         default: "0",
-        summary: "how many others a node whose call is refused tries in the same cycle",
+        summary: "number of other peers to try in the same cycle if a call is rejected",
     },
 ];

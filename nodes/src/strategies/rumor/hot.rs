@@ -1,4 +1,4 @@
-//! The rumors that a node is keen on, each with a counter of its own.
+//! The hot rumors that a node is still spreading, each with its own counter.
 
 use rand::RngExt as _;
 use swelkie_protocol::Rng;
@@ -6,19 +6,19 @@ use swelkie_protocol::Rng;
 use super::config::Config;
 use crate::strategy::Rumor;
 
-/// A node's hot rumors, by number.
+/// A node's hot rumors, in ascending order.
 #[derive(Debug, Default)]
-pub struct HotList(Vec<Hot>);
+pub(crate) struct HotList(Vec<HotRumor>);
 
 #[derive(Debug)]
-struct Hot {
+struct HotRumor {
     rumor: Rumor,
-    /// The cycle in which it became known here; it is passed on from the next one on.
-    learnt: u64,
-    /// Cycles in a row in which passing it on was in vain (blind: was done at all).
+    /// The cycle in which the node learned the rumor. Spreading starts in the next cycle.
+    learned_in: u64,
+    /// The number of consecutive cycles with only unnecessary contacts (if blind, any contacts).
     count: u32,
-    /// What happened in this cycle.
-    tally: Contacts,
+    /// The contacts of the current cycle.
+    contacts: Contacts,
 }
 
 #[derive(Debug, Default)]
@@ -26,102 +26,102 @@ struct Contacts {
     called: bool,
     answered: bool,
     needed: bool,
-    in_vain: bool,
+    unnecessary: bool,
 }
 
-/// What became of passing a rumor on.
+/// Feedback on one contact: the peer either needed the rumor or already knew it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ContactOutcome {
+pub(crate) enum ContactOutcome {
     Needed,
-    InVain,
+    Unnecessary,
 }
 
 impl HotList {
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// From now on this rumor, learnt in this cycle, is hot.
-    pub fn add(&mut self, rumor: Rumor, learnt: u64) {
-        if let Err(at) = self.position(rumor) {
-            let hot = Hot {
+    /// Makes `rumor` hot. `learned_in` is the current cycle.
+    pub(super) fn add(&mut self, rumor: Rumor, learned_in: u64) {
+        if let Err(index) = self.position(rumor) {
+            let hot = HotRumor {
                 rumor,
-                learnt,
+                learned_in,
                 count: 0,
-                tally: Contacts::default(),
+                contacts: Contacts::default(),
             };
-            self.0.insert(at, hot);
+            self.0.insert(index, hot);
         }
     }
 
-    /// Whether a rumor was learnt in this cycle: what is no longer hot was not, since
-    /// interest is lost at the end of a cycle in which it was passed on.
-    pub fn is_new(&self, rumor: Rumor, cycle: u64) -> bool {
+    /// Returns `true` if `rumor` was learned in `cycle`. Such a rumor is always still hot, because
+    /// interest is lost only at the end of a cycle in which the rumor was sent.
+    pub(super) fn is_new(&self, rumor: Rumor, cycle: u64) -> bool {
         self.position(rumor)
-            .is_ok_and(|at| self.0[at].learnt >= cycle)
+            .is_ok_and(|index| self.0[index].learned_in >= cycle)
     }
 
-    /// What is to be told in a call: what was known when the cycle began.
-    pub fn call(&mut self, cycle: u64) -> Vec<Rumor> {
-        self.ripe(cycle, |hot| {
-            hot.tally.called = true;
+    /// Returns the rumors to push in a call: those that were hot when `cycle` started.
+    pub(super) fn call(&mut self, cycle: u64) -> Vec<Rumor> {
+        self.select(cycle, |hot| {
+            hot.contacts.called = true;
             true
         })
     }
 
-    /// What is to be told to one who asked and told these: the rest. That the caller knew
-    /// these makes the contact one in vain.
-    pub fn answer(&mut self, cycle: u64, told: &[Rumor]) -> Vec<Rumor> {
-        self.ripe(cycle, |hot| {
-            hot.tally.answered = true;
-            let knew = told.contains(&hot.rumor);
-            hot.tally.in_vain |= knew;
-            !knew
+    /// Returns the rumors to send in reply to a pull, except those that the caller `pushed`. For
+    /// the pushed rumors, the contact counts as unnecessary.
+    pub(super) fn answer(&mut self, cycle: u64, pushed: &[Rumor]) -> Vec<Rumor> {
+        self.select(cycle, |hot| {
+            hot.contacts.answered = true;
+            let caller_knows = pushed.contains(&hot.rumor);
+            hot.contacts.unnecessary |= caller_knows;
+            !caller_knows
         })
     }
 
-    /// The call of this cycle was refused.
-    pub fn refused(&mut self) {
+    /// Discounts this cycle's call, because the peer rejected it.
+    pub(crate) fn cancel_call(&mut self) {
         for hot in &mut self.0 {
-            hot.tally.called = false;
+            hot.contacts.called = false;
         }
     }
 
-    /// Somebody said what passing a rumor on was good for.
-    pub fn note(&mut self, rumor: Rumor, outcome: ContactOutcome) {
-        if let Ok(at) = self.position(rumor) {
-            let tally = &mut self.0[at].tally;
+    /// Records a peer's feedback on `rumor`.
+    pub(crate) fn record_feedback(&mut self, rumor: Rumor, outcome: ContactOutcome) {
+        if let Ok(index) = self.position(rumor) {
+            let contacts = &mut self.0[index].contacts;
             match outcome {
-                ContactOutcome::Needed => tally.needed = true,
-                ContactOutcome::InVain => tally.in_vain = true,
+                ContactOutcome::Needed => contacts.needed = true,
+                ContactOutcome::Unnecessary => contacts.unnecessary = true,
             }
         }
     }
 
-    /// The cycle is over: interest in some is lost.
-    pub fn end_cycle(&mut self, config: &Config, rng: &mut Rng) {
+    /// Ends the cycle, and removes the rumors in which the node loses interest.
+    pub(crate) fn end_cycle(&mut self, config: &Config, rng: &mut Rng) {
         self.0.retain_mut(|hot| {
-            let tally = std::mem::take(&mut hot.tally);
-            let weary = if config.feedback {
-                if tally.needed {
+            let contacts = std::mem::take(&mut hot.contacts);
+            let reduces_interest = if config.feedback {
+                if contacts.needed {
                     hot.count = 0;
                 }
-                tally.in_vain && !tally.needed
+                contacts.unnecessary && !contacts.needed
             } else {
-                tally.called || tally.answered
+                contacts.called || contacts.answered
             };
-            !weary || hot.stays(config, rng)
+            !reduces_interest || hot.stays_hot(config, rng)
         });
     }
 
-    fn ripe(&mut self, cycle: u64, mut take: impl FnMut(&mut Hot) -> bool) -> Vec<Rumor> {
-        let mut ripe = Vec::new();
+    fn select(&mut self, cycle: u64, mut include: impl FnMut(&mut HotRumor) -> bool) -> Vec<Rumor> {
+        let mut selected = Vec::new();
         for hot in &mut self.0 {
-            if hot.learnt < cycle && take(hot) {
-                ripe.push(hot.rumor);
+            if hot.learned_in < cycle && include(hot) {
+                selected.push(hot.rumor);
             }
         }
-        ripe
+        selected
     }
 
     fn position(&self, rumor: Rumor) -> Result<usize, usize> {
@@ -129,9 +129,9 @@ impl HotList {
     }
 }
 
-impl Hot {
-    /// Whether interest outlasts a cycle that wore on it.
-    fn stays(&mut self, config: &Config, rng: &mut Rng) -> bool {
+impl HotRumor {
+    /// Tosses the coin or advances the counter. Returns `true` if the rumor stays hot.
+    fn stays_hot(&mut self, config: &Config, rng: &mut Rng) -> bool {
         if config.k == 0 {
             return true;
         }

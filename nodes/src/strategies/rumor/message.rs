@@ -1,56 +1,57 @@
-//! What rumor mongers say.
+//! The messages of rumor mongering.
 
 use serde::{Deserialize, Serialize};
 
 use crate::strategy::{Rumor, Wire, wire};
 
-/// A message of a contact.
+/// A message of a contact between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Contact {
-    /// This is hot here; and, if asked, what is there?
+    /// The caller's message, which pushes rumors, pulls them, or both.
     #[serde(rename = "rumor_call")]
     Call {
-        /// What the caller pushes.
+        /// The hot rumors that the caller pushes.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// Whether it pulls.
-        asks: bool,
+        /// `true` if the caller requests the receiver's hot rumors.
+        #[serde(rename = "asks")]
+        pull: bool,
     },
-    /// This is hot here, and that is what I think of yours.
+    /// A reply with pulled rumors, feedback, or both.
     #[serde(rename = "rumor_answer")]
     Answer {
-        /// What the caller asked for.
+        /// The hot rumors that the caller pulled.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// What I was told.
+        /// Feedback on the rumors that the sender received.
         #[serde(flatten)]
-        opinion: Feedback,
+        feedback: Feedback,
     },
-    /// Too many call me.
+    /// A rejection of a call, because the sender has reached its connection limit.
     #[serde(rename = "rumor_busy")]
     Busy,
 }
 
-/// What a contact was good for: the keys of the rumors told.
+/// Feedback on the rumors received in a contact, by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feedback {
-    /// Those that were news in this cycle.
+    /// The rumors that the node first learned in this cycle.
     #[serde(with = "wire::keys")]
     pub needed: Vec<u64>,
-    /// Those that were known when it began.
-    #[serde(with = "wire::keys")]
-    pub in_vain: Vec<u64>,
+    /// The rumors that the node already knew when the cycle started.
+    #[serde(rename = "in_vain", with = "wire::keys")]
+    pub unnecessary: Vec<u64>,
 }
 
 impl Feedback {
-    /// Whether it says nothing.
+    /// Returns `true` if there is no feedback on any rumor.
     pub fn is_empty(&self) -> bool {
-        self.needed.is_empty() && self.in_vain.is_empty()
+        self.needed.is_empty() && self.unnecessary.is_empty()
     }
 }
 
 impl Wire for Contact {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
             Contact::Call { rumors, .. } | Contact::Answer { rumors, .. } => rumors.len(),
             Contact::Busy => 0,

@@ -1,15 +1,15 @@
-//! Rumor mongering: what is new is hot, and is told until it no longer is news.
+//! Rumor mongering: a node spreads a new ("hot") rumor until it loses interest.
 //!
-//! - [`monger`]: push, pull or both; blind or with feedback; by coin or by counter.
+//! - [`monger`]: push, pull or push-pull; blind or with feedback; with a coin or a counter.
 //!
-//! Source: Demers, Greene, Hauser, Irish, Larson, Shenker, Sturgis, Swinehart, Terry,
-//! "Epidemic Algorithms for Replicated Database Maintenance", Xerox PARC CSL-89-1 (and
-//! PODC 1987), section 1.4.
+//! # References
+//! Demers, Greene, Hauser, Irish, Larson, Shenker, Sturgis, Swinehart, Terry, "Epidemic Algorithms
+//! for Replicated Database Maintenance", Xerox PARC CSL-89-1 (and PODC 1987), section 1.4.
 
 mod config;
 mod hot;
 mod message;
-pub mod monger;
+pub(crate) mod monger;
 #[cfg(test)]
 mod tests;
 

@@ -1,64 +1,76 @@
-//! Rumor mongering: tell what is hot until it is no longer news.
+//! Rumor mongering with all the variants of Demers et al.
 //!
 //! ```text
 //!             cycle 6            │ cycle 7            │ cycle 8
-//!   n1 hot ───call [r]──┐        ├──call [r]──┐       │ k = 1: the call was in vain,
-//!                       ▼        │            ▼    ▲  │ r is hot no more, n1 is silent
-//!   n2 ──────────── learns r,    ├─call n9    knew it │
-//!                   says needed, │            says    │
-//!                   waits        │            in vain ┘
+//!   n1 hot ───call [r]──┐        ├──call [r]──┐       │ k = 1: the call was unnecessary,
+//!                       ▼        │            ▼    ▲  │ so n1 stops spreading r
+//!   n2 ──────────── learns r,    ├─call n9    knew r, │
+//!                   replies      │            replies │
+//!                   "needed"     │      "unnecessary" ┘
 //! ```
 //!
-//! - Idea: a rumor is hot where it was learnt. In each cycle a node calls one other at
-//!   random and tells what is hot (push), asks for it (pull), or both. It loses interest
-//!   in a rumor as passing it on becomes vain. What was learnt in a cycle is passed on
-//!   from the next one on, all hot rumors in one message.
-//! - Source: Demers et al., CSL-89-1, section 1.4: variants and their residue, tables
-//!   1–3, connection limit, hunting.
-//! - Parameters: `direction` (push), or pull, push-pull; `interest` (feedback): a cycle
-//!   wears on it if all contacts were with nodes that knew the rumor when their cycle
-//!   began, or, blind, if there was a contact; `loss` (counter): lost after `k` (4) such
-//!   cycles, in a row if there is feedback, or by `coin` with probability 1/k in each;
-//!   k = 0: never; `interval` (100ms) of the cycles; `among` (others) whom to call, or
-//!   topology `neighbours`; `limit` (0: none) to the calls that a node accepts per
-//!   cycle, `hunt` (0) how many others are tried when one refuses.
-//! - Cost: m rumors carried per node leave a residue of e^(−m) with push in any variant,
-//!   less with pull: .0036 for the 5.6 of push with k = 4, 6e-4 for the 4.5 of pull with
-//!   k = 2. About ln n + log2 n cycles. Feedback is a message per contact that carries
-//!   nothing. Push is silent when nothing is hot; pull asks for ever, one message per
-//!   node and cycle.
-//! - Survives loss and dead peers by repetition, but loses interest some time: whoever is
-//!   cut off longer than that misses the rumor, and in calm the residue does. So it
-//!   promises nothing; the paper backs it up by anti-entropy. With k = 0 it is the SI
-//!   epidemic that reaches everybody and never rests.
+//! A rumor becomes hot at a node when the node learns it. In each cycle, a node calls one random
+//! peer and sends its hot rumors (push), requests the peer's (pull), or both. The node loses
+//! interest in a rumor as its contacts become unnecessary. A rumor learned in one cycle is spread
+//! from the next cycle on, and all hot rumors share one message.
+//!
+//! # Parameters
+//! - `direction` (`push`): `push`, `pull` or `push-pull`.
+//! - `interest` (`feedback`): with `feedback`, a cycle counts against a rumor if all contacts were
+//!   with nodes that knew the rumor when their cycle started. With `blind`, any cycle with a
+//!   contact counts.
+//! - `loss` (`counter`): with `counter`, interest is lost after `k` such cycles, which must be
+//!   consecutive if there is feedback. With `coin`, it is lost with probability 1/`k` in each.
+//! - `k` (4): the parameter of the counter or coin. If 0, interest is never lost.
+//! - `interval` (100ms): the length of a cycle.
+//! - `among` (`others`): call any of the `others`, or only the topology's `neighbours`.
+//! - `limit` (0): the number of calls that a node accepts per cycle, or 0 for no limit.
+//! - `hunt` (0): the number of other peers to try in the same cycle if a call is rejected.
+//!
+//! # Cost
+//! With any push variant, a traffic of m rumors per node leaves a residue (the fraction of nodes
+//! never reached) of e^(−m). Pull leaves less. Push with k = 4 has m = 5.6 and a residue of 0.0036,
+//! and pull with k = 2 has m = 4.5 and a residue of 6e-4. Spreading takes about ln n + log2 n
+//! cycles. Feedback adds one message without rumors per contact. Push sends nothing while no rumor
+//! is hot, but pull always sends one message per node and cycle.
+//!
+//! # Fault tolerance
+//! Repetition masks message loss and dead peers, but there are no guarantees. A node that is
+//! partitioned until the others lose interest misses the rumor, and the residue misses it even
+//! without faults. The paper therefore backs rumor mongering with anti-entropy. With k = 0, the
+//! protocol is the SI epidemic, which reaches every node and never stops.
+//!
+//! # References
+//! Demers et al., CSL-89-1, section 1.4, for the variants and their residues (tables 1–3),
+//! connection limits and hunting.
 
 use super::config::{Config, PARAMETERS};
 use super::hot::{ContactOutcome, HotList};
 use super::message::{Contact, Feedback};
-use crate::parameters::{ConfigError, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag};
+use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag};
 
-/// The rumor mongering strategy. See the module.
+/// The `rumor` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct Monger {
     hot: HotList,
-    /// The timer of the next cycle is set.
-    ticking: bool,
-    /// How many others may still be tried in this cycle.
-    hunts: u32,
-    /// The calls accepted in a cycle: which cycle, how many.
+    /// `true` if the timer for the next cycle is pending.
+    timer_armed: bool,
+    /// The number of rejected calls that may still be replaced in this cycle.
+    hunts_left: u32,
+    /// The cycle of the latest incoming call, and the number of calls received in that cycle.
     accepted: (u64, u32),
 }
 
 const CYCLE: Tag = Tag(0);
 
 impl Strategy for Monger {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "rumor",
         family: "rumor",
-        summary: "calls one peer per cycle about what is hot, until that is no longer news",
+        summary: "rumor mongering: shares hot rumors with one peer per cycle until losing interest",
         parameters: PARAMETERS,
-        promises: Promises::CHANCE,
+        promises: Guarantees::NONE,
     };
 
     type Config = Config;
@@ -68,9 +80,7 @@ impl Strategy for Monger {
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let config = Config::from_settings(settings);
         if config.hunt > 0 && config.limit == 0 {
-            return Err(ConfigError::new(
-                "`hunt` is for calls that are refused: set `limit` too",
-            ));
+            return Err(ConfigError::HuntWithoutLimit);
         }
         Ok(config)
     }
@@ -81,27 +91,27 @@ impl Strategy for Monger {
 
     fn start(&mut self, cx: &mut Context<Self>) {
         if cx.config().pull {
-            self.tick(cx);
+            self.arm_timer(cx);
         }
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         self.hot.add(rumor, Self::cycle(cx));
-        self.tick(cx);
+        self.arm_timer(cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Contact, cx: &mut Context<Self>) {
         match message {
-            Contact::Call { rumors, asks } => self.called(from, rumors, *asks, cx),
-            Contact::Answer { rumors, opinion } => {
-                self.learn(opinion, cx);
-                let opinion = self.hear(rumors, cx);
-                Self::answer(from, Vec::new(), opinion, cx);
+            Contact::Call { rumors, pull } => self.on_call(from, rumors, *pull, cx),
+            Contact::Answer { rumors, feedback } => {
+                self.apply_feedback(feedback, cx);
+                let feedback = self.deliver_rumors(rumors, cx);
+                Self::send_answer(from, Vec::new(), feedback, cx);
             }
             Contact::Busy => {
-                self.hot.refused();
-                if self.hunts > 0 {
-                    self.hunts -= 1;
+                self.hot.cancel_call();
+                if self.hunts_left > 0 {
+                    self.hunts_left -= 1;
                     self.call(cx);
                 }
             }
@@ -109,13 +119,13 @@ impl Strategy for Monger {
     }
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
-        self.ticking = false;
+        self.timer_armed = false;
         let config = cx.config();
         self.hot.end_cycle(config, cx.rng());
-        self.hunts = config.hunt;
+        self.hunts_left = config.hunt;
         self.call(cx);
         if config.pull || !self.hot.is_empty() {
-            self.tick(cx);
+            self.arm_timer(cx);
         }
     }
 }
@@ -125,19 +135,19 @@ impl Monger {
         cx.cycle(cx.config().interval)
     }
 
-    fn tick(&mut self, cx: &mut Context<Self>) {
-        if !self.ticking {
-            self.ticking = true;
+    fn arm_timer(&mut self, cx: &mut Context<Self>) {
+        if !self.timer_armed {
+            self.timer_armed = true;
             cx.set_cycle_timer(cx.config().interval, CYCLE);
         }
     }
 
-    /// The call of this cycle, or one more after a refusal.
+    /// Calls a random peer, at the start of a cycle or after a rejection.
     fn call(&mut self, cx: &mut Context<Self>) {
         let Config {
             push,
             pull,
-            neighbours,
+            neighbors_only,
             ..
         } = *cx.config();
         let rumors = if push {
@@ -148,30 +158,30 @@ impl Monger {
         if rumors.is_empty() && !pull {
             return;
         }
-        let among = if neighbours {
-            cx.neighbours()
+        let among = if neighbors_only {
+            cx.neighbors()
         } else {
             cx.others()
         };
         if let Some(peer) = cx.pick(among) {
-            cx.send(peer, Contact::Call { rumors, asks: pull });
+            cx.send(peer, Contact::Call { rumors, pull });
         }
     }
 
-    fn called(&mut self, from: Peer, rumors: &[Rumor], asks: bool, cx: &mut Context<Self>) {
-        if !self.accepts(cx) {
+    fn on_call(&mut self, from: Peer, rumors: &[Rumor], pull: bool, cx: &mut Context<Self>) {
+        if !self.admit_call(cx) {
             return cx.send(from, Contact::Busy);
         }
-        let opinion = self.hear(rumors, cx);
-        let hot = if asks {
+        let feedback = self.deliver_rumors(rumors, cx);
+        let hot = if pull {
             self.hot.answer(Self::cycle(cx), rumors)
         } else {
             Vec::new()
         };
-        Self::answer(from, hot, opinion, cx);
+        Self::send_answer(from, hot, feedback, cx);
     }
 
-    fn accepts(&mut self, cx: &Context<Self>) -> bool {
+    fn admit_call(&mut self, cx: &Context<Self>) -> bool {
         let limit = cx.config().limit;
         if limit == 0 {
             return true;
@@ -184,45 +194,45 @@ impl Monger {
         self.accepted.1 <= limit
     }
 
-    /// Learns what is new, and says what was.
-    fn hear(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) -> Feedback {
+    /// Delivers `rumors`, and returns the feedback for their sender.
+    fn deliver_rumors(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) -> Feedback {
         if rumors.is_empty() {
             return Feedback::default();
         }
-        let wanted = cx.config().wants_opinion();
+        let needs_feedback = cx.config().needs_feedback();
         let cycle = Self::cycle(cx);
-        let mut opinion = Feedback::default();
+        let mut feedback = Feedback::default();
         for &rumor in rumors {
             let new = cx.deliver(rumor);
             if new {
                 self.hot.add(rumor, cycle);
-                self.tick(cx);
+                self.arm_timer(cx);
             }
-            if wanted && (new || self.hot.is_new(rumor, cycle)) {
-                opinion.needed.push(cx.key(rumor));
-            } else if wanted {
-                opinion.in_vain.push(cx.key(rumor));
+            if needs_feedback && (new || self.hot.is_new(rumor, cycle)) {
+                feedback.needed.push(cx.key(rumor));
+            } else if needs_feedback {
+                feedback.unnecessary.push(cx.key(rumor));
             }
         }
-        opinion
+        feedback
     }
 
-    /// Learns what passing on was good for.
-    fn learn(&mut self, opinion: &Feedback, cx: &Context<Self>) {
+    /// Applies a peer's feedback to the hot rumors.
+    fn apply_feedback(&mut self, feedback: &Feedback, cx: &Context<Self>) {
         let outcomes = [
-            (&opinion.needed, ContactOutcome::Needed),
-            (&opinion.in_vain, ContactOutcome::InVain),
+            (&feedback.needed, ContactOutcome::Needed),
+            (&feedback.unnecessary, ContactOutcome::Unnecessary),
         ];
         for (keys, outcome) in outcomes {
             for rumor in keys.iter().filter_map(|&key| cx.find(key)) {
-                self.hot.note(rumor, outcome);
+                self.hot.record_feedback(rumor, outcome);
             }
         }
     }
 
-    fn answer(to: Peer, rumors: Vec<Rumor>, opinion: Feedback, cx: &mut Context<Self>) {
-        if !rumors.is_empty() || !opinion.is_empty() {
-            cx.send(to, Contact::Answer { rumors, opinion });
+    fn send_answer(to: Peer, rumors: Vec<Rumor>, feedback: Feedback, cx: &mut Context<Self>) {
+        if !rumors.is_empty() || !feedback.is_empty() {
+            cx.send(to, Contact::Answer { rumors, feedback });
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One node at a time, then the paper's tables.
+//! Tests of a single node, and reproductions of the tables in Demers et al.
 
 use std::time::Duration;
 
@@ -12,66 +12,66 @@ use crate::testing::{Cluster, Mean, StrategyCluster};
 
 const CYCLE: Duration = Duration::from_millis(100);
 
-/// Trials per figure: an optimized build can afford more.
+/// The number of trials per measurement. An optimized build can afford more.
 const TRIALS: u64 = if cfg!(debug_assertions) { 25 } else { 400 };
 
-fn call(rumors: &[u32], asks: bool) -> Contact {
+fn call(rumors: &[u32], pull: bool) -> Contact {
     let rumors = rumors.iter().copied().map(Rumor).collect();
-    Contact::Call { rumors, asks }
+    Contact::Call { rumors, pull }
 }
 
-fn answer(probe: &Probe<Monger>, rumors: &[u32], needed: &[u32], in_vain: &[u32]) -> Contact {
+fn answer(probe: &Probe<Monger>, rumors: &[u32], needed: &[u32], unnecessary: &[u32]) -> Contact {
     let key = |&rumor: &u32| probe.names.key(Rumor(rumor));
     Contact::Answer {
         rumors: rumors.iter().copied().map(Rumor).collect(),
-        opinion: Feedback {
+        feedback: Feedback {
             needed: needed.iter().map(key).collect(),
-            in_vain: in_vain.iter().map(key).collect(),
+            unnecessary: unnecessary.iter().map(key).collect(),
         },
     }
 }
 
-/// What one peer was told.
+/// Returns the destination and text of the only message in `sent`.
 #[track_caller]
-fn only(sent: Vec<(Vec<u32>, String)>) -> (u32, String) {
+fn only_message(sent: Vec<(Vec<u32>, String)>) -> (u32, String) {
     match &sent[..] {
-        [(dests, said)] if dests.len() == 1 => (dests[0], said.clone()),
-        _ => panic!("one message to one peer: {sent:?}"),
+        [(dests, message)] if dests.len() == 1 => (dests[0], message.clone()),
+        _ => panic!("expected one message to one peer, found {sent:?}"),
     }
 }
 
 #[test]
-fn all_that_is_hot_goes_into_one_call_per_cycle_until_enough_were_in_vain() {
+fn pushes_hot_rumors_until_counter_expires() {
     let mut probe = Probe::<Monger>::new("rumor:k=2", 9);
-    assert!(probe.timers.is_empty(), "silent when idle");
+    assert!(probe.timers.is_empty(), "an idle node sets no timer");
     assert_eq!(probe.broadcast(5), []);
     assert_eq!(probe.broadcast(3), []);
     assert_eq!(probe.timers.len(), 1);
-    // In vain, needed, in vain: a useful contact resets the counter of that rumor only.
+    // Unnecessary, needed, unnecessary: a needed contact resets only that rumor's counter.
     for needed in [&[][..], &[5], &[]] {
-        let (peer, said) = only(probe.wait());
+        let (peer, message) = only_message(probe.wait());
         let rumors: &[u32] = if probe.now < Time::ZERO + CYCLE * 3 {
             &[3, 5]
         } else {
             &[5]
         };
-        assert_eq!(said, format!("{:?}", call(rumors, false)));
-        let in_vain: Vec<u32> = (rumors.iter().copied())
+        assert_eq!(message, format!("{:?}", call(rumors, false)));
+        let unnecessary: Vec<u32> = (rumors.iter().copied())
             .filter(|rumor| !needed.contains(rumor))
             .collect();
-        let opinion = answer(&probe, &[], needed, &in_vain);
-        assert_eq!(probe.receive(peer, opinion), []);
+        let feedback = answer(&probe, &[], needed, &unnecessary);
+        assert_eq!(probe.receive(peer, feedback), []);
     }
-    let (peer, _) = only(probe.wait());
-    let opinion = answer(&probe, &[], &[], &[5]);
-    probe.receive(peer, opinion);
-    assert_eq!(probe.wait(), [], "nothing is hot any more");
-    assert!(probe.timers.is_empty(), "silent when idle");
+    let (peer, _) = only_message(probe.wait());
+    let feedback = answer(&probe, &[], &[], &[5]);
+    probe.receive(peer, feedback);
+    assert_eq!(probe.wait(), [], "no rumor should be hot");
+    assert!(probe.timers.is_empty(), "an idle node sets no timer");
     assert_eq!(probe.known(), [3, 5]);
 }
 
 #[test]
-fn an_unanswered_call_counts_for_the_blind_only() {
+fn unanswered_calls_count_only_when_blind() {
     let mut probe = Probe::<Monger>::new("rumor:k=1", 9);
     probe.broadcast(5);
     assert!((0..20).all(|_| !probe.wait().is_empty()));
@@ -82,46 +82,66 @@ fn an_unanswered_call_counts_for_the_blind_only() {
 }
 
 #[test]
-fn what_was_learnt_in_this_cycle_was_needed_and_waits_for_the_next() {
+fn new_rumor_spreads_from_next_cycle() {
     let mut probe = Probe::<Monger>::new("rumor:direction=push-pull", 9);
     probe.wait();
     let needed = format!("{:?}", answer(&probe, &[], &[7], &[]));
-    let in_vain = format!("{:?}", answer(&probe, &[], &[], &[7]));
+    let unnecessary = format!("{:?}", answer(&probe, &[], &[], &[7]));
     assert_eq!(
-        only(probe.receive(4, call(&[7], false))),
+        only_message(probe.receive(4, call(&[7], false))),
         (4, needed.clone())
     );
-    assert_eq!(only(probe.receive(5, call(&[7], false))), (5, needed));
-    assert_eq!(probe.receive(6, call(&[], true)), [], "learnt just now");
-    let (_, said) = only(probe.wait());
-    assert_eq!(said, format!("{:?}", call(&[7], true)));
-    // One that knows it is not told it again, and says so itself.
-    assert_eq!(only(probe.receive(5, call(&[7], true))), (5, in_vain));
-    let told = format!("{:?}", answer(&probe, &[7], &[], &[]));
-    assert_eq!(only(probe.receive(6, call(&[], true))), (6, told));
-}
-
-#[test]
-fn too_many_calls_are_refused_and_the_refused_hunt_for_another() {
-    let mut probe = Probe::<Monger>::new("rumor:limit=2,hunt=1", 9);
-    for from in 1..=2 {
-        assert_ne!(only(probe.receive(from, call(&[1], false))).1, "Busy");
-    }
-    assert_eq!(only(probe.receive(3, call(&[8], false))).1, "Busy");
-    assert_eq!(probe.known(), [1], "what was refused was not heard");
-    let first = only(probe.wait());
-    let second = only(probe.receive(first.0, Contact::Busy));
-    assert_eq!(first.1, second.1);
-    assert_eq!(probe.receive(second.0, Contact::Busy), [], "one hunt only");
-    assert_ne!(
-        only(probe.receive(3, call(&[8], false))).1,
-        "Busy",
-        "a new cycle"
+    assert_eq!(
+        only_message(probe.receive(5, call(&[7], false))),
+        (5, needed)
+    );
+    assert_eq!(
+        probe.receive(6, call(&[], true)),
+        [],
+        "7 was learned in this cycle"
+    );
+    let (_, message) = only_message(probe.wait());
+    assert_eq!(message, format!("{:?}", call(&[7], true)));
+    // A rumor that the caller pushed is not sent back, and the contact counts as unnecessary.
+    assert_eq!(
+        only_message(probe.receive(5, call(&[7], true))),
+        (5, unnecessary)
+    );
+    let expected = format!("{:?}", answer(&probe, &[7], &[], &[]));
+    assert_eq!(
+        only_message(probe.receive(6, call(&[], true))),
+        (6, expected)
     );
 }
 
 #[test]
-fn many_rumors_spread_side_by_side_and_then_it_is_silent() {
+fn rejects_excess_calls_and_hunts() {
+    let mut probe = Probe::<Monger>::new("rumor:limit=2,hunt=1", 9);
+    for from in 1..=2 {
+        assert_ne!(
+            only_message(probe.receive(from, call(&[1], false))).1,
+            "Busy"
+        );
+    }
+    assert_eq!(only_message(probe.receive(3, call(&[8], false))).1, "Busy");
+    assert_eq!(probe.known(), [1], "a rejected call delivers nothing");
+    let first = only_message(probe.wait());
+    let second = only_message(probe.receive(first.0, Contact::Busy));
+    assert_eq!(first.1, second.1);
+    assert_eq!(
+        probe.receive(second.0, Contact::Busy),
+        [],
+        "the hunt limit is 1"
+    );
+    assert_ne!(
+        only_message(probe.receive(3, call(&[8], false))).1,
+        "Busy",
+        "the limit resets in each cycle"
+    );
+}
+
+#[test]
+fn concurrent_rumors_share_messages() {
     let mut cluster = StrategyCluster::<Monger>::from_spec("rumor:k=5", 100, Seed(3));
     for rumor in 0..60 {
         cluster.broadcast(rumor * 7 % 100, rumor);
@@ -131,15 +151,15 @@ fn many_rumors_spread_side_by_side_and_then_it_is_silent() {
     assert!(cluster.is_idle());
     let reached: usize = (0..60).map(|rumor| cluster.reached(rumor)).sum();
     assert!(reached > 5900, "{reached}");
-    // One by one each takes about 6.7 messages per node; in company they share them.
-    assert!(cluster.nodes.carried > 30_000);
+    // A rumor on its own takes about 6.7 messages per node. Concurrent rumors share messages.
+    assert!(cluster.nodes.rumors_sent > 30_000);
     assert!(cluster.sent() < 2 * 20_000, "{}", cluster.sent());
 }
 
 #[test]
-fn values_travel_as_json_and_whoever_is_cut_off_too_long_misses_them() {
+fn json_values_spread_only_while_hot() {
     let spec = "rumor:direction=push-pull,k=2";
-    let make = || crate::registry::build(spec).expect("a spec");
+    let make = || crate::registry::build(spec).expect("the spec is valid");
     let mut cluster = Cluster::new(7, 9, make);
     cluster.set_partitioned(true);
     cluster.request(0, r#"{"type":"broadcast","message":{"a":[1]}}"#);
@@ -148,7 +168,7 @@ fn values_travel_as_json_and_whoever_is_cut_off_too_long_misses_them() {
     cluster.run_for(Duration::from_secs(5));
     let all = serde_json::json!([{"a": [1]}]);
     assert!((0..9).all(|node| cluster.read_value(node, "value") == all));
-    // Half of them forget what they told; nobody tells it again.
+    // Half of the nodes restart and lose the value. It is no longer hot, so they never regain it.
     for node in 0..5 {
         cluster.restart(node, false);
     }
@@ -156,49 +176,54 @@ fn values_travel_as_json_and_whoever_is_cut_off_too_long_misses_them() {
     assert_eq!(cluster.read(0, "value"), [0i64; 0]);
 }
 
-/// Residue, rumors carried per node, and the cycle of the last infection, over trials.
-fn monger(spec: &str, size: u32) -> [Vec<f64>; 3] {
-    let mut figures = [const { Vec::new() }; 3];
+/// Returns each trial's residue, traffic (rumors sent per node) and cycle of the last delivery.
+fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
+    let mut samples = [const { Vec::new() }; 3];
     for trial in 0..TRIALS {
         let mut cluster = StrategyCluster::<Monger>::from_spec(spec, size, Seed(trial).child(spec));
         cluster.broadcast(0, 0);
-        // Quiet is when nothing was carried for 20 cycles.
+        // The epidemic is over once no rumor has been sent for 20 cycles.
         let mut quiet = 0;
         while quiet < 20 && !cluster.is_idle() {
-            let before = cluster.nodes.carried;
+            let before = cluster.nodes.rumors_sent;
             cluster.run_for(CYCLE);
-            quiet = if cluster.nodes.carried == before {
+            quiet = if cluster.nodes.rumors_sent == before {
                 quiet + 1
             } else {
                 0
             };
         }
         let n = f64::from(size);
-        let last = cluster.nodes.deliveries.last().expect("the origin").0;
-        figures[0].push(1.0 - cluster.reached(0) as f64 / n);
-        figures[1].push(cluster.nodes.carried as f64 / n);
-        figures[2].push((last.nanos() / CYCLE.as_nanos() as u64) as f64);
+        let last = cluster
+            .nodes
+            .deliveries
+            .last()
+            .expect("the origin delivers")
+            .0;
+        samples[0].push(1.0 - cluster.reached(0) as f64 / n);
+        samples[1].push(cluster.nodes.rumors_sent as f64 / n);
+        samples[2].push((last.nanos() / CYCLE.as_nanos() as u64) as f64);
     }
-    figures
+    samples
 }
 
-/// A target and the size of its last digit.
-type Printed = (f64, f64);
+/// A published value, and the magnitude of its last digit.
+type Published = (f64, f64);
 
-fn assert_table(spec: &str, rows: &[(u32, [Printed; 3])]) {
+fn assert_table(spec: &str, rows: &[(u32, [Published; 3])]) {
     for (k, targets) in rows {
         let spec = format!("rumor:{spec},k={k}");
-        let figures = monger(&spec, 1000);
+        let samples = measure(&spec, 1000);
         for ((name, values), (target, digit)) in
-            ["s", "m", "t_last"].iter().zip(figures).zip(targets)
+            ["s", "m", "t_last"].iter().zip(samples).zip(targets)
         {
-            let mut mean = Mean::of(&values);
+            let mut mean = Mean::from_samples(&values);
             if *name == "s" {
-                // Rare enough, none may be seen: then the error is that of a rare event.
+                // A tiny residue may never be observed, so use at least the Poisson error.
                 mean.error = mean.error.max((target / 1000.0 / TRIALS as f64).sqrt());
             }
             println!(
-                "{spec} {name} {:.6} ± {:.6}, printed {target}",
+                "{spec} {name} {:.6} ± {:.6}, published {target}",
                 mean.mean, mean.error
             );
             mean.assert_near(*target, *digit, &format!("{spec} {name}"));
@@ -207,7 +232,7 @@ fn assert_table(spec: &str, rows: &[(u32, [Printed; 3])]) {
 }
 
 #[test]
-fn push_with_feedback_and_a_counter_is_table_1_of_the_paper() {
+fn push_feedback_counter_matches_table_1() {
     assert_table(
         "direction=push,interest=feedback,loss=counter",
         &[
@@ -221,10 +246,10 @@ fn push_with_feedback_and_a_counter_is_table_1_of_the_paper() {
 }
 
 #[test]
-fn push_blind_with_a_coin_is_table_2_of_the_paper() {
-    // Printed are residues of .021 and .008 for k = 4 and 5, which some 400 trials tell from
-    // the truth. A site makes k contacts on average, so m = k(1 − s), and with s = e^(−m),
-    // of which the printed m does not leave a doubt, s is .0198 and .00698.
+fn push_blind_coin_matches_table_2() {
+    // The paper prints residues of 0.021 and 0.008 for k = 4 and 5, which about 400 trials can
+    // refute. A site makes k contacts on average, so m = k(1 − s). The printed m confirms
+    // s = e^(−m), which gives residues of 0.0198 and 0.00698.
     assert_table(
         "direction=push,interest=blind,loss=coin",
         &[
@@ -238,7 +263,7 @@ fn push_blind_with_a_coin_is_table_2_of_the_paper() {
 }
 
 #[test]
-fn pull_with_feedback_and_a_counter_is_table_3_of_the_paper() {
+fn pull_feedback_counter_matches_table_3() {
     assert_table(
         "direction=pull,interest=feedback,loss=counter",
         &[
@@ -250,7 +275,7 @@ fn pull_with_feedback_and_a_counter_is_table_3_of_the_paper() {
 }
 
 #[test]
-fn interest_that_is_never_lost_reaches_everybody_in_the_rounds_of_theory() {
+fn si_epidemic_rounds_match_theory() {
     for (direction, rounds) in [
         ("push", [12.30, 18.04]),
         ("pull", [9.81, 13.78]),
@@ -266,11 +291,16 @@ fn interest_that_is_never_lost_reaches_everybody_in_the_rounds_of_theory() {
                     while cluster.nodes.deliveries.len() < size as usize {
                         cluster.run_for(CYCLE);
                     }
-                    let last = cluster.nodes.deliveries.last().expect("the origin").0;
+                    let last = cluster
+                        .nodes
+                        .deliveries
+                        .last()
+                        .expect("the origin delivers")
+                        .0;
                     (last.nanos() / CYCLE.as_nanos() as u64) as f64
                 })
                 .collect();
-            let mean = Mean::of(&rounds);
+            let mean = Mean::from_samples(&rounds);
             println!("{spec} n={size} {mean:?} {target}");
             mean.assert_near(target, 0.01, &format!("{spec}, n = {size}"));
         }
@@ -278,11 +308,11 @@ fn interest_that_is_never_lost_reaches_everybody_in_the_rounds_of_theory() {
 }
 
 #[test]
-fn a_node_that_accepts_one_call_per_cycle_makes_the_most_of_pushes_and_hunting_more() {
-    // The paper, section 1.4: calls that are accepted hit different nodes, so with as many
-    // of them the residue is smaller than the e^(−m) of pushes at random; with hunting
-    // they come close to a permutation of the nodes.
-    let yields = |options: &str| {
+fn connection_limit_and_hunting_reduce_residue() {
+    // Section 1.4 of the paper: accepted calls reach distinct nodes, so for the same number of
+    // calls the residue is less than the e^(−m) of random pushes. With hunting, the calls
+    // approach a permutation of the nodes.
+    let efficiency = |options: &str| {
         let spec = format!("rumor:interest=blind,loss=coin,k=4,{options}");
         let (mut missed, mut accepted) = (0.0, 0.0);
         for trial in 0..TRIALS {
@@ -291,19 +321,19 @@ fn a_node_that_accepts_one_call_per_cycle_makes_the_most_of_pushes_and_hunting_m
             cluster.run_for(CYCLE * 300);
             assert!(cluster.is_idle());
             missed += 1000.0 - cluster.reached(0) as f64;
-            // Blind, what carries nothing is a refusal.
-            let refused = cluster.sent() - cluster.nodes.carried;
-            accepted += (cluster.nodes.carried - refused) as f64;
+            // The blind variant sends no feedback, so every message without a rumor is a rejection.
+            let rejected = cluster.sent() - cluster.nodes.rumors_sent;
+            accepted += (cluster.nodes.rumors_sent - rejected) as f64;
         }
         let nodes = 1000.0 * TRIALS as f64;
         -(missed / nodes).ln() / (accepted / nodes)
     };
-    let (free, limited, hunting) = (
-        yields("limit=0"),
-        yields("limit=1"),
-        yields("limit=1,hunt=9"),
+    let (unlimited, limited, hunting) = (
+        efficiency("limit=0"),
+        efficiency("limit=1"),
+        efficiency("limit=1,hunt=9"),
     );
-    println!("-ln s / m: {free:.3}, with a limit {limited:.3}, hunting {hunting:.3}");
-    assert!((free - 1.0).abs() < 0.03, "{free}");
+    println!("-ln s / m: {unlimited:.3}, with a limit {limited:.3}, hunting {hunting:.3}");
+    assert!((unlimited - 1.0).abs() < 0.03, "{unlimited}");
     assert!(limited > 1.1 && hunting > limited + 0.03);
 }

@@ -1,90 +1,100 @@
-//! Infect and die: what is new is told once, to a random sample.
+//! Infect-and-die gossip: each node forwards a new rumor once, to a random sample of peers.
 //!
-//! - Idea: on first hearing a rumor a node tells `fanout` different peers drawn at
-//!   random, or each peer with probability `share`, and never speaks of it again.
-//! - Source: Kermarrec, Massoulié, Ganesh, "Probabilistic Reliable Dissemination in
-//!   Large-Scale Systems", IEEE TPDS 14 (2003): everybody of n is reached with
-//!   probability exp(−e^(−c)) if the fan-out is ln n + c.
-//! - Parameters: `fanout` (4) how many; `share` (0) if above 0, tells each with this
-//!   probability instead; `among` (others) whom to draw from: all others, or the
-//!   topology's `neighbours`; `back` (yes) whether the one who told may be drawn.
-//! - Cost: `fanout` messages per node reached; hops grow as log n.
-//! - Survives single losses and dead peers with a probability, like everything else:
-//!   nothing is repeated, so it promises nothing.
+//! When a node first receives a rumor, it forwards the rumor to `fanout` distinct random peers, or
+//! to each peer with probability `share`. It never sends the rumor again.
+//!
+//! # Parameters
+//! - `fanout` (4): the number of peers to forward to.
+//! - `share` (0): if positive, forward to each peer with this probability instead.
+//! - `among` (`others`): sample from all `others`, or from the topology's `neighbours`.
+//! - `back` (`yes`): with `no`, the sample excludes the rumor's sender.
+//!
+//! # Cost
+//! `fanout` messages per node reached. The number of hops grows as log n.
+//!
+//! # Fault tolerance
+//! Delivery is probabilistic, with or without message loss and dead peers. Nothing is resent, so
+//! there are no guarantees.
+//!
+//! # References
+//! Kermarrec, Massoulié, Ganesh, "Probabilistic Reliable Dissemination in Large-Scale Systems",
+//! IEEE TPDS 14 (2003): a fanout of ln n + c reaches all n nodes with probability exp(−e^(−c)).
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 use crate::strategies::flood::once::Push;
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
 
-/// The sampling strategy. See the module.
+/// The `sample` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sample;
 
-/// Its parameters.
+/// The parameters of [`Sample`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    size: Size,
-    /// Draw from the topology's neighbours only.
-    neighbours: bool,
-    /// The one who told may be drawn.
-    back: bool,
+    size: SampleSize,
+    /// `true` if peers are sampled only from the topology's neighbors.
+    neighbors_only: bool,
+    /// `true` if the sample may include the rumor's sender.
+    include_sender: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Size {
+enum SampleSize {
     Fixed(u32),
-    Each(f64),
+    Bernoulli(f64),
 }
 
 impl Sample {
-    // Apart from the handler, which is then short enough to be part of the loop that calls it.
-    fn tell(rumor: Rumor, from: Option<Peer>, cx: &mut Context<Self>) {
+    // A separate function, so that `on_receive` is small enough to inline into the driver's loop.
+    fn forward(rumor: Rumor, from: Option<Peer>, cx: &mut Context<Self>) {
         let config = cx.config();
-        let among = if config.neighbours {
-            cx.neighbours()
+        let among = if config.neighbors_only {
+            cx.neighbors()
         } else {
             cx.others()
         };
-        let except = from.filter(|_| !config.back);
+        let except = from.filter(|_| !config.include_sender);
         match config.size {
-            Size::Fixed(count) => cx.tell_some(among, count, except, Push { rumor }),
-            Size::Each(probability) => cx.tell_each(among, probability, except, Push { rumor }),
+            SampleSize::Fixed(count) => cx.send_to_sample(among, count, except, Push { rumor }),
+            SampleSize::Bernoulli(probability) => {
+                cx.send_with_probability(among, probability, except, Push { rumor })
+            }
         }
     }
 }
 
 impl Strategy for Sample {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "sample",
         family: "sample",
-        summary: "tells a random sample once what is new",
+        summary: "forwards each new value once to a random sample of peers",
         parameters: &[
             Parameter {
                 name: "fanout",
                 kind: Kind::Count,
                 default: "4",
-                summary: "how many peers are told",
+                summary: "number of peers to forward to",
             },
             Parameter {
                 name: "share",
-                kind: Kind::Share,
+                kind: Kind::Fraction,
                 default: "0",
-                summary: "if above 0, each peer is told with this probability instead",
+                summary: "if positive, forward to each peer with this probability instead",
             },
             Parameter {
                 name: "among",
                 kind: Kind::Choice(&["others", "neighbours"]),
                 default: "others",
-                summary: "whom to draw from: everybody else, or the topology's neighbours",
+                summary: "peers to sample from: all other nodes, or the topology's neighbors",
             },
             Parameter {
                 name: "back",
                 kind: Kind::Choice(&["yes", "no"]),
                 default: "yes",
-                summary: "whether the one who told may be drawn",
+                summary: "whether the sample may include the sender",
             },
         ],
-        promises: Promises::CHANCE,
+        promises: Guarantees::NONE,
     };
 
     type Config = Config;
@@ -92,15 +102,15 @@ impl Strategy for Sample {
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
-        let share = settings.share("share");
+        let probability = settings.fraction("share");
         Ok(Config {
-            size: if share > 0.0 {
-                Size::Each(share)
+            size: if probability > 0.0 {
+                SampleSize::Bernoulli(probability)
             } else {
-                Size::Fixed(u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX))
+                SampleSize::Fixed(u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX))
             },
-            neighbours: settings.choice("among") == "neighbours",
-            back: settings.choice("back") == "yes",
+            neighbors_only: settings.choice("among") == "neighbours",
+            include_sender: settings.choice("back") == "yes",
         })
     }
 
@@ -109,12 +119,12 @@ impl Strategy for Sample {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        Sample::tell(rumor, None, cx);
+        Sample::forward(rumor, None, cx);
     }
 
     fn on_receive(&mut self, from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
-            Sample::tell(rumor, Some(from), cx);
+            Sample::forward(rumor, Some(from), cx);
         }
     }
 }
@@ -128,7 +138,7 @@ mod tests {
     use swelkie_protocol::Seed;
 
     #[test]
-    fn what_is_new_is_told_once_to_as_many_different_others_as_the_fanout_says() {
+    fn forwards_once_to_fanout_distinct_peers() {
         let mut probe = Probe::<Sample>::new("sample:fanout=7", 25);
         for rumor in 0..100 {
             let sent = if rumor % 2 == 0 {
@@ -141,10 +151,10 @@ mod tests {
                     },
                 )
             };
-            let [(dests, said)] = &sent[..] else {
-                panic!("one message: {sent:?}")
+            let [(dests, message)] = &sent[..] else {
+                panic!("expected one message, found {sent:?}")
             };
-            assert_eq!(said, &format!("Push {{ rumor: Rumor({rumor}) }}"));
+            assert_eq!(message, &format!("Push {{ rumor: Rumor({rumor}) }}"));
             let mut dests = dests.clone();
             dests.sort_unstable();
             dests.dedup();
@@ -163,53 +173,61 @@ mod tests {
     }
 
     #[test]
-    fn the_teller_is_not_told_if_so_asked_and_only_neighbours_are() {
+    fn can_exclude_sender_and_non_neighbors() {
         let spec = "sample:share=100%,among=neighbours,back=no";
         let mut probe = Probe::<Sample>::new(spec, 25);
-        probe.neighbours = vec![Peer(4), Peer(8), Peer(2)];
+        probe.neighbors = vec![Peer(4), Peer(8), Peer(2)];
         let sent = probe.receive(8, Push { rumor: Rumor(1) });
         assert_eq!(sent, [(vec![4, 2], "Push { rumor: Rumor(1) }".to_owned())]);
     }
 
-    /// The share of broadcasts from node 0 that reach everybody.
-    fn all_reached(share: f64, neighbours: &[Vec<Peer>]) -> Mean {
-        let spec = format!("sample:share={share},among=neighbours,back=no");
-        let size = neighbours.len() as u32;
+    /// Returns the fraction of broadcasts from node 0 that reach all nodes.
+    fn all_reached(probability: f64, topology: &[Vec<Peer>]) -> Mean {
+        let spec = format!("sample:share={probability},among=neighbours,back=no");
+        let size = topology.len() as u32;
         let reached: Vec<f64> = (0..2000)
             .map(|seed| {
                 let mut cluster = StrategyCluster::<Sample>::with_topology(
                     &spec,
                     size,
-                    neighbours.to_vec(),
+                    topology.to_vec(),
                     Seed(seed),
                 );
                 cluster.broadcast(0, 0);
                 cluster.run_for(Duration::from_secs(1));
-                f64::from(cluster.reached(0) == neighbours.len())
+                f64::from(cluster.reached(0) == topology.len())
             })
             .collect();
-        Mean::of(&reached)
+        Mean::from_samples(&reached)
     }
 
-    fn neighbours(size: u32, linked: impl Fn(u32, u32) -> bool) -> Vec<Vec<Peer>> {
-        let near = |a: u32| {
-            let near = (0..size).filter(|&b| linked(a, b) || linked(b, a));
-            near.map(Peer).collect()
+    fn build_topology(size: u32, linked: impl Fn(u32, u32) -> bool) -> Vec<Vec<Peer>> {
+        let neighbors_of = |a: u32| {
+            let neighbors = (0..size).filter(|&b| linked(a, b) || linked(b, a));
+            neighbors.map(Peer).collect()
         };
-        (0..size).map(near).collect()
+        (0..size).map(neighbors_of).collect()
     }
 
     #[test]
-    fn on_a_grid_and_a_tree_a_share_of_the_neighbours_reaches_everybody_as_theory_says() {
+    fn grid_and_tree_reliability_matches_theory() {
         let right = |a, b| b == a + 1 && b % 5 > 0;
-        let grid = neighbours(25, |a, b| right(a, b) || b == a + 5);
-        for (share, target) in [(0.63, 0.142), (0.8, 0.702), (0.9, 0.940)] {
-            all_reached(share, &grid).assert_near(target, 0.001, &format!("grid, {share}"));
+        let grid = build_topology(25, |a, b| right(a, b) || b == a + 5);
+        for (probability, target) in [(0.63, 0.142), (0.8, 0.702), (0.9, 0.940)] {
+            all_reached(probability, &grid).assert_near(
+                target,
+                0.001,
+                &format!("grid, {probability}"),
+            );
         }
-        let tree = neighbours(25, |a, b| b > 0 && (b - 1) / 2 == a);
-        for share in [0.8, 0.9, 0.95f64] {
-            let target = share.powi(24);
-            all_reached(share, &tree).assert_near(target, 0.0, &format!("tree, {share}"));
+        let tree = build_topology(25, |a, b| b > 0 && (b - 1) / 2 == a);
+        for probability in [0.8, 0.9, 0.95f64] {
+            let target = probability.powi(24);
+            all_reached(probability, &tree).assert_near(
+                target,
+                0.0,
+                &format!("tree, {probability}"),
+            );
         }
     }
 }

@@ -1,82 +1,91 @@
-//! Sampling messages: a coin decides whether a node forwards what it hears.
+//! Probabilistic flooding: each node forwards a new rumor with a fixed probability.
 //!
-//! - Idea: on first hearing a rumor a node tells all neighbours except its sender, with
-//!   probability `share`; otherwise nobody. Within `sure` hops of its origin everybody
-//!   forwards, so that it does not die at once.
-//! - Source: Haas, Halpern, Li, "Gossip-Based Ad Hoc Routing", IEEE/ACM ToN 14 (2006),
-//!   cs/0209011: GOSSIP1(p, k).
-//! - Parameters: `share` (.7) p; `sure` (1) k, the origin being hop 0: 1 means that it
-//!   forwards for certain.
-//! - Cost: `share` of what `flood` costs. A rumor reaches almost everybody or almost
-//!   nobody; in most networks a share of .6 to .8 suffices for the former. The number
-//!   of hops travels with it while that is below `sure`.
-//! - Survives delay; nothing else, and promises nothing: a node whose neighbours all keep
-//!   silent misses the rumor, on a line any one of them.
+//! When a node first receives a rumor, it forwards the rumor to all neighbors except the sender
+//! with probability `share`, and otherwise to none. Nodes fewer than `sure` hops from the origin
+//! always forward, so that the rumor does not die out immediately. Messages carry a hop count that
+//! saturates at `sure`.
+//!
+//! # Parameters
+//! - `share` (70%): the forwarding probability, p in the paper.
+//! - `sure` (1): the number of hops with certain forwarding, k in the paper. The origin is hop 0,
+//!   so with 1 only the origin always forwards.
+//!
+//! # Cost
+//! The cost of `flood`, multiplied by `share`. The outcome is bimodal: a rumor reaches almost all
+//! nodes or almost none. In most networks, a probability of 0.6 to 0.8 reaches almost all.
+//!
+//! # Fault tolerance
+//! Tolerates only delay, and has no guarantees. A node misses a rumor if none of its neighbors
+//! forwards it. On a line, a single node that does not forward stops the rumor.
+//!
+//! # References
+//! Haas, Halpern, Li, "Gossip-Based Ad Hoc Routing", IEEE/ACM ToN 14 (2006), cs/0209011:
+//! GOSSIP1(p, k).
 
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
-/// The strategy of forwarding by a coin. See the module.
+/// The `gossip` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Gossip;
 
-/// Its parameters.
+/// The parameters of [`Gossip`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    share: f64,
-    sure: u32,
+    probability: f64,
+    certain_hops: u32,
 }
 
-/// What nodes say: here is a rumor, so many hops from its origin.
+/// A message that carries one rumor and its hop count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "gossip")]
-pub struct Gossiped {
+pub struct Message {
     /// The rumor.
     #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
-    /// 1 from its origin; counted no further than `sure`.
+    /// The number of hops from the origin, starting at 1 and saturating at the `sure` parameter.
     pub hops: u32,
 }
 
-impl Wire for Gossiped {
-    fn carried(&self) -> usize {
+impl Wire for Message {
+    fn rumor_count(&self) -> usize {
         1
     }
 }
 
 impl Strategy for Gossip {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "gossip",
         family: "sample",
-        summary: "a coin decides whether a node tells its neighbours what is new",
+        summary: "forwards each new value to all neighbors with a fixed probability",
         parameters: &[
             Parameter {
                 name: "share",
-                kind: Kind::Share,
+                kind: Kind::Fraction,
                 default: "70%",
-                summary: "the probability that a node forwards a rumor",
+                summary: "probability that a node forwards a value",
             },
             Parameter {
                 name: "sure",
                 kind: Kind::Number,
                 default: "1",
-                summary: "within so many hops everybody forwards; 1: the origin does",
+                summary: "number of initial hops that always forward; 1 means only the origin",
             },
         ],
-        promises: Promises::CHANCE,
+        promises: Guarantees::NONE,
     };
 
     type Config = Config;
-    type Message = Gossiped;
+    type Message = Message;
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            share: settings.share("share"),
-            sure: u32::try_from(settings.number("sure")).unwrap_or(u32::MAX),
+            probability: settings.fraction("share"),
+            certain_hops: u32::try_from(settings.number("sure")).unwrap_or(u32::MAX),
         })
     }
 
@@ -88,19 +97,22 @@ impl Strategy for Gossip {
         Gossip::forward(rumor, 0, None, cx);
     }
 
-    fn on_receive(&mut self, from: Peer, said: &Gossiped, cx: &mut Context<Self>) {
-        if cx.deliver(said.rumor) {
-            Gossip::forward(said.rumor, said.hops, Some(from), cx);
+    fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
+        if cx.deliver(message.rumor) {
+            Gossip::forward(message.rumor, message.hops, Some(from), cx);
         }
     }
 }
 
 impl Gossip {
     fn forward(rumor: Rumor, hops: u32, from: Option<Peer>, cx: &mut Context<Self>) {
-        let Config { share, sure } = *cx.config();
-        if hops < sure || cx.rng().random_bool(share) {
-            let hops = (hops + 1).min(sure);
-            cx.tell(cx.neighbours(), from, Gossiped { rumor, hops });
+        let Config {
+            probability,
+            certain_hops,
+        } = *cx.config();
+        if hops < certain_hops || cx.rng().random_bool(probability) {
+            let hops = (hops + 1).min(certain_hops);
+            cx.send_to_all(cx.neighbors(), from, Message { rumor, hops });
         }
     }
 }
@@ -114,34 +126,34 @@ mod tests {
     use swelkie_protocol::Seed;
 
     #[test]
-    fn near_its_origin_everybody_forwards_and_further_out_a_share() {
+    fn always_forwards_only_near_the_origin() {
         let mut probe = Probe::<Gossip>::new("gossip:share=40%,sure=2", 9);
-        probe.neighbours = vec![Peer(2), Peer(3)];
-        let told = |to: &[u32], rumor: u32, hops: u32| {
-            let said = format!("Gossiped {{ rumor: Rumor({rumor}), hops: {hops} }}");
-            vec![(to.to_vec(), said)]
+        probe.neighbors = vec![Peer(2), Peer(3)];
+        let expected = |to: &[u32], rumor: u32, hops: u32| {
+            let text = format!("Message {{ rumor: Rumor({rumor}), hops: {hops} }}");
+            vec![(to.to_vec(), text)]
         };
-        let said = |rumor: u32, hops: u32| Gossiped {
+        let message = |rumor: u32, hops: u32| Message {
             rumor: Rumor(rumor),
             hops,
         };
         let mut forwarded = 0;
         for rumor in (0..3000).step_by(3) {
-            assert_eq!(probe.broadcast(rumor), told(&[2, 3], rumor, 1));
+            assert_eq!(probe.broadcast(rumor), expected(&[2, 3], rumor, 1));
             let near = rumor + 1;
-            assert_eq!(probe.receive(2, said(near, 1)), told(&[3], near, 2));
-            assert_eq!(probe.receive(3, said(near, 1)), []);
+            assert_eq!(probe.receive(2, message(near, 1)), expected(&[3], near, 2));
+            assert_eq!(probe.receive(3, message(near, 1)), []);
             let far = rumor + 2;
-            let sent = probe.receive(3, said(far, 2));
+            let sent = probe.receive(3, message(far, 2));
             forwarded += sent.len();
-            assert!(sent.is_empty() || sent == told(&[2], far, 2));
+            assert!(sent.is_empty() || sent == expected(&[2], far, 2));
         }
         let deviation = f64::sqrt(1000.0 * 0.24);
         assert!((forwarded as f64 - 400.0).abs() < 4.0 * deviation);
     }
 
     #[test]
-    fn on_a_line_everybody_is_reached_if_all_coins_say_so() {
+    fn line_reliability_matches_theory() {
         let line = |id: u32| [id.checked_sub(1), (id < 9).then_some(id + 1)];
         let line = (0..10).map(|id| line(id).into_iter().flatten().map(Peer).collect());
         let line: Vec<Vec<Peer>> = line.collect();
@@ -158,7 +170,7 @@ mod tests {
                 f64::from(cluster.reached(0) == 10)
             })
             .collect();
-        // The origin is sure and the last one need not forward.
-        Mean::of(&reached).assert_near(0.9f64.powi(8), 0.0, "a line of 10");
+        // The origin always forwards, and the last node does not need to.
+        Mean::from_samples(&reached).assert_near(0.9f64.powi(8), 0.0, "a line of 10");
     }
 }

@@ -1,9 +1,9 @@
-//! Sampling: telling some at random, telling some of it, or knowing some.
+//! Gossip by random sampling of peers, rumors or links.
 //!
-//! - [`fanout`]: per rumor, a fixed number of peers or a share of them.
-//! - [`rounds`]: per round, a sample that is told all that is new, or subsets of it.
-//! - [`gossip`]: rumors are sampled: a node forwards one with a probability.
-//! - [`views`]: neighbourhoods are: all of one that was drawn at random are told.
+//! - [`fanout`]: samples peers for each rumor, by a fixed fanout or a probability.
+//! - [`rounds`]: samples peers once per round, and sends them all or some of the new rumors.
+//! - [`gossip`]: samples rumors, by forwarding each one with a probability.
+//! - [`views`]: samples a neighborhood in advance, and floods over it.
 
 pub mod fanout;
 pub mod gossip;

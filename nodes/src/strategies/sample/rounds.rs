@@ -1,52 +1,60 @@
-//! A sample per round: what is new is told once, in a batch.
+//! Infect-and-die gossip in rounds: new rumors are sent once, in a batch, to a random sample.
 //!
 //! ```text
-//!   ──┬── round 6 ──────────┬── round 7 ─────┬── round 8 ──
-//!     │   hears 3, 8        │ draws n4, n9:  │ nothing new:
-//!     │                     ▼ [3, 8] to both ▼ silent, no timer
+//!   ──┬── round 6 ──────────┬── round 7 ──────┬── round 8 ──
+//!     │   receives 3, 8     │ samples n4, n9: │ nothing new:
+//!     │                     ▼ [3, 8] to both  ▼ no message, no timer
 //! ```
 //!
-//! - Idea: a node collects what it hears. At the end of a round it draws `fanout` peers,
-//!   once for all of it, and tells each what is new since the last round, or a random
-//!   subset of that.
-//! - Source: the rounds of Birman, Hayden, Ozkasap, Xiao, Budiu, Minsky, "Bimodal
-//!   Multicast", ACM TOCS 17 (1999), without its repair; thresholds as for `sample`.
-//! - Parameters: `fanout` (4) peers per round; `share` (0) if above 0, each with this
-//!   probability instead; `subset` (1) the probability with which each of them is told
-//!   each rumor; `interval` (100ms) a round's length; `among` (others) whom to draw from:
-//!   all others, or the topology's `neighbours`.
-//! - Cost: `fanout` messages per node and round in which it heard something new, however
-//!   many rumors that is; a rumor takes about log n rounds.
-//! - Survives what `sample` does, nothing for sure. A draw that is unlucky misses the same
-//!   nodes for all rumors of its round: less messages, not less risk.
+//! A node collects new rumors during a round. At the end of the round, it draws one sample of
+//! `fanout` peers, and sends each peer all of the collected rumors or a random subset of them.
+//!
+//! # Parameters
+//! - `fanout` (4): the number of peers per round.
+//! - `share` (0): if positive, select each peer with this probability instead.
+//! - `subset` (1): the probability that a selected peer receives a given rumor.
+//! - `interval` (100ms): the length of a round.
+//! - `among` (`others`): sample from all `others`, or from the topology's `neighbours`.
+//!
+//! # Cost
+//! `fanout` messages per node for each round in which the node received new rumors, regardless of
+//! their number. A rumor takes about log n rounds to spread.
+//!
+//! # Fault tolerance
+//! Like [`sample`](super::fanout), it has no guarantees. An unlucky sample misses the same nodes
+//! for all rumors of its round, so batching reduces messages but not risk.
+//!
+//! # References
+//! The rounds of Birman, Hayden, Ozkasap, Xiao, Budiu, Minsky, "Bimodal Multicast", ACM TOCS 17
+//! (1999), without the repair phase. The fanout thresholds are those of `sample`.
 
 use std::time::Duration;
 
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
-/// The strategy of a sample per round. See the module.
+/// The `sample-rounds` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct SampleRounds {
-    /// Heard since the last round; a timer is set while there is anything.
-    news: Vec<Rumor>,
+    /// The rumors learned in this round. A timer is pending whenever this is non-empty.
+    pending: Vec<Rumor>,
 }
 
-/// Its parameters.
+/// The parameters of [`SampleRounds`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     fanout: u32,
-    /// Draws each with this probability instead, if above 0.
-    share: f64,
+    /// If positive, the probability of selecting each peer, which overrides `fanout`.
+    probability: f64,
     subset: f64,
     interval: Duration,
-    neighbours: bool,
+    neighbors_only: bool,
 }
 
-/// What nodes say: here is what is new.
+/// A message that carries the new rumors of one round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "news")]
 pub struct Batch {
@@ -56,49 +64,49 @@ pub struct Batch {
 }
 
 impl Wire for Batch {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         self.rumors.len()
     }
 }
 
 impl Strategy for SampleRounds {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "sample-rounds",
         family: "sample",
-        summary: "tells a random sample per round all that is new since the last one",
+        summary: "sends each round's new values to a random sample of peers",
         parameters: &[
             Parameter {
                 name: "fanout",
                 kind: Kind::Count,
                 default: "4",
-                summary: "how many peers are told per round",
+                summary: "number of peers to send to per round",
             },
             Parameter {
                 name: "share",
-                kind: Kind::Share,
+                kind: Kind::Fraction,
                 default: "0",
-                summary: "if above 0, each peer is told with this probability instead",
+                summary: "if positive, send to each peer with this probability instead",
             },
             Parameter {
                 name: "subset",
-                kind: Kind::Share,
+                kind: Kind::Fraction,
                 default: "1",
-                summary: "the probability with which each of them is told each rumor",
+                summary: "probability that a selected peer receives a given value",
             },
             Parameter {
                 name: "interval",
                 kind: Kind::Duration,
                 default: "100ms",
-                summary: "how long a round is",
+                summary: "length of a round",
             },
             Parameter {
                 name: "among",
                 kind: Kind::Choice(&["others", "neighbours"]),
                 default: "others",
-                summary: "whom to draw from: everybody else, or the topology's neighbours",
+                summary: "peers to sample from: all other nodes, or the topology's neighbors",
             },
         ],
-        promises: Promises::CHANCE,
+        promises: Guarantees::NONE,
     };
 
     type Config = Config;
@@ -108,10 +116,10 @@ impl Strategy for SampleRounds {
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
-            share: settings.share("share"),
-            subset: settings.share("subset"),
+            probability: settings.fraction("share"),
+            subset: settings.fraction("subset"),
             interval: settings.duration("interval"),
-            neighbours: settings.choice("among") == "neighbours",
+            neighbors_only: settings.choice("among") == "neighbours",
         })
     }
 
@@ -120,57 +128,57 @@ impl Strategy for SampleRounds {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.note(rumor, cx);
+        self.enqueue(rumor, cx);
     }
 
     fn on_receive(&mut self, _from: Peer, Batch { rumors }: &Batch, cx: &mut Context<Self>) {
         for &rumor in rumors {
             if cx.deliver(rumor) {
-                self.note(rumor, cx);
+                self.enqueue(rumor, cx);
             }
         }
     }
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
-        let news = std::mem::take(&mut self.news);
+        let pending = std::mem::take(&mut self.pending);
         let config = *cx.config();
-        let among = if config.neighbours {
-            cx.neighbours()
+        let among = if config.neighbors_only {
+            cx.neighbors()
         } else {
             cx.others()
         };
         if config.subset < 1.0 {
-            let peers = if config.share > 0.0 {
-                let drawn = among.iter();
-                drawn
-                    .filter(|_| cx.rng().random_bool(config.share))
+            let peers = if config.probability > 0.0 {
+                let candidates = among.iter();
+                candidates
+                    .filter(|_| cx.rng().random_bool(config.probability))
                     .collect()
             } else {
-                cx.pick_some(among, config.fanout)
+                cx.pick_many(among, config.fanout)
             };
             for peer in peers {
-                let told = news.iter().copied();
-                let told: Vec<Rumor> = told
+                let subset = pending.iter().copied();
+                let subset: Vec<Rumor> = subset
                     .filter(|_| cx.rng().random_bool(config.subset))
                     .collect();
-                if !told.is_empty() {
-                    cx.send(peer, Batch { rumors: told });
+                if !subset.is_empty() {
+                    cx.send(peer, Batch { rumors: subset });
                 }
             }
-        } else if config.share > 0.0 {
-            cx.tell_each(among, config.share, None, Batch { rumors: news });
+        } else if config.probability > 0.0 {
+            cx.send_with_probability(among, config.probability, None, Batch { rumors: pending });
         } else {
-            cx.tell_some(among, config.fanout, None, Batch { rumors: news });
+            cx.send_to_sample(among, config.fanout, None, Batch { rumors: pending });
         }
     }
 }
 
 impl SampleRounds {
-    fn note(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        if self.news.is_empty() {
+    fn enqueue(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
+        if self.pending.is_empty() {
             cx.set_cycle_timer(cx.config().interval, Tag::default());
         }
-        self.news.push(rumor);
+        self.pending.push(rumor);
     }
 }
 
@@ -182,7 +190,7 @@ mod tests {
     use swelkie_protocol::Seed;
 
     #[test]
-    fn a_sample_is_drawn_per_round_and_told_all_that_is_new_since_the_last() {
+    fn batches_new_rumors_per_round() {
         let mut probe = Probe::<SampleRounds>::new("sample-rounds:fanout=3", 25);
         assert_eq!(probe.broadcast(1), []);
         assert_eq!(
@@ -199,13 +207,13 @@ mod tests {
         assert_eq!(sent.len(), 1);
         assert_eq!(sent[0].0.len(), 3);
         assert_eq!(sent[0].1, "Batch { rumors: [Rumor(1), Rumor(2)] }");
-        assert!(probe.timers.is_empty(), "silent when idle");
+        assert!(probe.timers.is_empty(), "an idle node sets no timer");
         probe.broadcast(3);
         assert_eq!(probe.wait()[0].1, "Batch { rumors: [Rumor(3)] }");
     }
 
     #[test]
-    fn each_peer_is_told_a_subset_of_its_own() {
+    fn each_peer_gets_an_independent_subset() {
         let spec = "sample-rounds:fanout=24,subset=.3";
         let mut probe = Probe::<SampleRounds>::new(spec, 25);
         for rumor in 0..200 {
@@ -213,17 +221,23 @@ mod tests {
         }
         let sent = probe.wait();
         assert_eq!(sent.len(), 24);
-        let told: usize = sent.iter().map(|(_, news)| news.matches('R').count()).sum();
+        let rumors_sent: usize = sent
+            .iter()
+            .map(|(_, batch)| batch.matches('R').count())
+            .sum();
         let (expected, deviation) = (24.0 * 200.0 * 0.3, f64::sqrt(24.0 * 200.0 * 0.21));
-        assert!((told as f64 - expected).abs() < 4.0 * deviation, "{told}");
+        assert!(
+            (rumors_sent as f64 - expected).abs() < 4.0 * deviation,
+            "{rumors_sent}"
+        );
         assert!(sent.windows(2).all(|pair| pair[0].1 != pair[1].1));
     }
 
     #[test]
-    fn everybody_of_25_is_reached_as_often_as_by_a_sample_per_rumor() {
+    fn reliability_matches_per_rumor_sampling() {
         for (spec, target) in [
             ("sample-rounds:fanout=7", 0.994),
-            // Of all neighbours, each is told each rumor with this probability.
+            // Every peer is selected, and receives each rumor with this probability.
             ("sample-rounds:fanout=24,subset=.278", 0.99),
             ("sample-rounds:share=.278", 0.99),
         ] {
@@ -237,7 +251,7 @@ mod tests {
                     f64::from(cluster.reached(0) == 25)
                 })
                 .collect();
-            let mean = Mean::of(&reached);
+            let mean = Mean::from_samples(&reached);
             println!("{spec} {mean:?}");
             mean.assert_near(target, 0.01, spec);
         }

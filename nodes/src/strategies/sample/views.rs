@@ -1,65 +1,71 @@
-//! Flooding over neighbourhoods that are themselves drawn at random.
+//! Flooding over a random overlay of partial views.
 //!
 //! ```text
-//!   time 0                              later
-//!   n1 draws n4 ──view_link──► n4       c1 ─ broadcast 7 ─► n1 ──7──► n4 ──7──► …
-//!            ◄──view_linked──           either end of a link tells the other,
-//!                                       once, what is new
+//!   at startup                          later
+//!   n1 picks n4 ──view_link──► n4       c1 ─ broadcast 7 ─► n1 ──7──► n4 ──7──► …
+//!            ◄──view_linked──           each end of a link forwards new rumors
+//!                                       to the other end once
 //! ```
 //!
-//! - Idea: each node draws `picks` peers; what is new is told to all of the view except
-//!   its sender. A link is told to its other end and used both ways, so that nobody is in
-//!   nobody's view; its other end tells one that joins what it knows already.
-//! - Source: Fenner, Frieze, "On the connectivity of random m-orientable graphs and
-//!   digraphs", Combinatorica 2 (1982): from two picks on, random links used both ways
-//!   almost surely connect any number of nodes.
-//! - Parameters: `picks` (2) how many are drawn; `links` (symmetric) used both ways, or
-//!   directed from the one who drew only; `redraw` (never) how often views are drawn
-//!   anew; `retry` (100ms) how long to wait for the answer of a link's other end, twice
-//!   as long each time.
-//! - Cost: 2·picks − 1 messages per node and broadcast, 3.0 for 2 picks at any number of
-//!   nodes, where a fresh sample per message needs ln n and more; hops grow as log n.
-//!   Before, and at each redraw, 2 messages per link that carry nothing. A node
-//!   remembers its view, 2·picks peers.
-//! - Survives delay. In calm it misses somebody as rarely as 2 picks fall apart: once in
-//!   55,000 clusters of 8 nodes, the least lucky size. With single messages lost more
-//!   picks help, but nothing is repeated. A node that was killed is told by those it draws, but forgets
-//!   who drew it. Directed views
-//!   miss whoever nobody drew, and as long as they are not redrawn the same nodes for
-//!   every message.
+//! Each node picks `picks` random peers, and forwards each new rumor to its whole view except the
+//! sender. The node announces each link to the other end so that the link is used in both
+//! directions, which puts every node in some other node's view. A joining node receives all rumors
+//! that the other end already knows.
+//!
+//! # Parameters
+//! - `picks` (2): the number of peers that each node picks.
+//! - `links` (`symmetric`): links are `symmetric`, or `directed` away from the node that picked.
+//! - `redraw` (`never`): the time between picking new views.
+//! - `retry` (100ms): the time to wait for a link's confirmation. It doubles with each attempt.
+//!
+//! # Cost
+//! 2·picks − 1 messages per node and broadcast. With 2 picks, that is 3.0 at any cluster size,
+//! whereas a fresh sample per rumor needs at least ln n. The number of hops grows as log n. Each
+//! link takes 2 control messages at startup and at each redraw. A view has about 2·picks peers.
+//!
+//! # Fault tolerance
+//! Tolerates delay. Without faults, a rumor misses a node only if the overlay is disconnected. With
+//! 2 picks, this happens in 1 of 55,000 clusters of 8 nodes, which is the worst size. More picks
+//! help against message loss, but rumors are never resent. A restarted node catches up from the
+//! peers that it picks, but forgets which peers picked it. Directed views miss every node that no
+//! other node picked, and keep missing the same nodes until the views are redrawn.
+//!
+//! # References
+//! Fenner, Frieze, "On the connectivity of random m-orientable graphs and digraphs", Combinatorica
+//! 2 (1982): with two or more picks, symmetric links almost surely connect any number of nodes.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
-/// The strategy of random views. See the module.
+/// The `views` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct RandomViews {
-    /// Whom this node drew.
-    drawn: Vec<Peer>,
-    /// Who drew this node.
-    offered: Vec<Offered>,
-    /// Those of `drawn` that did not confirm it.
+    /// The peers that this node picked.
+    outbound: Vec<Peer>,
+    /// The links from peers that picked this node.
+    inbound: Vec<InboundLink>,
+    /// The picked peers that have not confirmed their link yet.
     unconfirmed: Vec<Peer>,
-    /// How often they were asked; above 0 while a timer is set.
+    /// The number of link attempts so far. Positive while the retry timer is pending.
     attempts: u32,
-    /// All of a view were confirmed.
+    /// `true` once all links of some view have been confirmed.
     joined: bool,
 }
 
-/// A link that another node drew.
+/// A link from a peer that picked this node.
 #[derive(Clone, Copy, Debug)]
-struct Offered {
+struct InboundLink {
     peer: Peer,
-    /// When it will have been redrawn.
-    until: Time,
+    /// The time by which the peer will have redrawn its view.
+    expires_at: Time,
 }
 
-/// Its parameters.
+/// The parameters of [`RandomViews`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     picks: u32,
@@ -68,26 +74,26 @@ pub struct Config {
     retry: Duration,
 }
 
-/// What nodes say.
+/// A message of the `views` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// Here is a rumor.
+    /// A new rumor.
     #[serde(rename = "broadcast")]
-    Told {
+    Push {
         /// The rumor.
         #[serde(rename = "message", with = "wire::rumor")]
         rumor: Rumor,
     },
-    /// I drew you: tell me what is new.
+    /// A request to add the sender to the receiver's view.
     #[serde(rename = "view_link")]
     Link {
-        /// I have no links yet, so tell me what there is too.
+        /// `true` if the sender is joining, and needs all existing rumors.
         joins: bool,
     },
-    /// I will; and this is what there is.
+    /// The confirmation of a link.
     #[serde(rename = "view_linked")]
     Linked {
-        /// The rumors.
+        /// All rumors that the sender knows if the receiver is joining, and otherwise none.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
     },
@@ -97,9 +103,9 @@ const REDRAW: Tag = Tag(0);
 const RETRY: Tag = Tag(1);
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
-            Message::Told { .. } => 1,
+            Message::Push { .. } => 1,
             Message::Link { .. } => 0,
             Message::Linked { rumors } => rumors.len(),
         }
@@ -107,37 +113,37 @@ impl Wire for Message {
 }
 
 impl Strategy for RandomViews {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "views",
         family: "sample",
-        summary: "floods over neighbourhoods drawn at random",
+        summary: "floods over a random overlay of partial views",
         parameters: &[
             Parameter {
                 name: "picks",
                 kind: Kind::Count,
                 default: "2",
-                summary: "how many peers a node draws",
+                summary: "number of peers that each node picks",
             },
             Parameter {
                 name: "links",
                 kind: Kind::Choice(&["symmetric", "directed"]),
                 default: "symmetric",
-                summary: "used both ways, or from the one who drew only",
+                summary: "use links in both directions, or only from the node that picked",
             },
             Parameter {
                 name: "redraw",
                 kind: Kind::Period,
                 default: "never",
-                summary: "how often views are drawn anew",
+                summary: "time between picking new views",
             },
             Parameter {
                 name: "retry",
                 kind: Kind::Duration,
                 default: "100ms",
-                summary: "how long to wait for the answer to a link, twice as long each time",
+                summary: "time to wait for a link's confirmation; doubles with each attempt",
             },
         ],
-        promises: Promises::CALM,
+        promises: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;
@@ -158,16 +164,16 @@ impl Strategy for RandomViews {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        self.draw(cx);
+        self.draw_view(cx);
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.tell(rumor, None, cx);
+        self.forward(rumor, None, cx);
     }
 
-    fn on_receive(&mut self, from: Peer, say: &Message, cx: &mut Context<Self>) {
-        match say {
-            Message::Told { rumor } => self.hear(*rumor, from, cx),
+    fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
+        match message {
+            Message::Push { rumor } => self.on_rumor(*rumor, from, cx),
             Message::Link { joins } => {
                 self.accept(from, cx);
                 let rumors = cx.known().filter(|_| *joins).collect();
@@ -177,7 +183,7 @@ impl Strategy for RandomViews {
                 self.unconfirmed.retain(|&peer| peer != from);
                 self.joined |= self.unconfirmed.is_empty();
                 for &rumor in rumors {
-                    self.hear(rumor, from, cx);
+                    self.on_rumor(rumor, from, cx);
                 }
             }
         }
@@ -185,26 +191,26 @@ impl Strategy for RandomViews {
 
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
         match tag {
-            REDRAW => self.draw(cx),
+            REDRAW => self.draw_view(cx),
             _ if self.unconfirmed.is_empty() => self.attempts = 0,
-            _ => self.ask(cx),
+            _ => self.request_links(cx),
         }
     }
 }
 
 impl RandomViews {
-    /// A new view; what others drew stays until they redraw.
-    fn draw(&mut self, cx: &mut Context<Self>) {
+    /// Picks new peers. Inbound links remain until their peers redraw.
+    fn draw_view(&mut self, cx: &mut Context<Self>) {
         let config = cx.config();
-        self.drawn = cx.pick_some(cx.others(), config.picks);
+        self.outbound = cx.pick_many(cx.others(), config.picks);
         let now = cx.now();
-        self.offered.retain(|offered| offered.until > now);
+        self.inbound.retain(|link| link.expires_at > now);
         if config.symmetric {
-            self.unconfirmed.clone_from(&self.drawn);
+            self.unconfirmed.clone_from(&self.outbound);
             if self.attempts == 0 {
-                self.ask(cx);
+                self.request_links(cx);
             } else {
-                self.link(cx);
+                self.send_link_requests(cx);
             }
         }
         if let Some(redraw) = config.redraw {
@@ -212,42 +218,45 @@ impl RandomViews {
         }
     }
 
-    fn ask(&mut self, cx: &mut Context<Self>) {
-        self.link(cx);
-        // A peer that is down for long is asked every 6 seconds at most.
+    fn request_links(&mut self, cx: &mut Context<Self>) {
+        self.send_link_requests(cx);
+        // The backoff is capped at 64 times `retry`, or about 6 seconds by default.
         cx.set_timer(cx.config().retry * (1 << self.attempts.min(6)), RETRY);
         self.attempts += 1;
     }
 
-    fn link(&self, cx: &mut Context<Self>) {
+    fn send_link_requests(&self, cx: &mut Context<Self>) {
         let joins = !self.joined;
         cx.send_to(self.unconfirmed.iter().copied(), Message::Link { joins });
     }
 
     fn accept(&mut self, peer: Peer, cx: &Context<Self>) {
-        let until = cx.config().redraw.map_or(Time::MAX, |span| cx.now() + span);
-        match self.offered.iter_mut().find(|link| link.peer == peer) {
-            Some(link) => link.until = until,
-            None => self.offered.push(Offered { peer, until }),
+        let expires_at = cx
+            .config()
+            .redraw
+            .map_or(Time::MAX, |period| cx.now() + period);
+        match self.inbound.iter_mut().find(|link| link.peer == peer) {
+            Some(link) => link.expires_at = expires_at,
+            None => self.inbound.push(InboundLink { peer, expires_at }),
         }
     }
 
-    fn hear(&self, rumor: Rumor, from: Peer, cx: &mut Context<Self>) {
+    fn on_rumor(&self, rumor: Rumor, from: Peer, cx: &mut Context<Self>) {
         if cx.deliver(rumor) {
-            self.tell(rumor, Some(from), cx);
+            self.forward(rumor, Some(from), cx);
         }
     }
 
-    fn tell(&self, rumor: Rumor, except: Option<Peer>, cx: &mut Context<Self>) {
-        let (drawn, now) = (&self.drawn, cx.now());
-        let offered = self.offered.iter().filter(|link| link.until > now);
-        let only_offered = offered
+    fn forward(&self, rumor: Rumor, except: Option<Peer>, cx: &mut Context<Self>) {
+        let (outbound, now) = (&self.outbound, cx.now());
+        let inbound = self.inbound.iter().filter(|link| link.expires_at > now);
+        let inbound_only = inbound
             .map(|link| link.peer)
-            .filter(|peer| !drawn.contains(peer));
-        let view = drawn.iter().copied().chain(only_offered);
+            .filter(|peer| !outbound.contains(peer));
+        let view = outbound.iter().copied().chain(inbound_only);
         cx.send_to(
             view.filter(|&peer| Some(peer) != except),
-            Message::Told { rumor },
+            Message::Push { rumor },
         );
     }
 }

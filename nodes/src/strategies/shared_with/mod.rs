@@ -1,10 +1,9 @@
-//! Remembering in the node's store with whom each rumor was shared.
+//! Strategies that store which peers each rumor has been shared with.
 //!
-//! - [`sets`]: a set of peers per rumor, grown when a rumor is sent or when it is
-//!   acknowledged.
+//! - [`sets`]: keeps a set of peers per rumor, which grows on each send or acknowledgment.
 //!
-//! The same set on the message instead: [`state::visited`](super::state::visited).
+//! [`state::visited`](super::state::visited) carries the same set in the message instead.
 
-pub mod sets;
+pub(crate) mod sets;
 
-pub use sets::SharedWith;
+pub(crate) use sets::SharedWith;

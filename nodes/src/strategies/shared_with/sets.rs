@@ -1,34 +1,44 @@
-//! Shared-with sets: the store says of each rumor who has it.
+//! Direct mail with a stored set, for each rumor, of the peers that have it.
 //!
 //! ```text
-//!   store of n0            round 1                    round 2
+//!   storage of n0          round 1                    round 2
 //!   7: []                  7 ──► n1, n2               7 ──► n3, n4
 //!                          on=send  7: [n1, n2]       7: [n1, n2, n3, n4]   done
-//!                          on=ack   n1 ── gossip_ok ──► 7: [n1]; n2 is told again later
+//!                          on=ack   n1 ── gossip_ok ──► 7: [n1]; n2 is retried later
 //! ```
 //!
-//! - Idea: `0: [n1, n2]` means seen, and shared with n1 and n2. Every round a node draws
-//!   `fanout` of the peers that are not in the sets of all its rumors and tells each what
-//!   it may lack, in one message. `on=send`: a peer is in the set once it was told.
-//!   `on=ack`: once it said that it stored the rumor; until then it is drawn again after
-//!   `retry`. Who tells of a rumor is in its set, too. A rumor whose set is complete is
-//!   never spoken of again.
-//! - The sets are stored, one record for each time they grow by what was sent or
-//!   acknowledged, so that a restarted node goes on where it was. (That somebody told of a
-//!   rumor is not stored: after a restart he may be told what he said.)
-//! - Source: direct mail with its queue in stable storage (Demers et al., "Epidemic
-//!   algorithms for replicated database maintenance", PODC 1987, section 1.2), in rounds.
-//! - Parameters: `on` (ack) or `send`; `fanout` (3) peers told per round; `interval` (100ms)
-//!   the round; `retry` (500ms) how long an acknowledgement may take; `batch` (1000) rumors
-//!   in a message; `among` (others) or `neighbours`, who must be in a set.
-//! - Rounds are at the multiples of the interval of the node's clock; one with nothing to
-//!   tell sets no timer.
-//! - Cost: each pair of nodes exchanges each rumor once or, if they cross, twice: n(n−1)/2 to
-//!   n(n−1) transmissions per rumor, however many of them share a message; `on=ack`
-//!   acknowledges each message. Memory and store O(n) per rumor and node: that is the idea.
-//! - Survives with `on=ack` loss, cuts that heal and kills: what was acknowledged is stored
-//!   and told until everybody has it. With `on=send` delay and reordering only: what was
-//!   lost on its way is in the set, hence not told again by the same node.
+//! The entry `7: [n1, n2]` means that the node has rumor 7 and has shared it with n1 and n2. In
+//! each round, a node samples `fanout` of the peers that are missing from at least one set. It
+//! sends each of them one message with the rumors that the peer may lack. A peer that sends a rumor
+//! also joins that rumor's set. A rumor whose set is complete is never sent again.
+//!
+//! The node stores a record whenever a send or an acknowledgment grows the sets, so it resumes
+//! where it left off after a restart. It does not store who sent it a rumor, so after a restart it
+//! may send the rumor back. Rounds occur at multiples of the interval on the node's clock. A node
+//! with nothing to send sets no timer.
+//!
+//! # Parameters
+//! - `on` (`ack`): with `send`, a peer joins a set when the rumor is sent. With `ack`, it joins
+//!   when it acknowledges that it has stored the rumor.
+//! - `fanout` (3): the number of peers per round.
+//! - `interval` (100ms): the length of a round.
+//! - `retry` (500ms): the time to wait for an acknowledgment before a peer is eligible again.
+//! - `batch` (1000): the maximum number of rumors per message.
+//! - `among` (`others`): a complete set has all `others`, or the topology's `neighbours`.
+//!
+//! # Cost
+//! Each pair of nodes exchanges each rumor once, or twice if the messages cross. That is n(n−1)/2
+//! to n(n−1) transmissions per rumor, although several rumors can share a message. `on=ack` adds an
+//! acknowledgment per message. By design, memory and storage are O(n) per rumor and node.
+//!
+//! # Fault tolerance
+//! With `on=ack`, tolerates message loss, partitions that heal and kills, because an acknowledged
+//! rumor is stored and resent until every node has it. With `on=send`, tolerates only delay and
+//! reordering: the recipient of a lost message is already in the set, so the node never resends.
+//!
+//! # References
+//! Demers et al., "Epidemic algorithms for replicated database maintenance", PODC 1987, section
+//! 1.2, for direct mail with its queue in stable storage. This strategy adds rounds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,52 +46,52 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Neighbours, Peer, Rumor, Strategy, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, Neighbors, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
-/// The shared-with strategy. See the module.
+/// The `shared-with` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct SharedWith {
-    /// The rumors that not everybody is known to have.
-    open: BTreeMap<Rumor, Holders>,
-    /// A round will come.
-    awaited: bool,
+pub(crate) struct SharedWith {
+    /// The rumors whose sets are incomplete.
+    incomplete: BTreeMap<Rumor, Holders>,
+    /// `true` if the timer for the next round is pending.
+    timer_armed: bool,
 }
 
-/// With whom one rumor was shared.
+/// The peers that one rumor has been shared with.
 #[derive(Debug, Default)]
 struct Holders {
-    /// The set, ascending.
-    with: Vec<Peer>,
-    /// Who was told and did not acknowledge it yet, and when.
-    told: Vec<(Peer, Time)>,
+    /// The peers that count as having the rumor, in ascending order.
+    peers: Vec<Peer>,
+    /// The peers that have not acknowledged the rumor yet, with the time at which it was sent.
+    unacked: Vec<(Peer, Time)>,
 }
 
-/// Its parameters.
+/// The parameters of [`SharedWith`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
-    /// A set grows when its rumor is acknowledged; otherwise when it is sent.
-    acknowledged: bool,
+pub(crate) struct Config {
+    /// `true` if a set grows when its rumor is acknowledged, and `false` if when it is sent.
+    wait_for_ack: bool,
     fanout: u32,
     interval: Duration,
     retry: Duration,
     batch: usize,
-    neighbours: bool,
+    neighbors_only: bool,
 }
 
-/// What nodes say.
+/// A message of the `shared-with` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Message {
-    /// Here are rumors.
+pub(crate) enum Message {
+    /// A batch of rumors.
     #[serde(rename = "gossip")]
-    Told {
+    Gossip {
         /// The rumors.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
     },
-    /// I have stored these.
+    /// An acknowledgment that the sender has stored these rumors.
     #[serde(rename = "gossip_ok")]
-    Stored {
+    Ack {
         /// The rumors.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
@@ -89,22 +99,22 @@ pub enum Message {
 }
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
-            Message::Told { rumors } => rumors.len(),
-            Message::Stored { .. } => 0,
+            Message::Gossip { rumors } => rumors.len(),
+            Message::Ack { .. } => 0,
         }
     }
 }
 
-/// A stored line: this peer came into the sets of these rumors.
+/// A stored record that a peer joined the sets of some rumors.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "shared")]
-pub struct SetUpdate {
-    /// The peer.
+pub(crate) struct SetUpdate {
+    /// The peer that joined the sets.
     #[serde(with = "wire::peer")]
     pub with: Peer,
-    /// The rumors.
+    /// The rumors whose sets the peer joined.
     #[serde(rename = "messages", with = "wire::rumors")]
     pub rumors: Vec<Rumor>,
 }
@@ -113,143 +123,144 @@ impl Wire for SetUpdate {}
 
 impl Holders {
     fn contains(&self, peer: Peer) -> bool {
-        self.with.binary_search(&peer).is_ok()
+        self.peers.binary_search(&peer).is_ok()
     }
 
-    /// The set grows; whether it was not in it.
+    /// Adds `peer` to the set. Returns `true` if it was not already present.
     fn insert(&mut self, peer: Peer) -> bool {
-        self.told.retain(|&(told, _)| told != peer);
-        let place = self.with.binary_search(&peer);
-        if let Err(at) = place {
-            self.with.insert(at, peer);
+        self.unacked.retain(|&(recipient, _)| recipient != peer);
+        let position = self.peers.binary_search(&peer);
+        if let Err(index) = position {
+            self.peers.insert(index, peer);
         }
-        place.is_err()
+        position.is_err()
     }
 
-    /// Whether this peer is to be told now.
-    fn due(&self, peer: Peer, now: Time, retry: Duration) -> bool {
-        let waits = |&(told, at): &(Peer, Time)| told == peer && now.since(at) < retry;
-        !self.contains(peer) && !self.told.iter().any(waits)
+    /// Returns `true` if `peer` is not in the set and no acknowledgment is expected from it now.
+    fn is_due(&self, peer: Peer, now: Time, retry: Duration) -> bool {
+        let awaits_ack =
+            |&(recipient, sent_at): &(Peer, Time)| recipient == peer && now.since(sent_at) < retry;
+        !self.contains(peer) && !self.unacked.iter().any(awaits_ack)
     }
 }
 
 impl SharedWith {
-    fn among<'a>(cx: &Context<'a, Self>) -> Neighbours<'a> {
-        if cx.config().neighbours {
-            cx.neighbours()
+    fn among<'a>(cx: &Context<'a, Self>) -> Neighbors<'a> {
+        if cx.config().neighbors_only {
+            cx.neighbors()
         } else {
             cx.others()
         }
     }
 
-    /// Every known rumor may have to be told.
-    fn begin(&mut self, cx: &mut Context<Self>) {
+    /// Reopens the sets of all known rumors, because any of them may need to be sent.
+    fn reopen_known(&mut self, cx: &mut Context<Self>) {
         for rumor in cx.known() {
-            self.open.entry(rumor).or_default();
+            self.incomplete.entry(rumor).or_default();
         }
-        self.await_round(cx);
+        self.arm_timer(cx);
     }
 
-    /// Has a timer running as long as there is something to tell.
-    fn await_round(&mut self, cx: &mut Context<Self>) {
-        if self.awaited || self.open.is_empty() || Self::among(cx).is_empty() {
+    /// Sets the timer for the next round, if there is anything to send.
+    fn arm_timer(&mut self, cx: &mut Context<Self>) {
+        if self.timer_armed || self.incomplete.is_empty() || Self::among(cx).is_empty() {
             return;
         }
-        self.awaited = true;
+        self.timer_armed = true;
         cx.set_cycle_timer(cx.config().interval, Tag(0));
     }
 
-    /// This peer is in the sets of these rumors, as this node just learnt.
-    fn grow(&mut self, with: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+    /// Adds `with` to the sets of `rumors`, and stores the change.
+    fn add_holder(&mut self, with: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let mut rumors = rumors.to_vec();
         rumors.retain(|rumor| {
-            let shared = self.open.get_mut(rumor);
-            shared.is_some_and(|shared| shared.insert(with))
+            let holders = self.incomplete.get_mut(rumor);
+            holders.is_some_and(|holders| holders.insert(with))
         });
         if !rumors.is_empty() {
             cx.store(SetUpdate { with, rumors });
         }
     }
 
-    /// The peers that are to be told something now.
-    fn due(&self, cx: &Context<Self>) -> Vec<Peer> {
+    /// Returns the peers for which at least one rumor is due.
+    fn due_peers(&self, cx: &Context<Self>) -> Vec<Peer> {
         let (now, retry) = (cx.now(), cx.config().retry);
         let among = Self::among(cx);
         let due = |peer: &Peer| {
-            let mut open = self.open.values();
-            open.any(|shared| shared.due(*peer, now, retry))
+            let mut incomplete = self.incomplete.values();
+            incomplete.any(|holders| holders.is_due(*peer, now, retry))
         };
         among.iter().filter(due).collect()
     }
 
-    /// Tells a peer what it may lack.
-    fn tell(&mut self, peer: Peer, cx: &mut Context<Self>) {
+    /// Sends `peer` a batch of the rumors that it may lack.
+    fn send_due(&mut self, peer: Peer, cx: &mut Context<Self>) {
         let (now, config) = (cx.now(), cx.config());
         let due = self
-            .open
+            .incomplete
             .iter_mut()
-            .filter(|(_, shared)| shared.due(peer, now, config.retry));
+            .filter(|(_, holders)| holders.is_due(peer, now, config.retry));
         let mut rumors = Vec::new();
-        for (&rumor, shared) in due.take(config.batch) {
+        for (&rumor, holders) in due.take(config.batch) {
             rumors.push(rumor);
-            if config.acknowledged {
-                shared.told.retain(|&(told, _)| told != peer);
-                shared.told.push((peer, now));
+            if config.wait_for_ack {
+                holders.unacked.retain(|&(recipient, _)| recipient != peer);
+                holders.unacked.push((peer, now));
             }
         }
-        if !config.acknowledged {
-            self.grow(peer, &rumors, cx);
+        if !config.wait_for_ack {
+            self.add_holder(peer, &rumors, cx);
         }
-        cx.send(peer, Message::Told { rumors });
+        cx.send(peer, Message::Gossip { rumors });
     }
 }
 
 impl Strategy for SharedWith {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "shared-with",
         family: "shared_with",
-        summary: "stores with whom each rumor was shared and tells the others, some per round",
+        summary: "stores which peers have each value, and sends it to a few others per round",
         parameters: &[
             Parameter {
                 name: "on",
                 kind: Kind::Choice(&["ack", "send"]),
                 default: "ack",
-                summary: "when a peer counts as shared with: once it acknowledges, or once told",
+                summary: "event after which a peer counts as having a value",
             },
             Parameter {
                 name: "fanout",
                 kind: Kind::Count,
                 default: "3",
-                summary: "how many peers are told per round",
+                summary: "number of peers to send to per round",
             },
             Parameter {
                 name: "interval",
                 kind: Kind::Duration,
                 default: "100ms",
-                summary: "how long a round is",
+                summary: "length of a round",
             },
             Parameter {
                 name: "retry",
                 kind: Kind::Duration,
                 default: "500ms",
-                summary: "how long an acknowledgement may take before a peer is told again",
+                summary: "time to wait for an acknowledgment before resending",
             },
             Parameter {
                 name: "batch",
                 kind: Kind::Count,
                 default: "1000",
-                summary: "at most so many values in one message",
+                summary: "maximum number of values per message",
             },
             Parameter {
                 name: "among",
                 kind: Kind::Choice(&["others", "neighbours"]),
                 default: "others",
-                summary: "who must be in a set: everybody else, or the topology's neighbours",
+                summary: "peers to send to: all other nodes, or the topology's neighbors",
             },
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
-    const STORES: bool = true;
+    const DURABLE: bool = true;
 
     type Config = Config;
     type Message = Message;
@@ -257,12 +268,12 @@ impl Strategy for SharedWith {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            acknowledged: settings.choice("on") == "ack",
+            wait_for_ack: settings.choice("on") == "ack",
             fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
             interval: settings.duration("interval"),
             retry: settings.duration("retry"),
             batch: settings.number("batch"),
-            neighbours: settings.choice("among") == "neighbours",
+            neighbors_only: settings.choice("among") == "neighbours",
         })
     }
 
@@ -272,58 +283,61 @@ impl Strategy for SharedWith {
 
     fn on_record(&mut self, record: SetUpdate, _cx: &mut Context<Self>) {
         for rumor in record.rumors {
-            self.open.entry(rumor).or_default().insert(record.with);
+            self.incomplete
+                .entry(rumor)
+                .or_default()
+                .insert(record.with);
         }
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        if !cx.config().neighbours {
-            self.begin(cx);
+        if !cx.config().neighbors_only {
+            self.reopen_known(cx);
         }
     }
 
-    fn on_neighbours(&mut self, cx: &mut Context<Self>) {
-        if cx.config().neighbours {
-            self.begin(cx);
+    fn on_neighbors(&mut self, cx: &mut Context<Self>) {
+        if cx.config().neighbors_only {
+            self.reopen_known(cx);
         }
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.open.insert(rumor, Holders::default());
-        self.await_round(cx);
+        self.incomplete.insert(rumor, Holders::default());
+        self.arm_timer(cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         match message {
-            Message::Told { rumors } => {
+            Message::Gossip { rumors } => {
                 for &rumor in rumors {
                     if cx.deliver(rumor) {
-                        self.open.insert(rumor, Holders::default());
+                        self.incomplete.insert(rumor, Holders::default());
                     }
-                    if let Some(shared) = self.open.get_mut(&rumor) {
-                        shared.insert(from);
+                    if let Some(holders) = self.incomplete.get_mut(&rumor) {
+                        holders.insert(from);
                     }
                 }
-                if cx.config().acknowledged {
+                if cx.config().wait_for_ack {
                     let rumors = rumors.clone();
-                    cx.send(from, Message::Stored { rumors });
+                    cx.send(from, Message::Ack { rumors });
                 }
-                self.await_round(cx);
+                self.arm_timer(cx);
             }
-            Message::Stored { rumors } => self.grow(from, rumors, cx),
+            Message::Ack { rumors } => self.add_holder(from, rumors, cx),
         }
     }
 
     fn on_timer(&mut self, _round: Tag, cx: &mut Context<Self>) {
-        self.awaited = false;
-        let due = self.due(cx);
-        for peer in cx.pick_some(Neighbours::Listed(&due), cx.config().fanout) {
-            self.tell(peer, cx);
+        self.timer_armed = false;
+        let due = self.due_peers(cx);
+        for peer in cx.pick_many(Neighbors::Listed(&due), cx.config().fanout) {
+            self.send_due(peer, cx);
         }
         let among = Self::among(cx);
-        self.open
-            .retain(|_, shared| !among.iter().all(|peer| shared.contains(peer)));
-        self.await_round(cx);
+        self.incomplete
+            .retain(|_, holders| !among.iter().all(|peer| holders.contains(peer)));
+        self.arm_timer(cx);
     }
 }
 

@@ -1,12 +1,11 @@
-//! State on the message: what has happened to a rumor travels with it.
+//! Flooding with routing state in the message.
 //!
-//! - [`hop_limit`]: how far it may still go.
-//! - [`visited`]: who had it, or who was told of it, and how far it may still go.
-//!
-//! `reach` is whom both may tell.
+//! - [`hop_limit`]: the message carries its remaining hops.
+//! - [`visited`]: the message lists the nodes that it has visited or been sent to, and can also
+//!   carry a hop limit.
 
-pub mod hop_limit;
-mod reach;
+mod forwarding;
+pub(crate) mod hop_limit;
 pub mod visited;
 
 pub use hop_limit::HopLimit;

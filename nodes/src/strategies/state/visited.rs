@@ -1,69 +1,79 @@
-//! Visited list: a rumor says who has it.
+//! Flooding with a list, in each message, of the nodes that need no further copy.
 //!
 //! ```text
-//!   list=path                           list=told
+//!   list=path                           list=sent
 //!   n1 ─ [n1] ─► n2 ─ [n1,n2] ─► n3     n1 ─ [n1,n2,n4] ─► n2 ─ [n1,n2,n3,n4] ─► n3
-//!    └── [n1] ─► n4 ─ [n1,n4] ─► n3      └── [n1,n2,n4] ─► n4   n3 is new to n4, too
+//!    └── [n1] ─► n4 ─ [n1,n4] ─► n3      └── [n1,n2,n4] ─► n4   n4 also forwards to n3
 //! ```
 //!
-//! - Idea: a message carries a list of nodes, and nobody on it is told. `list=path`: the
-//!   nodes that this copy went through. `list=told`: also all whom any of them told, the
-//!   set the rumor was shared with as far as this copy can know. Optionally a hop limit
-//!   beside it. A node passes on the first copy it hears, adding to that copy's list; later
-//!   copies teach it nothing, or with `memory=no` are passed on in their turn, which ends
-//!   because a list cannot grow beyond the cluster.
-//! - Source: the route record of Dynamic Source Routing, where a request that finds a node
-//!   on its own list is dropped (Johnson, Maltz, "Dynamic Source Routing in Ad Hoc
-//!   Wireless Networks", 1996); telling only whom the list does not cover is
-//!   the self pruning of Lim, Kim, "Flooding in wireless ad hoc networks", Computer
-//!   Communications 24 (2001).
-//! - Parameters: `list` (told) or `path`; `hops` (0) how many hops a rumor travels, 0 any
-//!   number; `fanout` (0) how many are told, drawn at random from those not on the list,
-//!   0 all; `among` (neighbours) or `others`; `memory` (yes).
-//! - Cost: fewer messages than flood on cyclic topologies, each heavier by all the names on
-//!   its list: O(n) bytes with `list=told`. With `memory=no` and `list=path` one copy per
-//!   path that visits no node twice, more than factorial on a complete graph: limit `hops`.
-//! - With `fanout` a better infect-and-die: of n = 25, one message in rounds, fan-out 4
-//!   reaches everybody with probability .986 and 5 with .9996 (list=told); drawing blindly
-//!   needs 7 and 9 for .99 and .999. With a list of the path only .824 and .951.
-//! - Survives delay and reordering: who is on a list was told, so on a sound network hears
-//!   of it. Does not survive loss, cuts or kills: whoever was told is believed to have it,
-//!   nothing is repeated and nothing is stored. With `fanout` it leaves things to chance.
+//! A node never forwards a message to a node on the message's list. With `list=path`, the list has
+//! the nodes that this copy passed through. With `list=sent`, it also has every node that those
+//! nodes sent the rumor to. A node extends the list of the first copy that it receives, and ignores
+//! later copies. With `memory=no`, it also forwards later copies, which terminates because a list
+//! cannot outgrow the cluster.
+//!
+//! With a `fanout`, this improves on infect-and-die gossip. For one rumor among 25 nodes in
+//! synchronous rounds, `list=sent` reaches all nodes with probability 0.986 at fanout 4 and 0.9996
+//! at fanout 5. `list=path` achieves only 0.824 and 0.951. Sampling without a list needs a fanout
+//! of 7 for 0.99, and 9 for 0.999.
+//!
+//! # Parameters
+//! - `list` (`sent`): `sent` or `path`.
+//! - `hops` (0): the maximum number of hops, or 0 for no limit.
+//! - `fanout` (0): the number of random unlisted peers to forward to, or 0 for all.
+//! - `among` (`neighbours`): forward to the topology's `neighbours`, or to all `others`.
+//! - `memory` (`yes`): with `no`, forward every copy instead of only the first.
+//!
+//! # Cost
+//! Fewer messages than `flood` on topologies with cycles, but each includes its list, which is O(n)
+//! bytes with `list=sent`. With `memory=no` and `list=path`, there is one copy per simple path.
+//! That is more than factorial on a complete graph, so set `hops`.
+//!
+//! # Fault tolerance
+//! Tolerates delay and reordering, because the rumor has been sent to every listed node. Does not
+//! tolerate message loss, partitions or kills, because every recipient is assumed to have the
+//! rumor, and nothing is resent or stored. With a `fanout`, delivery is probabilistic.
+//!
+//! # References
+//! - Johnson, Maltz, "Dynamic Source Routing in Ad Hoc Wireless Networks" (1996), for the route
+//!   record, which makes a node drop a request that already lists it.
+//! - Lim, Kim, "Flooding in wireless ad hoc networks", Computer Communications 24 (2001), for self
+//!   pruning, which forwards only to nodes that the list does not cover.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::reach::{AMONG, FANOUT, MEMORY, Reach};
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Wire, wire};
+use super::forwarding::{AMONG, FANOUT, Forwarding, MEMORY};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
-/// The visited strategy. See the module.
+/// The `visited` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Visited;
 
-/// Its parameters.
+/// The parameters of [`Visited`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    /// Lists whom the path told, not only the path.
-    told: bool,
-    /// The limit, if there is one.
+    /// `true` if the list includes all recipients along the path, and not only the path.
+    list_recipients: bool,
+    /// The hop limit, if any.
     hops: Option<u32>,
-    reach: Reach,
+    forwarding: Forwarding,
 }
 
-/// What nodes say: here is a rumor, and these need not be told.
+/// A message that carries one rumor and the nodes that need no further copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "broadcast")]
-pub struct Listed {
+pub struct Message {
     /// The rumor.
     #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
-    /// Who need not be told, ascending.
+    /// The nodes not to forward to, in ascending order.
     #[serde(
         serialize_with = "wire::peers::serialize",
         deserialize_with = "sorted_peers"
     )]
     pub visited: Vec<Peer>,
-    /// How many hops are left after this one, if they are limited.
+    /// The number of hops that remain after this one, if there is a limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hops: Option<u32>,
 }
@@ -75,26 +85,30 @@ fn sorted_peers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Peer>,
     Ok(peers)
 }
 
-impl Wire for Listed {
-    fn carried(&self) -> usize {
+impl Wire for Message {
+    fn rumor_count(&self) -> usize {
         1
     }
 }
 
 impl Visited {
-    /// Tells those who are not on the list.
-    fn tell(mut message: Listed, cx: &mut Context<Self>) {
-        let Config { told, reach, .. } = cx.config();
+    /// Extends the message's list, and forwards it to peers that were not on the list.
+    fn forward(mut message: Message, cx: &mut Context<Self>) {
+        let Config {
+            list_recipients,
+            forwarding,
+            ..
+        } = cx.config();
         message.hops = match message.hops {
             Some(0) => return,
-            hops => hops.map(|left| left - 1),
+            hops => hops.map(|remaining| remaining - 1),
         };
         let me = cx.id();
-        if let Err(at) = message.visited.binary_search(&me) {
-            message.visited.insert(at, me);
+        if let Err(index) = message.visited.binary_search(&me) {
+            message.visited.insert(index, me);
         }
-        let peers = cx.pick_outside(reach.among(cx), reach.fanout, &message.visited);
-        if *told {
+        let peers = cx.pick_excluding(forwarding.among(cx), forwarding.fanout, &message.visited);
+        if *list_recipients {
             message.visited.extend(&peers);
             message.visited.sort_unstable();
         }
@@ -103,40 +117,40 @@ impl Visited {
 }
 
 impl Strategy for Visited {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "visited",
         family: "state",
-        summary: "tells its neighbours what is new with a list of those who need not be told",
+        summary: "floods each new value with a list of the nodes that need no further copy",
         parameters: &[
             Parameter {
                 name: "list",
-                kind: Kind::Choice(&["told", "path"]),
-                default: "told",
-                summary: "who is listed: the path and all whom it told, or the path only",
+                kind: Kind::Choice(&["sent", "path"]),
+                default: "sent",
+                summary: "nodes to list: the path and all its recipients, or only the path",
             },
             Parameter {
                 name: "hops",
                 kind: Kind::Number,
                 default: "0",
-                summary: "how many hops a rumor travels; 0 is any number",
+                summary: "maximum number of hops that a value travels; 0 for no limit",
             },
             FANOUT,
             AMONG,
             MEMORY,
         ],
-        promises: Promises::CALM,
+        promises: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;
-    type Message = Listed;
+    type Message = Message;
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let hops = settings.number("hops");
         Ok(Config {
-            told: settings.choice("list") == "told",
+            list_recipients: settings.choice("list") == "sent",
             hops: (hops > 0).then(|| u32::try_from(hops).unwrap_or(u32::MAX)),
-            reach: Reach::of(settings),
+            forwarding: Forwarding::from_settings(settings),
         })
     }
 
@@ -147,8 +161,8 @@ impl Strategy for Visited {
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
         let hops = cx.config().hops;
         let visited = Vec::new();
-        Visited::tell(
-            Listed {
+        Visited::forward(
+            Message {
                 rumor,
                 visited,
                 hops,
@@ -157,9 +171,9 @@ impl Strategy for Visited {
         );
     }
 
-    fn on_receive(&mut self, _from: Peer, message: &Listed, cx: &mut Context<Self>) {
-        if cx.config().reach.hears(message.rumor, cx) {
-            Visited::tell(message.clone(), cx);
+    fn on_receive(&mut self, _from: Peer, message: &Message, cx: &mut Context<Self>) {
+        if cx.config().forwarding.deliver(message.rumor, cx) {
+            Visited::forward(message.clone(), cx);
         }
     }
 }

@@ -1,70 +1,86 @@
-//! A hub: all tell the first node, which tells all in batches.
+//! A star topology: all nodes send to a hub, which broadcasts in batches.
 //!
 //! ```text
-//!   n7   ──┐ up: at once          down: 180 ms after the first        ┌──► n1
+//!   n7   ──┐ up: immediately      down: 180 ms after the first rumor  ┌──► n1
 //!   n12  ──┴────► n0  · · · · wait, collect · · · · · · · · ► n0 ─────┼──► n2 …
 //! ```
 //!
-//! - Idea: a star. A node hands what a client told it to the hub, the first member; the
-//!   hub waits `down` after the first rumor that it has not passed on, then tells everybody
-//!   all that came in meanwhile. Who is idle is silent.
-//! - Source: folklore ("star topology with batching", the answers to Fly.io's Gossip
-//!   Glomers 3e); the arithmetic below and the phase lock are our own.
-//! - Parameters: `down` (180ms) how long the hub collects; `up` (at-once) whether a node
-//!   tells the hub at once, or `timed`: so that its batch arrives just before the hub's.
-//! - Cost, at b broadcasts a second on n nodes: b(n−1)/n messages a second up and
-//!   (n−1)/(down + 1/b) down; news is everywhere after two hops and a wait between
-//!   nothing and `down`. A wait of nodes before they tell the hub, at random, would cost as
-//!   much time and save less than the same wait of the hub. `timed` waits cost no
-//!   time: the rumor would have waited in the hub. Then both collect for a whole period
-//!   and it is (n−1)(1 − e^(−b·down/n))/down up, (n−1)/down down.
-//! - On the usual scoreboard (25 nodes, 100 ms constant latency, 100 operations a second, half
-//!   reads, 20 s; means of 20 seeds) messages per operation, median and maximum in ms:
-//!   `down=180ms` 1.68, 274, 380; `down=250ms` 1.37, 309, 450; `down=200ms,up=timed` 1.59, 281,
-//!   402; `down=370ms,up=timed` 0.99, 363, 570.
-//! - Survives delay and reordering. Does not survive loss, cuts or kills: nothing is
-//!   repeated, nothing is stored and nobody takes the hub's place. See
-//!   [`hub_acked`](super::hub_acked) for that.
+//! A node sends each rumor from a client to the hub, which is the first member. The hub waits for
+//! `down` after the first pending rumor, and then flushes all pending rumors to every node. An idle
+//! cluster sends nothing.
 //!
-//! How a node learns when to tell (`up=timed`): the hub flushes at multiples of `down` on
-//! its own clock. A node says when it sent its batch, by its own clock; the hub's next
-//! batch tells when that would have been just in time. Nobody knows the latency or the
-//! other's clock, and nothing is sent for it:
+//! # Parameters
+//! - `down` (180ms): the time for which the hub collects rumors.
+//! - `up` (`at-once`): nodes send to the hub `at-once`, or in a batch that is `timed` to arrive
+//!   just before the hub flushes.
+//!
+//! # Phase locking
+//! With `up=timed`, the hub flushes at multiples of `down` on its own clock. A node includes the
+//! send time on its own clock in each batch. The hub's next batch reports the latest send time that
+//! would still have made the flush. This needs no extra messages, and no knowledge of the latency
+//! or of the other node's clock:
 //!
 //! ```text
-//!   node  ─┬ sent at 1000 ────────────────────────── told: 1120 ─► next at 1120 + k·down − 5 ms
+//!   node  ─┬ sent at 1000 ────────────────────── reported: 1120 ─► next at 1120 + k·down − 5 ms
 //!           ╲                                     ╱
 //!   hub  ────┴ arrives, waits 120 ms · · · ┬ flush
 //! ```
 //!
-//! With a latency that varies by more than `down` a node's guess is worth nothing and its
-//! rumors wait twice: `timed` is for networks that are steady.
+//! If the latency varies by more than `down`, the estimate is useless and rumors wait twice. Use
+//! `timed` only on networks with stable latency.
+//!
+//! # Cost
+//! At b broadcasts per second on n nodes, b(n−1)/n messages per second go up and (n−1)/(down + 1/b)
+//! go down. A rumor reaches all nodes after two hops and a wait of at most `down`. A random wait at
+//! the other nodes would add as much latency as the same wait at the hub, and save fewer messages.
+//! A `timed` wait adds no latency, because the rumor would have waited at the hub anyway. Both
+//! sides then collect for a whole period, so (n−1)(1 − e^(−b·down/n))/down messages per second go
+//! up and (n−1)/down go down.
+//!
+//! The table shows means over 20 seeds for 25 nodes, a constant latency of 100 ms, and 100
+//! operations per second (half of them reads) for 20 s.
+//!
+//! | parameters | messages per operation | median latency | maximum latency |
+//! |---|---|---|---|
+//! | `down=180ms` | 1.68 | 274 ms | 380 ms |
+//! | `down=250ms` | 1.37 | 309 ms | 450 ms |
+//! | `down=200ms,up=timed` | 1.59 | 281 ms | 402 ms |
+//! | `down=370ms,up=timed` | 0.99 | 363 ms | 570 ms |
+//!
+//! # Fault tolerance
+//! Tolerates delay and reordering. Does not tolerate message loss, partitions or kills, because
+//! nothing is resent or stored and the hub has no failover. See [`hub_acked`](super::hub_acked) for
+//! a fault-tolerant variant.
+//!
+//! # References
+//! A star with batching is a common solution to challenge 3e of Fly.io's Gossip Glomers. The cost
+//! analysis and the phase locking are original to Swelkie.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
-/// The hub.
+/// The node that acts as the hub.
 const HUB: Peer = Peer(0);
-/// How long before the hub's flush a timed batch should arrive, in microseconds.
+/// The target time between the arrival of a timed batch and the hub's flush, in microseconds.
 const MARGIN: u64 = 5_000;
 
-/// The hub strategy. See the module.
+/// The `hub` strategy. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub struct Hub {
-    /// Not passed on yet; a timer is set if there are any.
-    waiting: Vec<Rumor>,
-    /// In the hub: who told since the last flush; timed only.
-    heard: Vec<BatchTimes>,
-    /// In another node: when to tell, modulo `down`, in microseconds.
+    /// The rumors that have not been forwarded yet. A timer is set whenever this is non-empty.
+    pending: Vec<Rumor>,
+    /// At the hub, the timed batches that have arrived since the last flush.
+    arrivals: Vec<BatchTimes>,
+    /// At other nodes, the time at which to send, modulo `down`, in microseconds.
     phase: Option<u64>,
 }
 
-/// When a node sent its batch and when that arrived, each by the clock of its side.
+/// A batch's send time on the sender's clock, and its arrival time on the hub's clock.
 #[derive(Clone, Copy, Debug)]
 struct BatchTimes {
     from: Peer,
@@ -72,20 +88,21 @@ struct BatchTimes {
     arrived: u64,
 }
 
-/// Its parameters.
+/// The parameters of [`Hub`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     down: Duration,
     timed: bool,
 }
 
-/// What nodes say. Times are microseconds of the node's clock that is no hub.
+/// A message of the `hub` strategy. Times are in microseconds on the non-hub node's clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "WireMessage", into = "WireMessage")]
 pub enum Message {
-    /// To the hub: these are new, sent at this time if timed.
+    /// New rumors for the hub, with the send time if `up=timed`.
     Up(Vec<Rumor>, Option<u64>),
-    /// From the hub: these are new. If timed, who told and when would have been in time.
+    /// New rumors from the hub. If `up=timed`, it also lists each sender with the latest send time
+    /// that would have made this flush.
     Down(Vec<Rumor>, Vec<(Peer, u64)>),
 }
 
@@ -149,7 +166,7 @@ impl From<WireMessage> for Message {
 }
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
             Message::Up(rumors, _) | Message::Down(rumors, _) => rumors.len(),
         }
@@ -157,43 +174,46 @@ impl Wire for Message {
 }
 
 impl Hub {
-    /// These wait until they are passed on: sets the timer for it, unless others wait already.
-    fn wait(&mut self, rumors: impl IntoIterator<Item = Rumor>, cx: &mut Context<Self>) {
-        let idle = self.waiting.is_empty();
-        self.waiting.extend(rumors);
-        if !idle || self.waiting.is_empty() {
+    /// Queues `rumors`. If the queue was empty, schedules a flush or flushes immediately.
+    fn enqueue(&mut self, rumors: impl IntoIterator<Item = Rumor>, cx: &mut Context<Self>) {
+        let idle = self.pending.is_empty();
+        self.pending.extend(rumors);
+        if !idle || self.pending.is_empty() {
             return;
         }
         let Config { down, timed } = *cx.config();
         if cx.id() == HUB {
             let phase = timed.then_some(0);
-            cx.set_timer(phase.map_or(down, |phase| until(phase, cx)), Tag(0));
+            cx.set_timer(
+                phase.map_or(down, |phase| time_until_phase(phase, cx)),
+                Tag(0),
+            );
         } else if let Some(phase) = self.phase {
-            cx.set_timer(until(phase, cx), Tag(0));
+            cx.set_timer(time_until_phase(phase, cx), Tag(0));
         } else {
-            self.pass_on(cx);
+            self.flush(cx);
         }
     }
 
-    /// Passes on what waits.
-    fn pass_on(&mut self, cx: &mut Context<Self>) {
-        let rumors = std::mem::take(&mut self.waiting);
+    /// Sends the pending rumors: from the hub to all nodes, or from another node to the hub.
+    fn flush(&mut self, cx: &mut Context<Self>) {
+        let rumors = std::mem::take(&mut self.pending);
         let now = micros(cx.now());
         if cx.id() == HUB {
-            let told = self.heard.drain(..).map(|heard| {
-                let waited = now.saturating_sub(heard.arrived);
-                (heard.from, heard.sent.saturating_add(waited))
+            let deadlines = self.arrivals.drain(..).map(|arrival| {
+                let waited = now.saturating_sub(arrival.arrived);
+                (arrival.from, arrival.sent.saturating_add(waited))
             });
-            let told = told.collect();
-            cx.tell(cx.others(), None, Message::Down(rumors, told));
+            let deadlines = deadlines.collect();
+            cx.send_to_all(cx.others(), None, Message::Down(rumors, deadlines));
         } else {
             cx.send(HUB, Message::Up(rumors, cx.config().timed.then_some(now)));
         }
     }
 }
 
-/// From now until the clock shows `phase` modulo the hub's period.
-fn until(phase: u64, cx: &Context<Hub>) -> Duration {
+/// Returns the time until the node's clock next equals `phase` modulo the hub's period.
+fn time_until_phase(phase: u64, cx: &Context<Hub>) -> Duration {
     let period = (cx.config().down.as_micros() as u64).max(1);
     let past = (micros(cx.now()) + period - phase % period) % period;
     Duration::from_micros(period - past)
@@ -204,25 +224,25 @@ fn micros(time: Time) -> u64 {
 }
 
 impl Strategy for Hub {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "hub",
         family: "tree",
-        summary: "tells the first node, which tells all in batches; keeps it in memory only",
+        summary: "sends values to the first node, which broadcasts batches; in memory only",
         parameters: &[
             Parameter {
                 name: "down",
                 kind: Kind::Duration,
                 default: "180ms",
-                summary: "how long the hub collects before it tells all",
+                summary: "time for which the hub collects values before broadcasting them",
             },
             Parameter {
                 name: "up",
                 kind: Kind::Choice(&["at-once", "timed"]),
                 default: "at-once",
-                summary: "when the hub is told: at once, or just before it tells all",
+                summary: "send to the hub immediately, or just before it broadcasts",
             },
         ],
-        promises: Promises::CALM,
+        promises: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;
@@ -241,7 +261,7 @@ impl Strategy for Hub {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.wait([rumor], cx);
+        self.enqueue([rumor], cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
@@ -249,8 +269,8 @@ impl Strategy for Hub {
             Message::Up(rumors, sent) => {
                 if let Some(sent) = *sent {
                     let arrived = micros(cx.now());
-                    self.heard.retain(|heard| heard.from != from);
-                    self.heard.push(BatchTimes {
+                    self.arrivals.retain(|arrival| arrival.from != from);
+                    self.arrivals.push(BatchTimes {
                         from,
                         sent,
                         arrived,
@@ -258,14 +278,14 @@ impl Strategy for Hub {
                 }
                 let new = rumors.iter().copied().filter(|&rumor| cx.deliver(rumor));
                 let new: Vec<Rumor> = new.collect();
-                self.wait(new, cx);
+                self.enqueue(new, cx);
             }
-            Message::Down(rumors, told) => {
+            Message::Down(rumors, deadlines) => {
                 for &rumor in rumors {
                     cx.deliver(rumor);
                 }
                 let period = (cx.config().down.as_micros() as u64).max(1);
-                if let Some((_, time)) = told.iter().find(|(peer, _)| *peer == cx.id()) {
+                if let Some((_, time)) = deadlines.iter().find(|(peer, _)| *peer == cx.id()) {
                     self.phase = Some((time % period + period - MARGIN % period) % period);
                 }
             }
@@ -273,7 +293,7 @@ impl Strategy for Hub {
     }
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
-        self.pass_on(cx);
+        self.flush(cx);
     }
 }
 
@@ -288,25 +308,25 @@ mod tests {
     }
 
     #[test]
-    fn the_hub_tells_all_once_what_came_in_since_the_first() {
+    fn hub_broadcasts_one_batch() {
         let mut probe = Probe::<Hub>::new("hub:down=50ms", 4);
         assert_eq!(probe.receive(2, up(&[7], None)), []);
         assert_eq!(probe.receive(3, up(&[8, 7], None)), []);
         assert_eq!(probe.broadcast(5), []);
-        let told = "Down([Rumor(7), Rumor(8), Rumor(5)], [])".to_owned();
-        assert_eq!(probe.wait(), [(vec![1, 2, 3], told)]);
+        let expected = "Down([Rumor(7), Rumor(8), Rumor(5)], [])".to_owned();
+        assert_eq!(probe.wait(), [(vec![1, 2, 3], expected)]);
         assert_eq!(probe.now, Time::ZERO + Duration::from_millis(50));
         assert_eq!(probe.receive(2, up(&[7], None)), []);
-        assert!(probe.timers.is_empty(), "nothing new, nothing to say");
+        assert!(probe.timers.is_empty(), "a duplicate sets no timer");
     }
 
     #[test]
-    fn others_tell_the_hub_at_once_and_pass_nothing_on() {
+    fn spokes_send_only_to_the_hub() {
         let mut probe = Probe::<Hub>::new("hub", 4);
         probe.id = Peer(2);
-        let told = |rumor: u32| vec![(vec![0], format!("Up([Rumor({rumor})], None)"))];
-        assert_eq!(probe.broadcast(5), told(5));
-        assert_eq!(probe.broadcast(6), told(6));
+        let expected = |rumor: u32| vec![(vec![0], format!("Up([Rumor({rumor})], None)"))];
+        assert_eq!(probe.broadcast(5), expected(5));
+        assert_eq!(probe.broadcast(6), expected(6));
         assert_eq!(
             probe.receive(0, Message::Down(vec![Rumor(9)], Vec::new())),
             []
@@ -316,11 +336,11 @@ mod tests {
     }
 
     #[test]
-    fn a_timed_node_learns_to_tell_just_before_the_hub_does() {
+    fn timed_node_locks_to_hub_phase() {
         let mut hub = Probe::<Hub>::new("hub:down=200ms,up=timed", 3);
         let mut node = Probe::<Hub>::new("hub:down=200ms,up=timed", 3);
         node.id = Peer(1);
-        // The node's clock is 1 s ahead, the latency 30 ms.
+        // The node's clock is 1 s ahead, and the latency is 30 ms.
         node.now = Time::ZERO + Duration::from_millis(1050);
         let sent = node.broadcast(1);
         assert_eq!(
@@ -329,8 +349,8 @@ mod tests {
         );
         hub.now = Time::ZERO + Duration::from_millis(80);
         hub.receive(1, up(&[1], Some(1_050_000)));
-        let told = "Down([Rumor(1)], [(Peer(1), 1170000)])".to_owned();
-        assert_eq!(hub.wait(), [(vec![1, 2], told)]);
+        let expected = "Down([Rumor(1)], [(Peer(1), 1170000)])".to_owned();
+        assert_eq!(hub.wait(), [(vec![1, 2], expected)]);
         assert_eq!(hub.now, Time::ZERO + Duration::from_millis(200));
         node.receive(0, Message::Down(vec![Rumor(1)], vec![(Peer(1), 1_170_000)]));
 
@@ -338,7 +358,7 @@ mod tests {
         assert_eq!(node.broadcast(2), []);
         assert_eq!(node.broadcast(3), []);
         assert_eq!(node.wait().len(), 1);
-        // By the hub's clock it is sent at 365 ms, arrives at 395 and leaves at 400.
+        // On the hub's clock, the batch is sent at 365 ms, arrives at 395 and is flushed at 400.
         assert_eq!(node.now, Time::ZERO + Duration::from_millis(1365));
     }
 
@@ -358,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_hears_everything_and_then_nobody_says_anything() {
+    fn converges_and_then_idles() {
         for spec in ["hub", "hub:up=timed", "hub:down=3ms,up=timed"] {
             let mut cluster = cluster(spec);
             broadcast(&mut cluster, 60);
@@ -368,7 +388,7 @@ mod tests {
         }
         let mut cluster = cluster("hub");
         broadcast(&mut cluster, 60);
-        // 50 of 60 go up; in 1.2 s the hub tells 5 others every 180 ms or a bit more.
+        // 50 of the 60 values go up. For 1.2 s, the hub sends to 5 nodes about every 180 ms.
         assert_eq!(cluster.sent(), 50 + 7 * 5);
     }
 }

@@ -1,12 +1,12 @@
-//! Along a tree: as few messages as there can be.
+//! Broadcast along a tree, which minimizes the number of messages.
 //!
-//! - [`hub`]: all tell one node, which tells all in batches.
-//! - [`hub_acked`]: the same, stored and acknowledged, with another hub if it is gone.
-//! - [`plumtree`]: a tree that grows out of gossip, over HyParView's partial views.
+//! - [`hub`]: all nodes send to one node, which broadcasts in batches.
+//! - [`hub_acked`]: a hub with storage, acknowledgments and failover.
+//! - [`plumtree`]: an epidemic broadcast tree over HyParView's partial views.
 
 pub mod hub;
-pub mod hub_acked;
-pub mod plumtree;
+pub(crate) mod hub_acked;
+pub(crate) mod plumtree;
 
 pub use hub::Hub;
 pub use hub_acked::HubAcked;

@@ -26,7 +26,7 @@ pub mod rumor {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Rumor, D::Error> {
         let value = <&RawValue>::deserialize(deserializer)?;
-        Ok(DECODING.with(|names| names.read_rumor(value.get())))
+        Ok(DECODING.with(|names| names.intern_rumor(value.get())))
     }
 }
 
@@ -59,7 +59,7 @@ pub mod peer {
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Peer, D::Error> {
         let id = NodeId::deserialize(deserializer)?;
         DECODING
-            .with(|names| names.read_peer(id.as_str()))
+            .with(|names| names.find_peer(id.as_str()))
             .ok_or_else(|| de::Error::invalid_value(de::Unexpected::Str(id.as_str()), &"a member"))
     }
 }
@@ -74,7 +74,7 @@ pub mod peers {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Peer>, D::Error> {
         let ids = Option::<Vec<NodeId>>::deserialize(deserializer)?.unwrap_or_default();
-        let member = |id: &NodeId| DECODING.with(|names| names.read_peer(id.as_str()));
+        let member = |id: &NodeId| DECODING.with(|names| names.find_peer(id.as_str()));
         Ok(ids.iter().filter_map(member).collect())
     }
 }

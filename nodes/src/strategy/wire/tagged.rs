@@ -1,21 +1,24 @@
 //! Serde adapters that put the name of a struct or enum variant in a `type` field.
 //!
 //! `#[serde(tag = "type")]` has the same format, but it deserializes through a buffer that does not
-//! support `RawValue` and rounds integers beyond 64 bits. [`from_str`] reads the text twice instead:
-//! once for the `type`, and once for the fields.
+//! support `RawValue` and rounds integers beyond 64 bits. [`from_str`] reads the text twice
+//! instead: once for the `type`, and once for the fields.
 
 use std::borrow::Cow;
 
 use serde::de::value::StrDeserializer;
-use serde::de::{self, DeserializeSeed, EnumAccess, Unexpected, VariantAccess, Visitor};
+use serde::de::{
+    self, DeserializeSeed, EnumAccess, IgnoredAny, Unexpected, VariantAccess, Visitor,
+};
 use serde::ser::{self, Impossible, SerializeStruct, SerializeStructVariant};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, forward_to_deserialize_any};
 use serde_json::Error;
+use swelkie_protocol::json::Str;
 
 const TAG: &str = "type";
 
 /// A value that serializes with a `type` field.
-pub struct Tagged<'a, T>(pub &'a T);
+pub(crate) struct Tagged<'a, T>(pub &'a T);
 
 impl<T: Serialize> Serialize for Tagged<'_, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -24,19 +27,27 @@ impl<T: Serialize> Serialize for Tagged<'_, T> {
 }
 
 /// Deserializes the struct or enum variant that the object's `type` field names.
-pub fn from_str<'de, T: Deserialize<'de>>(json: &'de str) -> Result<T, Error> {
-    T::deserialize(TagDeserializer {
+pub(crate) fn from_str<'de, T: Deserialize<'de>>(json: &'de str) -> Result<T, Error> {
+    let mut deserializer = serde_json::Deserializer::from_str(json);
+    let value = T::deserialize(TagDeserializer {
         tag: &tag_of(json)?,
-        json: &mut serde_json::Deserializer::from_str(json),
-    })
+        json: &mut deserializer,
+    })?;
+    deserializer.end()?;
+    Ok(value)
 }
 
 /// Returns the `type` field of a JSON object.
-pub fn tag_of(json: &str) -> Result<Cow<'_, str>, Error> {
+pub(crate) fn tag_of(json: &str) -> Result<Cow<'_, str>, Error> {
     #[derive(Deserialize)]
     struct Header<'a> {
         #[serde(borrow)]
         r#type: Cow<'a, str>,
+    }
+    // Built-in nodes write the tag first, which saves a pass over the other fields.
+    if let Some(rest) = json.strip_prefix(r#"{"type":"#) {
+        let Str(tag) = Str::deserialize(&mut serde_json::Deserializer::from_str(rest))?;
+        return Ok(tag);
     }
     Ok(serde_json::from_str::<Header>(json)?.r#type)
 }
@@ -207,6 +218,7 @@ impl<'de, D: Deserializer<'de, Error = Error>> Deserializer<'de> for TagDeserial
         visitor: V,
     ) -> Result<V::Value, Error> {
         self.expect_tag(name)?;
+        IgnoredAny::deserialize(self.json)?;
         visitor.visit_unit()
     }
 
@@ -248,7 +260,7 @@ impl<'de, D: Deserializer<'de, Error = Error>> VariantAccess<'de> for TagDeseria
     type Error = Error;
 
     fn unit_variant(self) -> Result<(), Error> {
-        Ok(())
+        IgnoredAny::deserialize(self.json).map(drop)
     }
 
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {

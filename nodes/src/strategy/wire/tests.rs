@@ -1,9 +1,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::strategies::flood::Retry;
-use crate::strategy::probe::Plain;
+use crate::strategy::probe::PlainNames;
 use crate::strategy::{Peer, Rumor, StrategyNode, Wire, wire};
-use crate::testing::Bench;
+use crate::testing::TestBench;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "all")]
@@ -55,12 +55,15 @@ fn all_fields() -> AllFields {
 }
 
 fn decode<M: Wire>(json: &str) -> Option<M> {
-    wire::decode(json, &mut Plain::default()).ok()
+    wire::decode(json, &mut PlainNames::default()).ok()
 }
 
 #[test]
 fn struct_round_trips() {
-    assert_eq!(wire::encode(&all_fields(), &Plain::default()), ALL_FIELDS);
+    assert_eq!(
+        wire::encode(&all_fields(), &PlainNames::default()),
+        ALL_FIELDS
+    );
     assert_eq!(decode(ALL_FIELDS), Some(all_fields()));
 }
 
@@ -74,15 +77,15 @@ fn enum_round_trips() {
             r#"{"type":"gossip","rumors":[3]}"#,
         ),
     ] {
-        assert_eq!(wire::encode(&message, &Plain::default()), json);
+        assert_eq!(wire::encode(&message, &PlainNames::default()), json);
         assert_eq!(decode(json), Some(message));
     }
 }
 
 #[test]
-fn field_order_whitespace_escapes_and_unknown_fields_are_accepted() {
+fn accepts_any_equivalent_json() {
     let json = r#"{ "keys":"/v////////8DAAAAAAAAAA==", "key" : "AQAAAAAAAAA=","x":[{}],
-        "bytes":"AP8HCA==","number":18446744073709551615,"peers":["n0","nobody","n\u00311"],
+        "bytes":"AP8HCA==","number":18446744073709551615,"peers":["n0","stranger","n\u00311"],
         "peer":"n2","rumors":[1, 0],"rum\u006fr":7,"type":"a\u006cl"}"#;
     assert_eq!(decode(json), Some(all_fields()));
 }
@@ -117,7 +120,7 @@ fn malformed_messages_are_rejected() {
 fn values_keep_their_exact_text() {
     let values = r#"[12345678901234567890123,{"b": 1.50,"a":null},1e999]"#;
     let gossip = format!(r#"{{"type":"gossip","messages":{values}}}"#);
-    let mut node = Bench::new(StrategyNode::<Retry>::default());
+    let mut node = TestBench::new(StrategyNode::<Retry>::default());
     let ack = format!(r#"n2 {{"type":"gossip_ok","messages":{values}}}"#);
     assert!(node.receive("n2", &gossip).contains(&ack));
 }

@@ -3,7 +3,7 @@ use std::sync::atomic::AtomicBool;
 
 use crate::estimate::Agreement;
 use crate::runner::Control;
-use crate::threshold::{Ladder, Threshold};
+use crate::threshold::{Candidates, Threshold};
 use swelkie_protocol::Seed;
 
 use super::*;
@@ -12,14 +12,14 @@ const SEED: Seed = Seed(7);
 
 fn searches(text: &str) -> Vec<Search> {
     let experiment = Experiment::parse("test", text);
-    experiment.expect("an experiment").searches
+    experiment.expect("the experiment is valid").searches
 }
 
-fn search(seek: &str, nodes: u32, target: &str, more: &str) -> Search {
-    let strategy = format!("sample:{seek}={{{seek}}}");
+fn search(parameter: &str, nodes: u32, target: &str, extra: &str) -> Search {
+    let strategy = format!("sample:{parameter}={{{parameter}}}");
     let text = format!(
-        "[[threshold]]\nseek = \"{seek}\"\nof = {{ strategy = \"{strategy}\", nodes = {nodes} }}\n\
-         target = {target}\n{more}"
+        "[[threshold]]\nparameter = \"{parameter}\"\nconditions = {{ strategy = \"{strategy}\", nodes = {nodes} }}\n\
+         target = {target}\n{extra}"
     );
     searches(&text).remove(0)
 }
@@ -30,29 +30,33 @@ fn threshold(search: &Search) -> Threshold {
         stop: &AtomicBool::new(false),
         progress: &|_| {},
     };
-    let threshold = search.run(SEED, control).expect("played");
-    threshold.expect("not stopped")
+    let threshold = search.run(SEED, control).expect("the search runs");
+    threshold.expect("the search was not interrupted")
 }
 
 #[test]
-fn the_fan_outs_that_theory_asks_for_are_found() {
+fn fanout_thresholds_match_theory() {
     for (nodes, target, fanout) in [(5, "0.99", 4.0), (5, "0.9", 3.0), (10, "0.99", 5.0)] {
         let search = search("fanout", nodes, target, "trials = 60_000");
         assert_eq!(search.theory(), Some(fanout));
         let threshold = threshold(&search);
         assert_eq!(threshold.values(), [Some(fanout); 2], "{threshold:?}");
         assert_eq!(threshold.to_string(), fanout.to_string());
-        let there = threshold.there().expect("it was tried");
-        assert!(there.interval.low > search.target);
+        let estimate = threshold
+            .upper_bound_estimate()
+            .expect("the threshold was measured");
+        assert!(estimate.interval.low > search.target);
     }
 }
 
 #[test]
-fn shares_close_in_on_what_theory_asks_for() {
+fn fraction_range_contains_theory() {
     let search = search("share", 5, "0.9", "trials = 5_000");
     let theory = search.theory().expect("theory applies");
     let threshold = threshold(&search);
-    let [low, high] = threshold.values().map(|value| value.expect("a share"));
+    let [low, high] = threshold
+        .values()
+        .map(|value| value.expect("a threshold was found"));
     assert!(
         low - 0.001 <= theory && theory <= high,
         "{theory} {threshold}"
@@ -61,7 +65,7 @@ fn shares_close_in_on_what_theory_asks_for() {
 }
 
 #[test]
-fn what_no_parameter_reaches_is_said() {
+fn unreachable_target_reports_none() {
     let mut lossy = search("fanout", 3, "0.999", "");
     lossy.cell.loss = 0.5;
     assert_eq!(lossy.theory(), None);
@@ -71,42 +75,42 @@ fn what_no_parameter_reaches_is_said() {
 }
 
 #[test]
-fn theory_speaks_only_of_what_it_is_about() {
-    let about = |strategy: &str, more: &str| {
+fn theory_applies_only_to_plain_sampling() {
+    let has_theory = |strategy: &str, extra: &str| {
         let text = format!(
-            "[[threshold]]\nseek = \"fanout\"\nof = {{ strategy = \"{strategy}\", nodes = 5{more} }}\n\
+            "[[threshold]]\nparameter = \"fanout\"\nconditions = {{ strategy = \"{strategy}\", nodes = 5{extra} }}\n\
              target = 0.9"
         );
         searches(&text)[0].theory().is_some()
     };
-    assert!(about("sample:fanout={fanout}", ", loss = \"1%\""));
-    assert!(!about("sample:among=neighbours,fanout={fanout}", ""));
-    assert!(!about("sample:back=no,fanout={fanout}", ""));
-    assert!(!about("sample:share=0.3,fanout={fanout}", ""));
-    assert!(!about("sample:fanout={fanout}", ", broadcasts = 2"));
-    assert!(!about("sample-rounds:fanout={fanout}", ""));
+    assert!(has_theory("sample:fanout={fanout}", ", loss = \"1%\""));
+    assert!(!has_theory("sample:among=neighbours,fanout={fanout}", ""));
+    assert!(!has_theory("sample:back=no,fanout={fanout}", ""));
+    assert!(!has_theory("sample:share=0.3,fanout={fanout}", ""));
+    assert!(!has_theory("sample:fanout={fanout}", ", broadcasts = 2"));
+    assert!(!has_theory("sample-rounds:fanout={fanout}", ""));
 }
 
 #[test]
-fn a_printed_answer_agrees_with_a_range_that_contains_it_and_is_narrow() {
-    let judged = |range: [usize; 2], printed: &str| {
-        let search = search("fanout", 25, "0.99", &format!("expect = \"{printed}\""));
+fn narrow_range_containing_expected_value_agrees() {
+    let check = |range: [usize; 2], expected: &str| {
+        let search = search("fanout", 25, "0.99", &format!("expect = \"{expected}\""));
         let threshold = Threshold::new(&search, SEED, range, &BTreeMap::new());
-        threshold.judge().expect("an answer was expected")
+        threshold.check().expect("the search has an expected value")
     };
-    let agrees = |shown: &str| Agreement::Agrees(shown.to_owned());
-    assert_eq!(judged([6, 6], "7"), agrees("exactly"));
-    assert_eq!(judged([6, 7], "7"), agrees("within 7…8"));
-    let missed = Agreement::Misses("8 is ruled out: 7".to_owned());
-    assert_eq!(judged([6, 6], "8"), missed);
-    assert!(matches!(judged([2, 9], "7"), Agreement::Undecided(_)));
+    let agrees = |precision: &str| Agreement::Agrees(precision.to_owned());
+    assert_eq!(check([6, 6], "7"), agrees("exactly"));
+    assert_eq!(check([6, 7], "7"), agrees("within 7…8"));
+    let disagrees = Agreement::Disagrees("8 is ruled out: 7".to_owned());
+    assert_eq!(check([6, 6], "8"), disagrees);
+    assert!(matches!(check([2, 9], "7"), Agreement::Inconclusive(_)));
 }
 
 #[test]
 fn invalid_searches() {
-    let block = |seek: &str, strategy: &str, rest: &str| {
+    let block = |parameter: &str, strategy: &str, rest: &str| {
         format!(
-            "[[threshold]]\nseek = '{seek}'\nof = {{ strategy = '{strategy}', nodes = 5 }}\n{rest}"
+            "[[threshold]]\nparameter = '{parameter}'\nconditions = {{ strategy = '{strategy}', nodes = 5 }}\n{rest}"
         )
     };
     let fanout = |rest: &str| block("fanout", "sample:fanout={fanout}", rest);
@@ -127,14 +131,14 @@ fn invalid_searches() {
 }
 
 #[test]
-fn shares_are_written_with_as_many_digits_as_their_step() {
-    let text = |step: f64, candidate| Ladder::Shares(step).text(candidate);
+fn fractions_use_precision_of_step() {
+    let text = |step: f64, candidate| Candidates::Fractions(step).format(candidate);
     assert_eq!(text(0.001, 277), "0.278");
     assert_eq!(text(0.0025, 1), "0.0050");
     assert_eq!(text(0.5, 1), "1.0");
-    assert_eq!(Ladder::Shares(0.001).len(), 1000);
-    assert_eq!(Ladder::Counts(24).text(23), "24");
-    let found = |nodes| search("share", nodes, "0.9", "").ladder;
-    assert_eq!(found(100), Ladder::Shares(1e-3));
-    assert_eq!(found(1000), Ladder::Shares(1e-4));
+    assert_eq!(Candidates::Fractions(0.001).len(), 1000);
+    assert_eq!(Candidates::Counts(24).format(23), "24");
+    let candidates = |nodes| search("share", nodes, "0.9", "").candidates;
+    assert_eq!(candidates(100), Candidates::Fractions(1e-3));
+    assert_eq!(candidates(1000), Candidates::Fractions(1e-4));
 }

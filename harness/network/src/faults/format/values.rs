@@ -13,27 +13,27 @@ use swelkie_protocol::diagnostic::Span;
 /// A value with its location in the file: a [`toml::Spanned`] that implements [`JsonSchema`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Spanned<T>(toml::Spanned<T>);
+pub(crate) struct Spanned<T>(toml::Spanned<T>);
 
 impl<T> Spanned<T> {
-    pub fn new(span: Span, value: T) -> Spanned<T> {
+    pub(crate) fn new(span: Span, value: T) -> Spanned<T> {
         Spanned(toml::Spanned::new(span, value))
     }
 
-    pub fn span(&self) -> Span {
+    pub(crate) fn span(&self) -> Span {
         self.0.span()
     }
 
-    pub fn get_ref(&self) -> &T {
+    pub(crate) fn get_ref(&self) -> &T {
         self.0.get_ref()
     }
 
-    pub fn into_inner(self) -> T {
+    pub(crate) fn into_inner(self) -> T {
         self.0.into_inner()
     }
 
     /// Converts the value and keeps its location.
-    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Spanned<U> {
+    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Spanned<U> {
         Spanned::new(self.span(), convert(self.into_inner()))
     }
 }
@@ -63,14 +63,14 @@ impl<T: JsonSchema> JsonSchema for Spanned<T> {
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 #[schemars(inline)]
-pub enum OneOrMany<T> {
+pub(crate) enum OneOrMany<T> {
     One(T),
     List(Vec<Spanned<T>>),
 }
 
 impl<T: Clone> Spanned<OneOrMany<T>> {
     /// Returns the elements with their locations.
-    pub fn to_list(&self) -> Vec<Spanned<T>> {
+    pub(crate) fn to_list(&self) -> Vec<Spanned<T>> {
         match self.get_ref() {
             OneOrMany::One(value) => vec![Spanned::new(self.span(), value.clone())],
             OneOrMany::List(values) => values.clone(),

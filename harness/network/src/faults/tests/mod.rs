@@ -1,4 +1,4 @@
-//! Tests of schedule files as a whole; each file's opening says of what.
+//! End-to-end tests of schedule files, and their shared helpers.
 
 mod diagnostics;
 mod random;
@@ -12,7 +12,7 @@ use swelkie_protocol::Seed;
 
 use super::*;
 
-/// `n0 … n(n-1)`, the services `lin-kv` and `seq-kv`, 60 s.
+/// Returns a cluster of `n` nodes and the services `lin-kv` and `seq-kv`, with a 60 s limit.
 fn cluster(n: usize) -> Participants {
     Participants {
         nodes: (0..n).map(|node| format!("n{node}").into()).collect(),
@@ -21,12 +21,12 @@ fn cluster(n: usize) -> Participants {
     }
 }
 
-/// The plan of a file on five nodes.
+/// Parses and resolves a file for five nodes.
 fn plan(text: &str) -> Plan {
-    plan_of(text, &cluster(5), 7)
+    plan_with(text, &cluster(5), 7)
 }
 
-fn plan_of(text: &str, cluster: &Participants, seed: u64) -> Plan {
+fn plan_with(text: &str, cluster: &Participants, seed: u64) -> Plan {
     let file = parse("faults.toml", text).unwrap_or_else(|error| panic!("{error}"));
     resolve(&file, cluster, Seed(seed)).unwrap_or_else(|error| panic!("{error}"))
 }

@@ -1,10 +1,10 @@
-//! `[random]` and `--nemesis`.
+//! Tests of `[random]` and `--nemesis`.
 
 use super::*;
 
-/// A long run of a nemesis on five nodes.
+/// Resolves `--nemesis` for five nodes.
 fn nemesis(kinds: &str, interval: Duration, limit: Duration, seed: u64) -> Plan {
-    let mut file = File::empty();
+    let mut file = ScheduleSpec::empty();
     file.add_nemesis(kinds, interval).unwrap();
     let cluster = Participants {
         time_limit: limit,
@@ -13,10 +13,10 @@ fn nemesis(kinds: &str, interval: Duration, limit: Duration, seed: u64) -> Plan 
     resolve(&file, &cluster, Seed(seed)).unwrap()
 }
 
-const HOURS: Duration = Duration::from_secs(100_000);
+const LONG_RUN: Duration = Duration::from_secs(100_000);
 
-/// The faults whose name says that they are of this kind.
-fn of_kind<'a>(plan: &'a Plan, kind: &str) -> Vec<&'a Fault> {
+/// Returns the generated faults of one kind.
+fn faults_of_kind<'a>(plan: &'a Plan, kind: &str) -> Vec<&'a Fault> {
     let prefix = format!("nemesis-{kind}-");
     plan.schedule
         .faults
@@ -26,36 +26,36 @@ fn of_kind<'a>(plan: &'a Plan, kind: &str) -> Vec<&'a Fault> {
 }
 
 #[test]
-fn a_nemesis_begins_and_ends_in_turns() {
-    let plan = nemesis("partition,kill,pause", DEFAULT_INTERVAL, HOURS, 7);
+fn faults_of_one_kind_never_overlap() {
+    let plan = nemesis("partition,kill,pause", DEFAULT_INTERVAL, LONG_RUN, 7);
     for kind in ["partition", "kill", "pause"] {
-        let faults = of_kind(&plan, kind);
+        let faults = faults_of_kind(&plan, kind);
         for pair in faults.windows(2) {
             let end = pair[0].at
                 + pair[0]
-                    .lasts
-                    .expect("only the last may last until the heal");
+                    .duration
+                    .expect("only the last fault may be open-ended");
             assert!(end <= pair[1].at, "{pair:#?}");
-            assert!(pair[0].lasts.unwrap() > Duration::ZERO);
+            assert!(pair[0].duration.unwrap() > Duration::ZERO);
         }
-        assert!(faults.iter().all(|fault| fault.at < HOURS));
+        assert!(faults.iter().all(|fault| fault.at < LONG_RUN));
     }
 }
 
 #[test]
-fn the_gaps_of_a_nemesis_are_uniform_with_the_interval_as_their_mean() {
-    let plan = nemesis("kill", DEFAULT_INTERVAL, HOURS, 7);
-    let faults = of_kind(&plan, "kill");
+fn gaps_are_uniform_around_interval() {
+    let plan = nemesis("kill", DEFAULT_INTERVAL, LONG_RUN, 7);
+    let faults = faults_of_kind(&plan, "kill");
     let mut gaps = Vec::new();
     let mut before = Duration::ZERO;
     for fault in &faults[..faults.len() - 1] {
-        let end = fault.at + fault.lasts.unwrap();
+        let end = fault.at + fault.duration.unwrap();
         gaps.extend([fault.at - before, end - fault.at]);
         before = end;
     }
     let seconds: Vec<f64> = gaps.iter().map(Duration::as_secs_f64).collect();
     let mean = seconds.iter().sum::<f64>() / seconds.len() as f64;
-    // About 10,000 gaps uniform on 0…20 s: the mean's deviation is 0.06 s.
+    // For about 10,000 gaps uniform on [0, 20] s, the standard error of the mean is 0.06 s.
     assert!(
         (9.7..10.3).contains(&mean),
         "mean {mean} of {}",
@@ -65,12 +65,12 @@ fn the_gaps_of_a_nemesis_are_uniform_with_the_interval_as_their_mean() {
     let below = seconds.iter().filter(|gap| **gap < 5.0).count() as f64 / seconds.len() as f64;
     assert!(
         (0.22..0.28).contains(&below),
-        "a quarter of the gaps is below a quarter: {below}"
+        "expected a quarter of the gaps to be below 5 s, found {below}"
     );
 }
 
 #[test]
-fn what_lasts_at_the_end_of_the_run_lasts_until_the_final_heal() {
+fn last_fault_may_last_until_final_heal() {
     let mut open = 0;
     for seed in 0..50 {
         let plan = nemesis(
@@ -79,78 +79,78 @@ fn what_lasts_at_the_end_of_the_run_lasts_until_the_final_heal() {
             Duration::from_secs(30),
             seed,
         );
-        let faults = of_kind(&plan, "pause");
+        let faults = faults_of_kind(&plan, "pause");
         for fault in &faults {
-            match fault.lasts {
-                Some(lasts) => assert!(fault.at + lasts < Duration::from_secs(30)),
+            match fault.duration {
+                Some(duration) => assert!(fault.at + duration < Duration::from_secs(30)),
                 None => open += 1,
             }
         }
     }
-    // Every second run on average ends with a pause.
+    // On average, half of the runs end during a pause.
     assert!((10..40).contains(&open), "{open}");
 }
 
 #[test]
-fn the_kinds_of_a_nemesis_do_not_touch_each_other() {
+fn adding_kinds_preserves_other_faults() {
     for seed in 0..5 {
-        let alone = nemesis("kill", DEFAULT_INTERVAL, HOURS, seed);
-        let together = nemesis("partition,kill,loss", DEFAULT_INTERVAL, HOURS, seed);
+        let alone = nemesis("kill", DEFAULT_INTERVAL, LONG_RUN, seed);
+        let together = nemesis("partition,kill,loss", DEFAULT_INTERVAL, LONG_RUN, seed);
         assert_eq!(
             alone.schedule.faults.iter().collect::<Vec<_>>(),
-            of_kind(&together, "kill")
+            faults_of_kind(&together, "kill")
         );
     }
 }
 
 #[test]
-fn the_kinds_of_a_nemesis_do_not_strike_at_the_same_times() {
-    let plan = nemesis("pause,kill", DEFAULT_INTERVAL, HOURS, 7);
+fn kinds_have_independent_times() {
+    let plan = nemesis("pause,kill", DEFAULT_INTERVAL, LONG_RUN, 7);
     let times = |kind| {
-        of_kind(&plan, kind)
+        faults_of_kind(&plan, kind)
             .iter()
             .map(|fault| fault.at)
             .collect::<Vec<_>>()
     };
     let (kills, pauses) = (times("kill"), times("pause"));
-    let together = kills.iter().filter(|at| pauses.contains(at)).count();
-    // 5,000 of 100,000,000 milliseconds in each list: a quarter of a meeting is expected.
-    assert!(together < 10, "{together} of {}", kills.len());
+    let collisions = kills.iter().filter(|time| pauses.contains(time)).count();
+    // Each list has 5,000 of 100,000,000 possible times, so 0.25 collisions are expected.
+    assert!(collisions < 10, "{collisions} of {}", kills.len());
 }
 
 #[test]
-fn random_partitions_take_the_shapes_of_the_reference() {
-    let plan = nemesis("partition", DEFAULT_INTERVAL, HOURS, 7);
+fn partition_shapes_match_maelstrom() {
+    let plan = nemesis("partition", DEFAULT_INTERVAL, LONG_RUN, 7);
     let mut rings = 0;
     let mut sizes = [0; 5];
-    for fault in of_kind(&plan, "partition") {
+    for fault in faults_of_kind(&plan, "partition") {
         match &fault.action {
             Action::Link {
-                links: Links::Deaf(_),
+                links: Links::Grudge(_),
                 ..
             } => rings += 1,
             Action::Link {
                 links: Links::Sides(sides),
                 ..
-            } => sizes[sides_of(sides)[0].len()] += 1,
+            } => sizes[group_by_side(sides)[0].len()] += 1,
             other => panic!("{other:?}"),
         }
     }
-    // `one` and `minority-third` are both one node of five, `majority` is two against three.
+    // `one` and `minority-third` both isolate one of five nodes. `majority` splits them 2 to 3.
     let all = f64::from(rings + sizes[1] + sizes[2]);
     assert_eq!((sizes[0], sizes[3], sizes[4]), (0, 0, 0));
     for (count, expected) in [(rings, 0.25), (sizes[1], 0.5), (sizes[2], 0.25)] {
-        let share = f64::from(count) / all;
+        let fraction = f64::from(count) / all;
         assert!(
-            (share - expected).abs() < 0.05,
-            "{share} for {expected} of {all}"
+            (fraction - expected).abs() < 0.05,
+            "{fraction} for {expected} of {all}"
         );
     }
 }
 
 #[test]
-fn random_kills_hit_from_one_node_to_all_of_them() {
-    let plan = nemesis("kill", DEFAULT_INTERVAL, HOURS, 7);
+fn kills_target_any_number_of_nodes() {
+    let plan = nemesis("kill", DEFAULT_INTERVAL, LONG_RUN, 7);
     let mut sizes: Vec<usize> = plan
         .schedule
         .faults
@@ -170,24 +170,24 @@ fn random_kills_hit_from_one_node_to_all_of_them() {
 }
 
 #[test]
-fn every_kind_can_be_a_nemesis_and_acts_on_somebody() {
+fn every_kind_generates_faults_with_targets() {
     for kind in FaultKind::ALL {
-        let plan = nemesis(kind.name(), DEFAULT_INTERVAL, HOURS / 10, 7);
+        let plan = nemesis(kind.name(), DEFAULT_INTERVAL, LONG_RUN / 10, 7);
         assert!(plan.schedule.faults.len() > 300, "{kind}");
         assert_eq!(plan.warnings, [], "{kind}");
         for fault in &plan.schedule.faults {
             assert!(
-                !fault.summary.contains("nobody"),
+                !fault.summary.contains("(none)"),
                 "{kind}: {}",
                 fault.summary
             );
-            assert!(kind != FaultKind::Restart || fault.lasts.is_none());
+            assert!(kind != FaultKind::Restart || fault.duration.is_none());
         }
     }
 }
 
 #[test]
-fn the_file_says_how_hard_random_faults_strike_and_from_when_to_when() {
+fn random_table_sets_parameters_and_window() {
     let plan = plan(
         r#"
         [random]
@@ -201,23 +201,23 @@ fn the_file_says_how_hard_random_faults_strike_and_from_when_to_when() {
         "#,
     );
     for fault in &plan.schedule.faults {
-        let end = fault.at + fault.lasts.expect("it ends with the random faults");
+        let end = fault.at + fault.duration.expect("every fault ends by `until`");
         assert!(fault.at >= Duration::from_secs(10) && end <= Duration::from_secs(30));
-        let known = match &fault.action {
+        let is_expected = match &fault.action {
             Action::Process { nodes, .. } => nodes.len() == 2,
             _ if fault.summary.starts_with("loss 50% around n") => true,
             _ => fault
                 .summary
                 .starts_with("slow by 70ms exponential around n"),
         };
-        assert!(known, "{}", fault.summary);
+        assert!(is_expected, "{}", fault.summary);
     }
     assert!(plan.schedule.faults.len() > 10);
 }
 
 #[test]
-fn one_node_cannot_be_partitioned_and_that_is_said() {
-    let mut file = File::empty();
+fn partitioning_single_node_warns() {
+    let mut file = ScheduleSpec::empty();
     file.add_nemesis("partition,kill", DEFAULT_INTERVAL)
         .unwrap();
     let plan = resolve(&file, &cluster(1), Seed(7)).unwrap();
@@ -229,26 +229,30 @@ fn one_node_cannot_be_partitioned_and_that_is_said() {
     );
     assert_eq!(
         warnings(&plan),
-        ["there is no random partition of 1 node; it is left out"]
+        ["cannot generate a random partition with 1 node; this kind is skipped"]
     );
 }
 
 #[test]
-fn a_run_too_short_for_its_nemesis_is_warned_about() {
+fn run_too_short_for_nemesis_warns() {
     let short = Duration::from_millis(2);
     let plan = nemesis("kill", DEFAULT_INTERVAL, short, 7);
     assert_eq!(
         warnings(&plan),
         [
-            "no random kill came about in this run; 10s is the mean interval, 2ms the end; \
-             there is no time for a fault to start and heal; raise --time-limit"
+            "no random kill was generated for this run; the mean interval is 10s and faults end \
+             at 2ms; there is no time for a fault to start and heal; raise --time-limit"
         ]
     );
 }
 
 #[test]
 fn invalid_nemesis_is_rejected() {
-    let error = |kinds, interval| File::empty().add_nemesis(kinds, interval).unwrap_err();
+    let error = |kinds, interval| {
+        ScheduleSpec::empty()
+            .add_nemesis(kinds, interval)
+            .unwrap_err()
+    };
     assert_eq!(
         error("partion,kill", DEFAULT_INTERVAL).to_string(),
         "--nemesis: unknown fault kind \"partion\"; did you mean `partition`?"
@@ -267,14 +271,14 @@ fn every_kind_starts_and_heals() {
         for seed in 0..50 {
             let plan = nemesis(&kinds.join(","), DEFAULT_INTERVAL, limit, seed);
             for kind in kinds {
-                let end = |fault: &Fault| match fault.lasts {
-                    Some(lasts) => fault.at + lasts,
+                let end = |fault: &Fault| match fault.duration {
+                    Some(duration) => fault.at + duration,
                     None if kind == "restart" => fault.at,
                     None => limit,
                 };
                 let inside =
                     |fault: &&Fault| fault.at >= limit / 10 && end(fault) <= limit / 10 * 9;
-                let faults = of_kind(&plan, kind);
+                let faults = faults_of_kind(&plan, kind);
                 assert!(faults.iter().any(inside), "{kind}, {limit:?}, seed {seed}");
                 assert!(faults.windows(2).all(|pair| end(pair[0]) < pair[1].at));
             }

@@ -1,13 +1,13 @@
-//! What names, words, groups and times become.
+//! Tests of the resolution of names, keywords, groups and times.
 
 use super::*;
 use crate::{Endpoint, EndpointSet, LinkFault};
 
-/// For each node who cannot hear it, and whom it cannot hear: the links a cut cuts.
-fn cut(links: &Links, n: u32) -> Vec<(u32, u32)> {
+/// Returns the `(src, dest)` pairs in `links` among the first `n` endpoints.
+fn link_pairs(links: &Links, n: u32) -> Vec<(u32, u32)> {
     let pairs = (0..n).flat_map(|src| (0..n).map(move |dest| (src, dest)));
     pairs
-        .filter(|&(src, dest)| links.contain(Endpoint(src), Endpoint(dest)))
+        .filter(|&(src, dest)| links.contains(Endpoint(src), Endpoint(dest)))
         .collect()
 }
 
@@ -44,7 +44,7 @@ fn summaries(plan: &Plan) -> Vec<&str> {
 }
 
 #[test]
-fn every_kind_of_fault_can_be_said() {
+fn every_kind_resolves_with_summary() {
     let plan = plan(
         r#"
         fault = [
@@ -63,15 +63,15 @@ fn every_kind_of_fault_can_be_said() {
           { kind = "restart", at = "13s", targets = ["n0"] },
           { kind = "partition", at = "14s", between = ["clients", "n0"] },
           { kind = "loss", at = "15s", probability = "100%", between = ["lin-kv", "nodes"] },
-          { kind = "partition", at = "16s", deaf = { n0 = ["n1", "n2"], n3 = "n0" } },
+          { kind = "partition", at = "16s", grudge = { n0 = ["n1", "n2"], n3 = "n0" } },
         ]"#,
     );
     assert_eq!(plan.warnings, []);
     assert_eq!(
         summaries(&plan),
         [
-            "cut n0 | n1 n2 | n3",
-            "cut n0 → n1 n2 n3 n4",
+            "partition n0 | n1 n2 | n3",
+            "partition n0 → n1 n2 n3 n4",
             "hold n0 | n1 n2 n3 n4",
             "loss 25% between nodes",
             "duplicate 12.5% around n4",
@@ -83,59 +83,62 @@ fn every_kind_of_fault_can_be_said() {
             "stop n2",
             "pause n0 n1 n2 n3 n4",
             "restart n0",
-            "cut clients | n0",
+            "partition clients | n0",
             "loss 100% between lin-kv and all nodes",
-            "cut n0 deaf to n1 n2, n3 deaf to n0",
+            "partition n1 n2 → n0, n0 → n3",
         ]
     );
 }
 
 #[test]
-fn a_cut_of_targets_stands_against_all_other_nodes_and_leaves_clients_and_services_alone() {
+fn partition_isolates_targets_from_other_nodes() {
     let plan = plan(r#"fault = [{ kind = "partition", at = "1s", targets = ["n0", "n3"] }]"#);
     let links = only_links(&plan);
     for (src, dest) in (0..9).flat_map(|src| (0..9).map(move |dest| (src, dest))) {
-        let side = |end: u32| end < 5 && (end == 0 || end == 3);
-        let apart = src < 5 && dest < 5 && side(src) != side(dest);
+        let side = |endpoint: u32| endpoint < 5 && (endpoint == 0 || endpoint == 3);
+        let is_blocked = src < 5 && dest < 5 && side(src) != side(dest);
         assert_eq!(
-            links.contain(Endpoint(src), Endpoint(dest)),
-            apart,
+            links.contains(Endpoint(src), Endpoint(dest)),
+            is_blocked,
             "{src} → {dest}"
         );
     }
 }
 
 #[test]
-fn a_one_way_cut_cuts_one_way_only() {
+fn one_way_blocks_one_direction() {
     let plan = plan(r#"fault = [{ kind = "one-way", at = "1s", to = ["n1"] }]"#);
-    assert_eq!(cut(only_links(&plan), 7), [(0, 1), (2, 1), (3, 1), (4, 1)]);
+    assert_eq!(
+        link_pairs(only_links(&plan), 7),
+        [(0, 1), (2, 1), (3, 1), (4, 1)]
+    );
 }
 
 #[test]
-fn clients_and_services_are_touched_once_they_are_named() {
+fn named_clients_and_services_are_affected() {
     let plan = plan(
         r#"fault = [{ kind = "loss", at = "1s", probability = "1%", between = ["n0", ["clients", "lin-kv"]] }]"#,
     );
     let links = only_links(&plan);
-    let touched = |src, dest| links.contain(Endpoint(src), Endpoint(dest));
-    assert!(touched(0, 5) && touched(5, 0), "lin-kv is endpoint 5");
+    let affected = |src, dest| links.contains(Endpoint(src), Endpoint(dest));
+    assert!(affected(0, 5) && affected(5, 0), "lin-kv is endpoint 5");
     assert!(
-        touched(0, 7) && touched(99, 0),
+        affected(0, 7) && affected(99, 0),
         "clients are endpoints 7 and up"
     );
-    assert!(!touched(0, 6) && !touched(0, 1) && !touched(1, 7));
+    assert!(!affected(0, 6) && !affected(0, 1) && !affected(1, 7));
 }
 
 #[test]
-fn links_of_latency_and_loss_touch_their_targets_even_among_themselves() {
+fn slow_includes_links_between_targets() {
     let plan =
         plan(r#"fault = [{ kind = "slow", at = "1s", delay = "1s", targets = ["n0", "n1"] }]"#);
-    let slow = cut(only_links(&plan), 5);
+    let slow = link_pairs(only_links(&plan), 5);
     assert!(slow.contains(&(0, 1)) && slow.contains(&(4, 0)) && !slow.contains(&(2, 3)));
 }
 
 #[test]
-fn every_repeats_until_the_time_limit_and_draws_anew_each_time() {
+fn every_repeats_with_new_targets() {
     let plan = plan(
         r#"fault = [{ kind = "kill", at = "5s", for = "1s", every = "10s", targets = "one" }]"#,
     );
@@ -159,13 +162,13 @@ fn every_repeats_until_the_time_limit_and_draws_anew_each_time() {
 }
 
 #[test]
-fn an_occurrence_at_the_time_limit_itself_does_not_begin() {
+fn occurrence_at_time_limit_is_skipped() {
     let plan = plan(r#"fault = [{ kind = "restart", at = "0s", every = "20s", targets = "one" }]"#);
     assert_eq!(plan.schedule.faults.len(), 3);
 }
 
 #[test]
-fn groups_are_sets_of_names_and_may_be_mixed_with_them() {
+fn groups_can_be_mixed_with_names() {
     let plan = plan(
         r#"
         [groups]
@@ -180,11 +183,14 @@ fn groups_are_sets_of_names_and_may_be_mixed_with_them() {
         targets = "left"
         "#,
     );
-    assert_eq!(summaries(&plan), ["kill n0 n1 n4", "cut n0 n1 | n2 n3 n4"]);
+    assert_eq!(
+        summaries(&plan),
+        ["kill n0 n1 n4", "partition n0 n1 | n2 n3 n4"]
+    );
 }
 
 #[test]
-fn faults_come_in_the_order_of_time_and_those_of_the_same_moment_in_that_of_the_file() {
+fn faults_sort_by_time_then_file_order() {
     let plan = plan(
         r#"fault = [
             { name = "late", kind = "kill", at = "9s", targets = "n0" },
@@ -202,38 +208,38 @@ fn faults_come_in_the_order_of_time_and_those_of_the_same_moment_in_that_of_the_
 }
 
 #[test]
-fn the_same_seed_gives_the_same_plan_and_others_give_others() {
+fn seed_determines_plan() {
     let text = r#"fault = [
         { kind = "kill", at = "1s", targets = "random" },
         { kind = "partition", at = "2s", targets = "majority" },
         { kind = "hold", at = "3s", targets = "majorities-ring" },
     ]"#;
     let plans: Vec<Plan> = (0..20)
-        .map(|seed| plan_of(text, &cluster(7), seed))
+        .map(|seed| plan_with(text, &cluster(7), seed))
         .collect();
     for (seed, plan) in plans.iter().enumerate() {
-        assert_eq!(*plan, plan_of(text, &cluster(7), seed as u64));
+        assert_eq!(*plan, plan_with(text, &cluster(7), seed as u64));
     }
     assert!(plans.windows(2).filter(|pair| pair[0] == pair[1]).count() == 0);
 }
 
 #[test]
-fn faults_of_one_kind_draw_independently_of_each_other() {
+fn faults_of_one_kind_draw_independently() {
     let text = r#"fault = [
         { kind = "kill", at = "1s", targets = "one" },
         { kind = "kill", at = "1s", targets = "one" },
     ]"#;
     let same = (0..700).filter(|&seed| {
-        let nodes = killed(&plan_of(text, &cluster(7), seed));
+        let nodes = killed(&plan_with(text, &cluster(7), seed));
         nodes[0] == nodes[1]
     });
-    // One in seven: 100 of 700, standard deviation 9.3.
+    // The probability is 1/7, so expect 100 of 700 with a standard deviation of 9.3.
     let same = same.count();
     assert!((55..145).contains(&same), "{same} of 700");
 }
 
 #[test]
-fn a_fault_more_changes_no_other() {
+fn adding_fault_preserves_others() {
     let old = r#"
         { kind = "kill", at = "1s", targets = "random" },
         { kind = "partition", at = "2s", targets = "majority" },
@@ -242,9 +248,9 @@ fn a_fault_more_changes_no_other() {
     let new = r#"{ kind = "pause", at = "0s", targets = "random" },
         { name = "other", kind = "kill", at = "1s", targets = "random" },"#;
     for seed in 0..20 {
-        let before = plan_of(&format!("fault = [{old}]"), &cluster(7), seed);
+        let before = plan_with(&format!("fault = [{old}]"), &cluster(7), seed);
         let more = format!("fault = [{new}{old}]\n[random]\nkinds = [\"kill\"]");
-        let after = plan_of(&more, &cluster(7), seed);
+        let after = plan_with(&more, &cluster(7), seed);
         for fault in &before.schedule.faults {
             assert!(
                 after.schedule.faults.contains(fault),
@@ -255,42 +261,45 @@ fn a_fault_more_changes_no_other() {
 }
 
 #[test]
-fn words_that_mean_nobody_are_a_warning_and_hit_nobody() {
+fn empty_keyword_selection_warns() {
     let text = r#"fault = [{ kind = "kill", at = "1s", targets = "minority-third" }]"#;
-    let plan = plan_of(text, &cluster(3), 7);
+    let plan = plan_with(text, &cluster(3), 7);
     assert_eq!(killed(&plan), [[0usize; 0]]);
-    assert_eq!(plan.schedule.faults[0].summary, "kill nobody");
+    assert_eq!(plan.schedule.faults[0].summary, "kill (none)");
     assert_eq!(
         warnings(&plan),
-        ["faults.toml:1:48: this kill hits no node; minority-third of 3 is none"]
+        [
+            "faults.toml:1:48: this `kill` fault targets no nodes; `minority-third` selects 0 of 3 nodes"
+        ]
     );
     for n in 1..=3 {
         let text = r#"fault = [{ kind = "partition", at = "1s", targets = "minority-third" }]"#;
-        let plan = plan_of(text, &cluster(n), 7);
-        assert!(cut(only_links(&plan), 9).is_empty());
-        assert_eq!(plan.warnings[0].message(), "this acts on no link");
+        let plan = plan_with(text, &cluster(n), 7);
+        assert!(link_pairs(only_links(&plan), 9).is_empty());
+        assert_eq!(plan.warnings[0].message(), "no links are selected");
     }
 }
 
 #[test]
-fn a_word_cuts_the_side_it_means_off_on_one_to_nine_nodes() {
+fn keywords_isolate_expected_number_of_nodes() {
     for n in 1..=9u32 {
-        for (word, side) in [
+        for (keyword, side) in [
             ("one", u32::from(n > 1)),
             ("minority-third", (n - 1) / 3),
             ("minority", (n - 1) / 2),
             ("majority", n / 2),
         ] {
-            let text =
-                format!("fault = [{{ kind = \"partition\", at = \"1s\", targets = \"{word}\" }}]");
+            let text = format!(
+                "fault = [{{ kind = \"partition\", at = \"1s\", targets = \"{keyword}\" }}]"
+            );
             for seed in 0..20 {
-                let plan = plan_of(&text, &cluster(n as usize), seed);
-                let cut = cut(only_links(&plan), n + 5);
+                let plan = plan_with(&text, &cluster(n as usize), seed);
+                let blocked = link_pairs(only_links(&plan), n + 5);
                 let expected = 2 * side * (n - side);
                 assert_eq!(
-                    cut.len(),
+                    blocked.len(),
                     expected as usize,
-                    "{word} of {n}, seed {seed}: {cut:?}"
+                    "{keyword} of {n}, seed {seed}: {blocked:?}"
                 );
             }
         }
@@ -298,20 +307,20 @@ fn a_word_cuts_the_side_it_means_off_on_one_to_nine_nodes() {
 }
 
 #[test]
-fn a_majorities_ring_cuts_each_node_from_what_is_no_majority() {
+fn ring_blocks_minority_of_senders() {
     let plan = plan(r#"fault = [{ kind = "partition", at = "1s", targets = "majorities-ring" }]"#);
-    let cut = cut(only_links(&plan), 9);
+    let blocked = link_pairs(only_links(&plan), 9);
     for node in 0..5 {
         assert_eq!(
-            cut.iter().filter(|(_, dest)| *dest == node).count(),
+            blocked.iter().filter(|(_, dest)| *dest == node).count(),
             2,
-            "{cut:?}"
+            "{blocked:?}"
         );
     }
 }
 
 #[test]
-fn the_network_is_as_the_file_says_all_the_time() {
+fn network_table_resolves_to_permanent_faults() {
     let plan = plan(
         r#"
         [network]
@@ -333,14 +342,14 @@ fn the_network_is_as_the_file_says_all_the_time() {
     );
     assert_eq!(latency, Latency::exponential(ms(100)));
     assert_eq!(client, Latency::constant(ms(1)));
-    let standing: Vec<&str> = plan
+    let permanent: Vec<&str> = plan
         .network
-        .standing
+        .permanent
         .iter()
-        .map(|s| &s.summary[..])
+        .map(|fault| &fault.summary[..])
         .collect();
     assert_eq!(
-        standing,
+        permanent,
         [
             "loss 1% between nodes",
             "bandwidth 1MB/s between nodes",
@@ -349,9 +358,9 @@ fn the_network_is_as_the_file_says_all_the_time() {
         ]
     );
     let nodes = EndpointSet::nodes(cluster(5).layout());
-    assert_eq!(plan.network.standing[0].fault, LinkFault::Loss(0.01));
+    assert_eq!(plan.network.permanent[0].fault, LinkFault::Loss(0.01));
     assert_eq!(
-        plan.network.standing[0].links,
+        plan.network.permanent[0].links,
         Links::Between {
             from: nodes.clone(),
             to: nodes
@@ -360,25 +369,25 @@ fn the_network_is_as_the_file_says_all_the_time() {
 }
 
 #[test]
-fn a_fault_beyond_the_time_limit_is_left_out_with_a_warning() {
+fn fault_after_time_limit_warns() {
     let plan = plan("[[fault]]\nkind = \"kill\"\nat = \"2m\"\ntargets = \"one\"\n");
     assert_eq!(plan.schedule.faults, []);
     assert_eq!(
         warnings(&plan),
         [
-            "faults.toml:3:6: `kill-1` would begin when operations have ended; \
-             the time limit is 1m; this fault is left out"
+            "faults.toml:3:6: `kill-1` would start after operations have ended; \
+             the time limit is 1m; this fault is skipped"
         ]
     );
 }
 
 #[test]
-fn a_node_with_the_name_of_a_word_is_meant_in_a_list() {
+fn node_named_like_keyword_requires_list() {
     let mut cluster = cluster(3);
     cluster.nodes[1] = "one".into();
     let text = r#"fault = [{ kind = "kill", at = "1s", targets = ["one"] }]"#;
-    assert_eq!(killed(&plan_of(text, &cluster, 7)), [[1]]);
-    let alone = parse(
+    assert_eq!(killed(&plan_with(text, &cluster, 7)), [[1]]);
+    let bare_keyword = parse(
         "faults.toml",
         &text
             .replace(['[', ']'], "")
@@ -386,7 +395,7 @@ fn a_node_with_the_name_of_a_word_is_meant_in_a_list() {
             .replace(" }", " }]"),
     )
     .unwrap();
-    let error = resolve(&alone, &cluster, Seed(7)).unwrap_err();
+    let error = resolve(&bare_keyword, &cluster, Seed(7)).unwrap_err();
     assert_eq!(
         error.message(),
         "`one` is both a keyword and the name of a node"
@@ -395,8 +404,8 @@ fn a_node_with_the_name_of_a_word_is_meant_in_a_list() {
 }
 
 #[test]
-fn a_power_failure_ends_a_process_as_a_kill_does_and_a_wrong_clock_does_not() {
-    for (kind, ends) in [
+fn scope_reports_terminating_kinds() {
+    for (kind, terminates) in [
         (FaultKind::Kill, true),
         (FaultKind::Power, true),
         (FaultKind::Restart, true),
@@ -410,8 +419,8 @@ fn a_power_failure_ends_a_process_as_a_kill_does_and_a_wrong_clock_does_not() {
             ..Scope::default()
         };
         assert_eq!(
-            (scope.ends("n0"), scope.ends("n1")),
-            (ends, false),
+            (scope.terminates("n0"), scope.terminates("n1")),
+            (terminates, false),
             "{kind}"
         );
     }

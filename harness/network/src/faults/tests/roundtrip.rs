@@ -1,4 +1,4 @@
-//! What is written is read back as the same plan, whatever the seed.
+//! Tests that a serialized plan resolves to the same plan for any seed.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,7 @@ use crate::Endpoint;
 
 use super::*;
 
-fn written(plan: &Plan, cluster: &Participants) -> String {
+fn serialize(plan: &Plan, cluster: &Participants) -> String {
     to_toml(
         &plan.schedule,
         &plan.network,
@@ -16,13 +16,13 @@ fn written(plan: &Plan, cluster: &Participants) -> String {
     )
 }
 
-/// Asserts that the plan, written and read with another seed, is the same.
-fn comes_back(plan: &Plan, cluster: &Participants, seed: u64) {
-    let text = written(plan, cluster);
-    let again = plan_of(&text, cluster, seed);
-    assert_eq!(plan.schedule, again.schedule, "\n{text}");
-    assert_eq!(plan.network, again.network, "\n{text}");
-    assert_eq!(written(&again, cluster), text);
+/// Asserts that serializing `plan` and resolving the result with `seed` yields the same plan.
+fn assert_round_trip(plan: &Plan, cluster: &Participants, seed: u64) {
+    let text = serialize(plan, cluster);
+    let restored = plan_with(&text, cluster, seed);
+    assert_eq!(plan.schedule, restored.schedule, "\n{text}");
+    assert_eq!(plan.network, restored.network, "\n{text}");
+    assert_eq!(serialize(&restored, cluster), text);
 }
 
 const EVERYTHING: &str = r#"
@@ -63,29 +63,32 @@ targets = "majorities-ring"
 
 #[test]
 fn written_schedule_has_outcomes_as_comments() {
-    let text = EVERYTHING.replace("targets = \"majorities-ring\"", "deaf = { n0 = [\"n1\"] }");
-    insta::assert_snapshot!(written(&plan(&text), &cluster(5)));
+    let text = EVERYTHING.replace(
+        "targets = \"majorities-ring\"",
+        "grudge = { n0 = [\"n1\"] }",
+    );
+    insta::assert_snapshot!(serialize(&plan(&text), &cluster(5)));
 }
 
 #[test]
-fn everything_that_can_be_said_comes_back() {
-    comes_back(&plan(EVERYTHING), &cluster(5), 99);
-    comes_back(&Plan::default(), &cluster(5), 99);
+fn all_keys_round_trip() {
+    assert_round_trip(&plan(EVERYTHING), &cluster(5), 99);
+    assert_round_trip(&Plan::default(), &cluster(5), 99);
 }
 
 #[test]
-fn a_header_cannot_break_out_of_its_comment() {
+fn header_cannot_escape_its_comment() {
     let plan = plan(EVERYTHING);
     let header = "swelkie test -- '\r\u{1b}[31m\n[[fault]]\nkind = 1\u{7f}'";
     let text = to_toml(&plan.schedule, &plan.network, &cluster(5), header, |_| {
         Some("a\nb = 1".into())
     });
-    let again = plan_of(&text, &cluster(5), 1);
-    assert_eq!(plan.schedule, again.schedule, "\n{text}");
+    let restored = plan_with(&text, &cluster(5), 1);
+    assert_eq!(plan.schedule, restored.schedule, "\n{text}");
 }
 
 #[test]
-fn strange_names_of_nodes_come_back() {
+fn unusual_node_names_round_trip() {
     let mut cluster = cluster(3);
     cluster.nodes = ["nodes", "a \"b\"\\", "one"].map(NodeId::from).to_vec();
     let text = r#"fault = [
@@ -93,20 +96,20 @@ fn strange_names_of_nodes_come_back() {
         { kind = "kill", at = "1s", targets = "all" },
         { kind = "loss", at = "1s", probability = "5%", targets = ["one"] },
     ]"#;
-    comes_back(&plan_of(text, &cluster, 3), &cluster, 4);
+    assert_round_trip(&plan_with(text, &cluster, 3), &cluster, 4);
 }
 
 #[test]
-fn a_thousand_nodes_come_back() {
+fn large_cluster_round_trips() {
     let text = r#"fault = [
         { kind = "partition", at = "1s", targets = "majority" },
         { kind = "kill", at = "1s", targets = "minority" },
     ]"#;
-    comes_back(&plan_of(text, &cluster(1000), 3), &cluster(1000), 4);
+    assert_round_trip(&plan_with(text, &cluster(1000), 3), &cluster(1000), 4);
 }
 
-/// A place in TOML, words and names, for kinds that take it.
-fn place(kind: FaultKind) -> BoxedStrategy<String> {
+/// Generates the TOML for a selector that is valid for `kind`.
+fn selector(kind: FaultKind) -> BoxedStrategy<String> {
     let names = prop_oneof![
         Just("\"one\""),
         Just("\"minority\""),
@@ -119,7 +122,7 @@ fn place(kind: FaultKind) -> BoxedStrategy<String> {
         Just("[\"n0\", \"n1\", \"n2\"]"),
         Just("[]"),
     ];
-    let more = prop_oneof![
+    let other_names = prop_oneof![
         Just("\"clients\""),
         Just("[\"lin-kv\", \"n0\"]"),
         Just("[\"nodes\", \"clients\"]"),
@@ -128,11 +131,11 @@ fn place(kind: FaultKind) -> BoxedStrategy<String> {
         Just("\"one\""),
     ];
     let targets = names.clone().prop_map(|names| format!("targets = {names}"));
-    if kind.on_processes() {
+    if kind.targets_processes() {
         return targets.boxed();
     }
-    let ends = (names, more).prop_map(|(a, b)| (a.to_owned(), b.to_owned()));
-    let ways = ends.clone().prop_flat_map(|(a, b)| {
+    let endpoints = (names, other_names).prop_map(|(a, b)| (a.to_owned(), b.to_owned()));
+    let directed = endpoints.clone().prop_flat_map(|(a, b)| {
         prop_oneof![
             Just(format!("from = {a}\nto = {b}")),
             Just(format!("from = {a}")),
@@ -140,21 +143,21 @@ fn place(kind: FaultKind) -> BoxedStrategy<String> {
         ]
     });
     if kind == FaultKind::OneWay {
-        return ways.boxed();
+        return directed.boxed();
     }
     let sides = prop_oneof![
         Just("sides = [[\"left\"], [\"n2\"]]".to_owned()),
         Just("sides = [[\"n0\"], [\"n1\", \"lin-kv\"], [\"n2\"]]".to_owned()),
         Just("sides = [[\"n0\", \"clients\"], [\"n2\"]]".to_owned()),
-        Just("deaf = { n0 = [\"n1\", \"clients\"], lin-kv = \"nodes\" }".to_owned()),
+        Just("grudge = { n0 = [\"n1\", \"clients\"], lin-kv = \"nodes\" }".to_owned()),
     ];
-    let between = ends.prop_map(|(a, b)| format!("between = [{a}, {b}]"));
-    let cuts = prop_oneof![targets, between, sides];
+    let between = endpoints.prop_map(|(a, b)| format!("between = [{a}, {b}]"));
+    let undirected = prop_oneof![targets, between, sides];
     match kind {
         FaultKind::Partition => {
-            prop_oneof![cuts, Just("targets = \"majorities-ring\"".to_owned())].boxed()
+            prop_oneof![undirected, Just("targets = \"majorities-ring\"".to_owned())].boxed()
         }
-        _ => prop_oneof![cuts, ways, Just(String::new())].boxed(),
+        _ => prop_oneof![undirected, directed, Just(String::new())].boxed(),
     }
 }
 
@@ -170,7 +173,7 @@ fn latency() -> impl Strategy<Value = String> {
     (0u64..10_000_000_000, shape).prop_map(|(mean, shape)| format!("\"{mean}ns{shape}\""))
 }
 
-/// One `[[fault]]` of any kind, with any settings.
+/// Generates a `[[fault]]` table with an arbitrary kind and parameters.
 pub(super) fn any_fault() -> impl Strategy<Value = String> {
     let kind = prop::sample::select(FaultKind::ALL.to_vec());
     let settings = (
@@ -180,7 +183,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
         0u64..70_000_000_000,
         any::<(bool, bool)>(),
     );
-    (kind, settings).prop_flat_map(|(kind, (percent, latency, rate, at, (timed, last)))| {
+    (kind, settings).prop_flat_map(|(kind, (percent, latency, rate, at, (timed, forever)))| {
         let percent = swelkie_protocol::units::exact_fraction(percent / 100.0);
         let mut lines = format!("[[fault]]\nkind = \"{kind}\"\nat = \"{at}ns\"\n");
         lines += &match kind {
@@ -192,7 +195,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
                 "bandwidth = \"{}\"\n",
                 swelkie_protocol::units::exact_rate(rate)
             ),
-            FaultKind::Kill | FaultKind::Stop | FaultKind::Power if last => {
+            FaultKind::Kill | FaultKind::Stop | FaultKind::Power if forever => {
                 "forever = true\n".to_owned()
             }
             FaultKind::Clock => format!("ahead = \"{at}ns\"\ndrift = \"{percent}\"\n"),
@@ -203,7 +206,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
         } else if timed && !lines.contains("forever") {
             lines += "for = \"3s\"\nevery = \"11s\"\n";
         }
-        place(kind).prop_map(move |place| format!("{lines}{place}\n"))
+        selector(kind).prop_map(move |selector| format!("{lines}{selector}\n"))
     })
 }
 
@@ -212,10 +215,10 @@ pub(super) fn any_network() -> impl Strategy<Value = String> {
         latency(),
         latency(),
         0.0f64..1.0,
-        place(FaultKind::Loss),
+        selector(FaultKind::Loss),
         any::<[bool; 4]>(),
     )
-        .prop_map(|(a, b, p, place, [latency, loss, link, both])| {
+        .prop_map(|(a, b, p, selector, [latency, loss, link, both])| {
             let percent = swelkie_protocol::units::exact_fraction(p);
             let mut text = "[network]\n".to_owned();
             if latency {
@@ -225,7 +228,7 @@ pub(super) fn any_network() -> impl Strategy<Value = String> {
                 text += &format!("duplicate = \"{percent}\"\nloss = \"{percent}\"\n");
             }
             if link {
-                text += &format!("[[network.link]]\nlatency = {b}\n{place}\n");
+                text += &format!("[[network.link]]\nlatency = {b}\n{selector}\n");
             }
             if both {
                 text += &format!(
@@ -240,7 +243,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
     #[test]
-    fn any_plan_comes_back(
+    fn arbitrary_plan_round_trips(
         faults in prop::collection::vec(any_fault(), 0..6),
         network in any_network(),
         random in prop::sample::subsequence(FaultKind::ALL.to_vec(), 0..4),
@@ -249,24 +252,28 @@ proptest! {
     ) {
         let cluster = cluster(nodes);
         let text = format!("{network}[groups]\nleft = [\"n0\", \"n1\"]\n{}", faults.concat());
-        let mut file = parse("faults.toml", &text).unwrap_or_else(|said| panic!("{said}\n{text}"));
+        let mut file = parse("faults.toml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
         let kinds: Vec<&str> = random.iter().map(|kind| kind.name()).collect();
         file.add_nemesis(&kinds.join(","), Duration::from_secs(5)).unwrap();
-        let plan = resolve(&file, &cluster, Seed(seed)).unwrap_or_else(|said| panic!("{said}\n{text}"));
-        comes_back(&plan, &cluster, !seed);
-        // Among some of the nodes it is the same, for those who are left.
+        let plan = resolve(&file, &cluster, Seed(seed)).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        assert_round_trip(&plan, &cluster, !seed);
+        // Removing a node must not change the faults on the remaining nodes.
         let mut fewer = cluster.clone();
         fewer.nodes.remove(seed as usize % nodes);
-        let carried = plan.carried(&cluster, &fewer);
-        comes_back(&carried, &fewer, !seed);
-        stays_among(&plan, &cluster, &carried, &fewer);
+        let restricted = plan.restrict(&cluster, &fewer);
+        assert_round_trip(&restricted, &fewer, !seed);
+        assert_same_effects(&plan, &cluster, &restricted, &fewer);
     }
 }
 
-/// Asserts that each fault acts on who is left as it did before, and that none is missing
-/// that still acts on anybody.
-fn stays_among(plan: &Plan, cluster: &Participants, carried: &Plan, fewer: &Participants) {
-    let ends = || {
+/// Asserts that each fault affects the remaining endpoints exactly as it did before restriction.
+fn assert_same_effects(
+    plan: &Plan,
+    cluster: &Participants,
+    restricted: &Plan,
+    fewer: &Participants,
+) {
+    let endpoints = || {
         fewer
             .nodes
             .iter()
@@ -274,16 +281,19 @@ fn stays_among(plan: &Plan, cluster: &Participants, carried: &Plan, fewer: &Part
             .map(NodeId::as_str)
     };
     for fault in &plan.schedule.faults {
-        let found = carried
+        let found = restricted
             .schedule
             .faults
             .iter()
-            .find(|one| one.name == fault.name);
-        let hits = |name: &str, other: &str| match (&fault.action, found.map(|one| &one.action)) {
+            .find(|candidate| candidate.name == fault.name);
+        let affects = |name: &str, other: &str| match (
+            &fault.action,
+            found.map(|candidate| &candidate.action),
+        ) {
             (Action::Link { links, .. }, new) => {
                 let contains = |links: &Links, cluster: &Participants| {
-                    let end = |name| Endpoint(cluster.find(name).unwrap() as u32);
-                    links.contain(end(name), end(other))
+                    let endpoint = |name| Endpoint(cluster.index_of(name).unwrap() as u32);
+                    links.contains(endpoint(name), endpoint(other))
                 };
                 let new = match new {
                     Some(Action::Link { links, .. }) => contains(links, fewer),
@@ -293,7 +303,7 @@ fn stays_among(plan: &Plan, cluster: &Participants, carried: &Plan, fewer: &Part
             }
             (Action::Process { nodes, .. }, new) => {
                 let has = |nodes: &[usize], cluster: &Participants| {
-                    nodes.contains(&cluster.find(name).unwrap())
+                    nodes.contains(&cluster.index_of(name).unwrap())
                 };
                 let new = match new {
                     Some(Action::Process { nodes, .. }) => has(nodes, fewer),
@@ -302,8 +312,10 @@ fn stays_among(plan: &Plan, cluster: &Participants, carried: &Plan, fewer: &Part
                 (has(nodes, cluster), new)
             }
         };
-        for (name, other) in ends().flat_map(|name| ends().map(move |other| (name, other))) {
-            let (before, after) = hits(name, other);
+        for (name, other) in
+            endpoints().flat_map(|name| endpoints().map(move |other| (name, other)))
+        {
+            let (before, after) = affects(name, other);
             assert_eq!(before, after, "{}: {name} and {other}", fault.summary);
         }
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::roundtrip::{any_fault, any_network};
 use super::*;
-use crate::faults::file::Word;
+use crate::faults::file::Keyword;
 
 /// Returns the schema violations of a TOML file.
 fn violations(text: &str) -> Vec<String> {
@@ -46,7 +46,7 @@ fn example(key: &str) -> &'static str {
         "targets" | "from" | "to" => "'one'",
         "between" => "['n0', ['n1', 'n2']]",
         "sides" => "[['n0'], ['n1', 'n2']]",
-        "deaf" => "{ n0 = ['n1', 'n2'] }",
+        "grudge" => "{ n0 = ['n1', 'n2'] }",
         "forever" | "power" => "true",
         "link" => "[]",
         _ => panic!("add an example for `{key}`"),
@@ -90,14 +90,14 @@ fn minimal_keys(kind: FaultKind) -> Vec<&'static str> {
 }
 
 #[test]
-fn parser_and_schema_accept_the_same_keys_for_each_kind() {
+fn parser_and_schema_accept_same_keys() {
     for key in keys_of("FaultTable").iter().filter(|key| *key != "kind") {
         for kind in FaultKind::ALL {
             let mut keys = minimal_keys(kind);
             if kind.selector_keys().contains(&key.as_str()) {
                 keys.retain(|other| !kind.selector_keys().contains(other));
             }
-            if key == "every" && !kind.is_over_at_once() {
+            if key == "every" && !kind.is_instantaneous() {
                 keys.push("for");
             }
             let header = format!("[[fault]]\nkind = '{kind}'");
@@ -112,7 +112,7 @@ fn parser_and_schema_accept_the_same_keys_for_each_kind() {
 }
 
 #[test]
-fn parser_and_schema_require_the_same_keys_for_each_kind() {
+fn parser_and_schema_require_same_keys() {
     for kind in FaultKind::ALL {
         for omitted in minimal_keys(kind) {
             let keys = minimal_keys(kind).into_iter().filter(|key| *key != omitted);
@@ -161,10 +161,10 @@ fn parser_and_schema_reject_invalid_values() {
 fn schema_suggests_keywords() {
     let schema = schema();
     let examples = &schema["$defs"]["FaultTable"]["properties"]["targets"]["examples"];
-    for word in Word::ALL {
+    for keyword in Keyword::ALL {
         assert!(
-            examples.as_array().unwrap().contains(&json!(word)),
-            "{word:?}"
+            examples.as_array().unwrap().contains(&json!(keyword)),
+            "{keyword:?}"
         );
     }
 }

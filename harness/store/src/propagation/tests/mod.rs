@@ -1,31 +1,32 @@
-//! Journals by hand, one event per line, times in milliseconds:
+//! Test helpers. Journals are written in a shorthand with one event per line and times in
+//! milliseconds:
 //!
 //! ```text
 //!   10 send 1 c3 n0 {"type":"broadcast","message":17,"msg_id":1}
 //!   10 deliver 1
-//!   90 drop 2 cut partition-1
+//!   90 drop 2 partition partition-1
 //!   95 duplicate 3 dup-1
 //! ```
 
-mod figures;
-mod guessing;
+mod inference;
+mod metrics;
 mod paths;
 
 use std::io::BufRead;
 
 use swelkie_checkers::{
-    Anomaly, Element, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, Verdict,
+    Anomaly, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, ValueId, Verdict,
 };
 
-use super::{DEFAULT_LIMIT, Follow, Propagation, Question};
+use super::{DEFAULT_LIMIT, Propagation, Query, Selection};
 
-/// Milliseconds.
-pub fn ms(milliseconds: u64) -> Nanos {
+/// Converts milliseconds to nanoseconds.
+pub(super) fn ms(milliseconds: u64) -> Nanos {
     milliseconds * 1_000_000
 }
 
-/// A run: who took part, what was asked for, and the journal.
-pub struct Run {
+/// The inputs of a propagation analysis.
+pub(super) struct Run {
     pub history: History,
     pub journal: String,
     pub builtin: bool,
@@ -34,12 +35,12 @@ pub struct Run {
 }
 
 impl Run {
-    /// A run of this many nodes, of built-in nodes until said otherwise.
-    pub fn new(nodes: usize, story: &str) -> Run {
+    /// Creates a run of `nodes` built-in nodes from events in shorthand.
+    pub(super) fn new(nodes: usize, events: &str) -> Run {
         let record = |index| NodeRecord {
             name: format!("n{index}"),
-            judged: true,
-            served: 0,
+            checked: true,
+            last_served: 0,
         };
         let history = History {
             nodes: (0..nodes).map(record).collect(),
@@ -47,24 +48,24 @@ impl Run {
         };
         Run {
             history,
-            journal: journal(story),
+            journal: journal(events),
             builtin: true,
             services: Vec::new(),
             limit: DEFAULT_LIMIT,
         }
     }
 
-    /// The same by strangers' nodes.
-    pub fn of_strangers(self) -> Run {
+    /// Marks the nodes as external programs, so that carriers must be inferred.
+    pub(super) fn external(self) -> Run {
         Run {
             builtin: false,
             ..self
         }
     }
 
-    /// A client asked `node` to add an element at a time, acknowledged 1 ms later.
-    pub fn adds(mut self, node: usize, json: &str, at: u64) -> Run {
-        let element = self.history.elements.intern(json).unwrap();
+    /// Appends an add of `json` to `node`, invoked at `time_ms` and acknowledged 1 ms later.
+    pub(crate) fn with_add(mut self, node: usize, json: &str, time_ms: u64) -> Run {
+        let value = self.history.values.intern(json).unwrap();
         self.history.completions.push(self.history.operations.len());
         self.history.operations.push(Operation {
             process: 0,
@@ -73,10 +74,10 @@ impl Run {
             incarnation: 0,
             phase: Phase::Main,
             f: "broadcast",
-            input: Value::Element(element),
-            invoked: ms(at),
-            after: 0,
-            completed: Some(ms(at + 1)),
+            input: Value::Interned(value),
+            invoked: ms(time_ms),
+            prior_completions: 0,
+            completed: Some(ms(time_ms + 1)),
             outcome: Outcome::Ok,
             output: Value::Nothing,
             cause: None,
@@ -84,58 +85,62 @@ impl Run {
         self
     }
 
-    /// What is found when these anomalies are to be explained.
-    pub fn read_for(&self, anomalies: &[Anomaly]) -> Propagation {
+    /// Runs the analysis, tracing the values that `anomalies` refer to.
+    pub(crate) fn analyze_for(&self, anomalies: &[Anomaly]) -> Propagation {
         let mut verdict = Verdict::valid();
         verdict.anomalies = anomalies.to_vec();
-        let question = Question {
+        let query = Query {
             history: &self.history,
             services: &self.services,
             builtin: self.builtin,
-            follow: Follow::Astray(&verdict),
+            selection: Selection::Missing(&verdict),
             limit: self.limit,
         };
         let open = || Ok(Box::new(self.journal.as_bytes()) as Box<dyn BufRead>);
-        Propagation::read(&question, &open).expect("reading memory does not fail")
+        Propagation::read(&query, &open).expect("reading memory does not fail")
     }
 
-    pub fn read(&self) -> Propagation {
-        self.read_for(&[])
+    pub(super) fn analyze(&self) -> Propagation {
+        self.analyze_for(&[])
     }
 
-    /// The number of an element.
-    pub fn element(&self, json: &str) -> Element {
-        self.history.elements.clone().intern(json).unwrap()
+    /// Returns the id of a value.
+    pub(super) fn value(&self, json: &str) -> ValueId {
+        self.history.values.clone().intern(json).unwrap()
     }
 
-    /// When an element came to each node first, in milliseconds.
-    pub fn firsts(&self, json: &str) -> Vec<Option<u64>> {
-        let propagation = self.read();
-        let element = self.element(json);
-        let first = |node| propagation.first(element, node).map(|at| at / 1_000_000);
+    /// Returns the time in milliseconds at which a value first reached each node.
+    pub(crate) fn first_arrivals(&self, json: &str) -> Vec<Option<u64>> {
+        let propagation = self.analyze();
+        let value = self.value(json);
+        let first = |node| {
+            propagation
+                .first_arrival(value, node)
+                .map(|time| time / 1_000_000)
+        };
         (0..self.history.nodes.len()).map(first).collect()
     }
 
-    /// The path of an element to a node in words.
-    pub fn path(&self, json: &str, node: usize) -> String {
-        let propagation = self.read_for(&[lost(json, node)]);
-        let path = propagation.path(self.element(json));
-        propagation.describe(&path.expect("it is traced"), node)
+    /// Describes the path of a value toward a node.
+    pub(crate) fn describe_path(&self, json: &str, node: usize) -> String {
+        let propagation = self.analyze_for(&[lost(json, node)]);
+        let path = propagation.path(self.value(json));
+        propagation.describe(&path.expect("the value is traced"), node)
     }
 }
 
-/// An element is missing on a node.
-pub fn lost(json: &str, node: usize) -> Anomaly {
+/// Returns the anomaly that reports a value as lost on a node.
+pub(super) fn lost(json: &str, node: usize) -> Anomaly {
     Anomaly {
-        element: Some(json.to_owned()),
+        value: Some(json.to_owned()),
         node: Some(node),
         ..Anomaly::new("lost", "")
     }
 }
 
-/// The lines of `messages.jsonl` of a story.
-pub fn journal(story: &str) -> String {
-    story
+/// Expands events in shorthand to the lines of `messages.jsonl`.
+pub(super) fn journal(events: &str) -> String {
+    events
         .lines()
         .map(str::trim)
         .filter(|line| !line.is_empty())
@@ -144,19 +149,19 @@ pub fn journal(story: &str) -> String {
 }
 
 fn line(event: &str) -> String {
-    let mut words = event.splitn(6, ' ');
-    let mut word = || words.next().unwrap_or_default();
-    let (time, event, id) = (word().parse().map(ms).unwrap(), word(), word());
+    let mut tokens = event.splitn(6, ' ');
+    let mut token = || tokens.next().unwrap_or_default();
+    let (time, event, id) = (token().parse().map(ms).unwrap(), token(), token());
     let head = format!(r#"{{"time":{time},"event":"{event}","id":{id}"#);
-    let (one, two, rest) = (word(), word(), word());
+    let (first, second, rest) = (token(), token(), token());
     match event {
         "send" if rest.starts_with('{') => {
-            format!("{head},\"src\":\"{one}\",\"dest\":\"{two}\",\"body\":{rest}}}\n")
+            format!("{head},\"src\":\"{first}\",\"dest\":\"{second}\",\"body\":{rest}}}\n")
         }
-        "send" => format!("{head},\"src\":\"{one}\",\"dest\":\"{two}\",{rest}}}\n"),
-        "drop" if two.is_empty() => format!("{head},\"why\":\"{one}\"}}\n"),
-        "drop" => format!("{head},\"why\":\"{one}\",\"fault\":\"{two}\"}}\n"),
-        "duplicate" => format!("{head},\"fault\":\"{one}\"}}\n"),
+        "send" => format!("{head},\"src\":\"{first}\",\"dest\":\"{second}\",{rest}}}\n"),
+        "drop" if second.is_empty() => format!("{head},\"reason\":\"{first}\"}}\n"),
+        "drop" => format!("{head},\"reason\":\"{first}\",\"fault\":\"{second}\"}}\n"),
+        "duplicate" => format!("{head},\"fault\":\"{first}\"}}\n"),
         _ => format!("{head}}}\n"),
     }
 }

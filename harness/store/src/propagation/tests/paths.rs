@@ -1,4 +1,4 @@
-//! How far an element got, in words.
+//! Tests of value paths and their descriptions.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,9 @@ use swelkie_protocol::Time;
 
 use super::{Run, lost, ms};
 
-/// 17 comes to n0, n1 and n3 of a ring around n4; what is sent to n4 is cut twice
-/// and once still on its way.
-const CUT: &str = r#"
+/// The value 17 reaches n0, n1 and n3. Of the three messages to n4, a partition drops two and one
+/// is still in flight.
+const PARTITIONED: &str = r#"
     1 send 1 c0 n0 {"type":"topology","topology":{"n0":["n1"],"n1":["n0","n3","n4"],"n3":["n1","n4"],"n4":["n1","n3"],"n2":null},"msg_id":1}
     1 deliver 1
     1200 send 2 c3 n0 {"type":"broadcast","message":17,"msg_id":1}
@@ -20,52 +20,55 @@ const CUT: &str = r#"
     1301 deliver 3
     1302 send 4 n1 n3 {"type":"broadcast","message":17}
     1302 send 5 n1 n4 {"type":"broadcast","message":17}
-    1310 drop 5 cut partition-1
+    1310 drop 5 partition partition-1
     1402 deliver 4
     1403 send 6 n3 n4 {"type":"broadcast","message":17}
     1404 send 7 n3 n4 {"type":"gossip","messages":[17]}
-    1412 drop 6 cut partition-1
+    1412 drop 6 partition partition-1
 "#;
 
-fn cut() -> Run {
-    Run::new(5, CUT).adds(0, "17", 1200)
+fn partitioned() -> Run {
+    Run::new(5, PARTITIONED).with_add(0, "17", 1200)
 }
 
 #[test]
-fn a_path_names_the_way_the_drops_what_is_in_flight_and_the_neighbours() {
+fn describes_hops_drops_and_neighbors() {
     assert_eq!(
-        cut().path("17", 4),
-        "17: c3 → n0 at 1.200 s → n1 at 1.301 s → n3 at 1.402 s; towards n4: 2 messages that carried it \
-         were dropped (cut by partition-1 at 1.310 s and 1.412 s), 1 still in flight; n4's neighbours n1 \
-         and n3 had it; it came to 3 of 5 nodes"
+        partitioned().describe_path("17", 4),
+        "17: c3 → n0 at 1.200 s → n1 at 1.301 s → n3 at 1.402 s; to n4: 2 messages containing it \
+         were dropped (blocked by partition-1 at 1.310 s and 1.412 s), 1 still in flight; n4's \
+         neighbors n1 and n3 had it; it reached 3 of 5 nodes"
     );
     assert_eq!(
-        cut().path("17", 1),
+        partitioned().describe_path("17", 1),
         "17: c3 → n0 at 1.200 s → n1 at 1.301 s"
     );
 }
 
 #[test]
-fn many_drops_are_told_by_reason_with_the_time_they_span() {
-    let mut story = CUT.to_owned();
+fn groups_drops_by_reason() {
+    let mut events = PARTITIONED.to_owned();
     for at in 2000..2010 {
-        story += &format!(
+        events += &format!(
             "{at} send {at} n1 n4 {{\"type\":\"broadcast\",\"message\":17}}\n{at} drop {at} loss network\n"
         );
     }
-    story += "3000 drop 7 node-down\n";
-    let text = Run::new(5, &story).adds(0, "17", 1200).path("17", 4);
+    events += "3000 drop 7 node-down\n";
+    let text = Run::new(5, &events)
+        .with_add(0, "17", 1200)
+        .describe_path("17", 4);
     assert!(
         text.contains(
-            "13 messages that carried it were dropped (2: cut by partition-1 at 1.310 s and 1.412 s; 10: lost \
-             by the network between 2.000 s and 2.009 s; 1: n4 was down at 3.000 s); n4's neighbours"
+            "13 messages containing it were dropped (2: blocked by partition-1 at 1.310 s and \
+             1.412 s; 10: lost by the network between 2.000 s and 2.009 s; 1: n4 was down at \
+             3.000 s); n4's neighbors"
         ),
         "{text}"
     );
 }
 
 #[test]
-fn a_node_that_nobody_told_is_said_to_be_so() {
+fn describes_value_never_sent() {
     let run = Run::new(3, r#"
         1 send 1 c0 n0 {"type":"topology","topology":{"n0":["n1"],"n1":["n0","n2"],"n2":["n1"]},"msg_id":1}
         10 send 2 c3 n1 {"type":"broadcast","message":17,"msg_id":1}
@@ -73,16 +76,16 @@ fn a_node_that_nobody_told_is_said_to_be_so() {
         11 send 3 n1 n2 {"type":"broadcast","message":17}
         12 deliver 3
     "#)
-    .adds(1, "17", 10);
+    .with_add(1, "17", 10);
     assert_eq!(
-        run.path("17", 0),
-        "17: c3 → n1 at 0.010 s; towards n0: no message that carried it was sent; n0's only neighbour n1 had it; \
-         it came to 2 of 3 nodes"
+        run.describe_path("17", 0),
+        "17: c3 → n1 at 0.010 s; to n0: no message containing it was sent; n0's only neighbor n1 \
+         had it; it reached 2 of 3 nodes"
     );
 }
 
 #[test]
-fn an_element_whose_request_was_dropped_came_nowhere() {
+fn describes_dropped_client_request() {
     let run = Run::new(
         2,
         r#"
@@ -90,20 +93,20 @@ fn an_element_whose_request_was_dropped_came_nowhere() {
         12 drop 1 node-down
     "#,
     )
-    .adds(1, "17", 10)
-    .adds(1, "18", 20);
+    .with_add(1, "17", 10)
+    .with_add(1, "18", 20);
     assert_eq!(
-        run.path("17", 0),
-        "17 came to no node; towards n1: 1 message that carried it was dropped (n1 was down at 0.012 s)"
+        run.describe_path("17", 0),
+        "17 reached no node; to n1: 1 message containing it was dropped (n1 was down at 0.012 s)"
     );
     assert_eq!(
-        run.path("18", 0),
-        "18 came to no node; no request with it was sent"
+        run.describe_path("18", 0),
+        "18 reached no node; no request containing it was sent"
     );
 }
 
 #[test]
-fn a_forged_source_does_not_hide_who_really_wrote_a_message() {
+fn ignores_forged_source() {
     let run = Run::new(
         3,
         r#"
@@ -113,13 +116,16 @@ fn a_forged_source_does_not_hide_who_really_wrote_a_message() {
         20 deliver 2
     "#,
     )
-    .adds(0, "17", 10);
-    assert_eq!(run.path("17", 1), "17: c3 → n0 at 0.010 s → n1 at 0.020 s");
-    assert_eq!(run.firsts("17"), [Some(10), Some(20), None]);
+    .with_add(0, "17", 10);
+    assert_eq!(
+        run.describe_path("17", 1),
+        "17: c3 → n0 at 0.010 s → n1 at 0.020 s"
+    );
+    assert_eq!(run.first_arrivals("17"), [Some(10), Some(20), None]);
 }
 
 #[test]
-fn a_duplicate_of_which_one_copy_is_dropped_arrives_once() {
+fn duplicate_stays_in_flight_after_drop() {
     let run = Run::new(
         2,
         r#"
@@ -127,20 +133,19 @@ fn a_duplicate_of_which_one_copy_is_dropped_arrives_once() {
         10 deliver 1
         11 send 2 n0 n1 {"type":"broadcast","message":17}
         11 duplicate 2 dup-1
-        20 drop 2 cut partition-1
+        20 drop 2 partition partition-1
     "#,
     )
-    .adds(0, "17", 10);
+    .with_add(0, "17", 10);
     assert!(
-        run.path("17", 1)
+        run.describe_path("17", 1)
             .contains("partition-1 at 0.020 s), 1 still in flight"),
         "{}",
-        run.path("17", 1)
+        run.describe_path("17", 1)
     );
 }
 
-/// n1 gets 17 in its first life and forgets it; its second life gets it back
-/// from n2 and tells n3.
+/// n1 receives 17, forwards it to n2, and restarts without it.
 const RESTARTED: &str = r#"
     1 send 1 c0 n1 {"type":"init","msg_id":1,"node_id":"n1","node_ids":["n0","n1","n2","n3"]}
     1 deliver 1
@@ -159,59 +164,66 @@ const RESTARTED: &str = r#"
 "#;
 
 #[test]
-fn a_node_that_was_restarted_and_not_told_again_is_said_to_be_so() {
-    let run = Run::new(4, RESTARTED).adds(0, "17", 10);
+fn describes_value_lost_on_restart() {
+    let run = Run::new(4, RESTARTED).with_add(0, "17", 10);
     assert_eq!(
-        run.path("17", 1),
-        "17: c3 → n0 at 0.010 s → n1 at 0.020 s; n1 was started again at 0.050 s; towards n1 since it had it: \
-         1 message that carried it was dropped (n1 was down at 0.041 s)"
+        run.describe_path("17", 1),
+        "17: c3 → n0 at 0.010 s → n1 at 0.020 s; n1 restarted at 0.050 s; to n1 after it received \
+         the value: 1 message containing it was dropped (n1 was down at 0.041 s)"
     );
-    let untold = RESTARTED.replace("41 drop 5", "41 drop 99");
-    let untold = untold.replace(
+    let not_resent = RESTARTED.replace("41 drop 5", "41 drop 99");
+    let not_resent = not_resent.replace(
         "40 send 5 n0 n1 {\"type\":\"broadcast\"",
         "40 send 5 n0 n1 {\"type\":\"other_ok\"",
     );
-    let text = Run::new(4, &untold).adds(0, "17", 10).path("17", 1);
+    let text = Run::new(4, &not_resent)
+        .with_add(0, "17", 10)
+        .describe_path("17", 1);
     assert!(
-        text.ends_with("towards n1 since it had it: no message that carried it was sent again"),
+        text.ends_with(
+            "to n1 after it received the value: no message containing it was sent again"
+        ),
         "{text}"
     );
 }
 
 #[test]
-fn what_a_restarted_node_passes_on_descends_from_what_its_new_life_got() {
-    let again = RESTARTED.to_owned()
+fn path_follows_the_sending_incarnation() {
+    let events = RESTARTED.to_owned()
         + r#"
         60 send 7 n2 n1 {"type":"broadcast","message":17}
         70 deliver 7
         71 send 8 n1 n3 {"type":"broadcast","message":17}
         80 deliver 8
     "#;
-    let run = Run::new(4, &again).adds(0, "17", 10);
+    let run = Run::new(4, &events).with_add(0, "17", 10);
     assert_eq!(
-        run.path("17", 3),
+        run.describe_path("17", 3),
         "17: c3 → n0 at 0.010 s → n1 at 0.020 s → n2 at 0.030 s → n1 at 0.070 s → n3 at 0.080 s"
     );
-    assert_eq!(run.firsts("17"), [Some(10), Some(20), Some(30), Some(80)]);
+    assert_eq!(
+        run.first_arrivals("17"),
+        [Some(10), Some(20), Some(30), Some(80)]
+    );
 }
 
-fn fault(name: &str, span: (u64, u64), touched: u64) -> FaultRecord {
+fn fault(name: &str, span: (u64, u64), affected: u64) -> FaultRecord {
     FaultRecord {
         name: name.to_owned(),
-        summary: format!("what {name} does"),
-        began: Some(Time(ms(span.0))),
-        ended: Some(Time(ms(span.1))),
-        touched,
+        summary: format!("summary of {name}"),
+        start: Some(Time(ms(span.0))),
+        end: Some(Time(ms(span.1))),
+        affected,
         scope: Scope::default(),
-        hit: BTreeSet::new(),
+        affected_nodes: BTreeSet::new(),
         on_links: true,
         notes: Vec::new(),
     }
 }
 
 #[test]
-fn an_explanation_names_the_faults_that_dropped_it() {
-    let run = cut();
+fn explanation_names_dropping_faults() {
+    let run = partitioned();
     let faults = [
         fault("loss-1", (0, 9000), 12),
         fault("before", (0, 1000), 5),
@@ -220,13 +232,14 @@ fn an_explanation_names_the_faults_that_dropped_it() {
         fault("after", (9500, 9900), 5),
     ];
     let anomaly = lost("17", 4);
-    let propagation = run.read_for(std::slice::from_ref(&anomaly));
+    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
     let explanation = propagation
         .explain(&anomaly, &faults, Some(Time(ms(9000))))
         .unwrap();
     assert!(
         explanation.ends_with(
-            "it came to 3 of 5 nodes. Behind it: partition-1 (what partition-1 does, 1.250 s to 3.000 s, touched 40)."
+            "it reached 3 of 5 nodes. Caused by: partition-1 (summary of partition-1, 1.250 s to \
+             3.000 s, affected 40)."
         ),
         "{}",
         explanation
@@ -234,8 +247,8 @@ fn an_explanation_names_the_faults_that_dropped_it() {
 }
 
 #[test]
-fn a_forgotten_element_is_explained_by_the_kills_of_its_node() {
-    let run = Run::new(4, RESTARTED).adds(0, "17", 10);
+fn explanation_names_responsible_kill() {
+    let run = Run::new(4, RESTARTED).with_add(0, "17", 10);
     let kill = |name, nodes: &str, span| FaultRecord {
         summary: format!("kill {nodes}"),
         scope: Scope {
@@ -253,40 +266,40 @@ fn a_forgotten_element_is_explained_by_the_kills_of_its_node() {
         fault("partition-1", (0, 90), 3),
     ];
     let anomaly = lost("17", 1);
-    let propagation = run.read_for(std::slice::from_ref(&anomaly));
+    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
     let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
     assert!(
-        explanation.ends_with("Behind it: kill-2 (kill n0 n1, 0.035 s to 0.049 s, touched 1)."),
+        explanation.ends_with("Caused by: kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1)."),
         "{}",
         explanation
     );
 }
 
 #[test]
-fn when_nobody_tried_to_tell_a_node_it_is_said_where_the_element_was_stopped() {
-    let story = r#"
+fn explanation_names_upstream_drop() {
+    let events = r#"
         1 send 1 c0 n0 {"type":"topology","topology":{"n0":["n1"],"n1":["n0","n2"],"n2":["n1"]},"msg_id":1}
         10 send 2 c3 n0 {"type":"broadcast","message":17,"msg_id":1}
         10 deliver 2
         11 send 3 n0 n1 {"type":"broadcast","message":17}
-        15 drop 3 cut partition-1
+        15 drop 3 partition partition-1
     "#;
-    let run = Run::new(3, story).adds(0, "17", 10);
+    let run = Run::new(3, events).with_add(0, "17", 10);
     assert_eq!(
-        run.path("17", 2),
-        "17: c3 → n0 at 0.010 s; towards n2: no message that carried it was sent; n2's only neighbour n1 did not \
-         have it; towards n1: 1 message that carried it was dropped (cut by partition-1 at 0.015 s); it came to 1 of \
-         3 nodes"
+        run.describe_path("17", 2),
+        "17: c3 → n0 at 0.010 s; to n2: no message containing it was sent; n2's only neighbor n1 \
+         did not have it; to n1: 1 message containing it was dropped (blocked by partition-1 at \
+         0.015 s); it reached 1 of 3 nodes"
     );
     let anomaly = lost("17", 2);
-    let propagation = run.read_for(std::slice::from_ref(&anomaly));
+    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
     let faults = [
         fault("loss-1", (0, 90), 3),
         fault("partition-1", (0, 90), 3),
     ];
     let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
     assert!(
-        explanation.contains("Behind it: partition-1"),
+        explanation.contains("Caused by: partition-1"),
         "{}",
         explanation
     );
@@ -294,27 +307,27 @@ fn when_nobody_tried_to_tell_a_node_it_is_said_where_the_element_was_stopped() {
 }
 
 #[test]
-fn an_element_that_did_arrive_is_the_nodes_own_loss() {
+fn explanation_notes_successful_delivery() {
     let anomaly = lost("17", 3);
-    let explanation = cut()
-        .read_for(std::slice::from_ref(&anomaly))
+    let explanation = partitioned()
+        .analyze_for(std::slice::from_ref(&anomaly))
         .explain(&anomaly, &[], None)
         .unwrap();
     assert!(
-        explanation.ends_with("n3 at 1.402 s. The network did its part."),
+        explanation.ends_with("n3 at 1.402 s. The network delivered the value."),
         "{}",
         explanation
     );
 }
 
 #[test]
-fn other_anomalies_and_unknown_elements_have_no_explanation() {
-    let propagation = cut().read_for(&[lost("17", 4)]);
-    let phantom = Anomaly {
-        kind: "phantom".into(),
+fn unrelated_anomalies_have_no_explanation() {
+    let propagation = partitioned().analyze_for(&[lost("17", 4)]);
+    let unexpected = Anomaly {
+        kind: "unexpected".into(),
         ..lost("17", 4)
     };
-    assert!(propagation.explain(&phantom, &[], None).is_none());
+    assert!(propagation.explain(&unexpected, &[], None).is_none());
     assert!(propagation.explain(&lost("18", 4), &[], None).is_none());
     assert!(
         propagation
@@ -331,23 +344,25 @@ fn other_anomalies_and_unknown_elements_have_no_explanation() {
 }
 
 #[test]
-fn a_long_path_shows_its_ends() {
-    let mut story =
+fn long_path_is_abbreviated() {
+    let mut events =
         "1 send 1 c3 n0 {\"type\":\"broadcast\",\"message\":17}\n1 deliver 1\n".to_owned();
     for hop in 1..20 {
         let body = "{\"type\":\"broadcast\",\"message\":17}";
         let (from, at) = (hop - 1, hop * 10);
-        story += &format!("{at} send {at} n{from} n{hop} {body}\n{at} deliver {at}\n");
+        events += &format!("{at} send {at} n{from} n{hop} {body}\n{at} deliver {at}\n");
     }
     assert_eq!(
-        Run::new(20, &story).adds(0, "17", 1).path("17", 19),
+        Run::new(20, &events)
+            .with_add(0, "17", 1)
+            .describe_path("17", 19),
         "17: c3 → n0 at 0.001 s → n1 at 0.010 s → n2 at 0.020 s → n3 at 0.030 s → … 12 more … → n16 at 0.160 s \
          → n17 at 0.170 s → n18 at 0.180 s → n19 at 0.190 s"
     );
 }
 
 #[test]
-fn a_path_has_every_life_every_copy_and_what_was_dropped_before() {
+fn path_records_incarnations_duplicates_and_drops() {
     let run = Run::new(
         2,
         r#"
@@ -356,7 +371,7 @@ fn a_path_has_every_life_every_copy_and_what_was_dropped_before() {
         10 send 2 c1 n0 {"type":"broadcast","message":17}
         10 deliver 2
         11 send 3 n0 n1 {"type":"gossip","message":17}
-        20 drop 3 cut partition-1
+        20 drop 3 partition partition-1
         30 send 4 n0 n1 {"type":"gossip","message":17}
         30 duplicate 4 dup-1
         40 deliver 4
@@ -366,17 +381,17 @@ fn a_path_has_every_life_every_copy_and_what_was_dropped_before() {
         60 send 6 n0 n1 {"type":"gossip","message":17}
         "#,
     );
-    let run = run.adds(0, "17", 10);
-    let path = run.read_for(&[lost("17", 1)]).path(run.element("17"));
-    let path = path.expect("it is traced");
+    let run = run.with_add(0, "17", 10);
+    let path = run.analyze_for(&[lost("17", 1)]).path(run.value("17"));
+    let path = path.expect("the value is traced");
     let arrivals: Vec<(&str, &str, u64, usize, Option<usize>)> = (path.arrivals.iter())
-        .map(|one| {
+        .map(|arrival| {
             (
-                one.from.as_str(),
-                one.to.as_str(),
-                one.at_ns / ms(1),
-                one.life,
-                one.parent,
+                arrival.from.as_str(),
+                arrival.to.as_str(),
+                arrival.at_ns / ms(1),
+                arrival.incarnation,
+                arrival.parent,
             )
         })
         .collect();
@@ -385,9 +400,12 @@ fn a_path_has_every_life_every_copy_and_what_was_dropped_before() {
         [("c1", "n0", 10, 0, None), ("n0", "n1", 40, 1, Some(0))]
     );
     let before = &path.arrivals[1].dropped_before[0];
-    assert_eq!((&*before.why, before.count), ("cut", 1));
-    let n1 = &path.places[1];
-    assert_eq!((n1.has_it(), n1.copies, n1.in_flight), (false, 1, 1));
+    assert_eq!((&*before.reason, before.count), ("partition", 1));
+    let n1 = &path.endpoints[1];
+    assert_eq!(
+        (n1.has_value(), n1.redundant_deliveries, n1.in_flight),
+        (false, 1, 1)
+    );
     assert_eq!(n1.restarts_ns, [ms(50)]);
-    assert!(path.places[0].has_it() && n1.dropped.is_empty());
+    assert!(path.endpoints[0].has_value() && n1.dropped.is_empty());
 }

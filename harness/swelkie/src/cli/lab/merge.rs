@@ -1,68 +1,69 @@
-//! `swelkie lab merge`: puts together what the parts of an experiment found.
+//! `swelkie lab merge`: combines the results of an experiment's shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use anyhow::Result;
 use swelkie_lab::result::{self, CellResult};
 
-use super::conclude::{ExperimentResults, conclude};
-use super::{ExperimentFlags, play};
-use crate::cli::Failure;
+use super::results::{ExperimentResults, report_results};
+use super::{ExperimentFlags, execute};
+use crate::cli::error::{bail_usage, usage_error};
 use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::shard::Shard;
 use swelkie_lab::experiment::store::ResultStore;
 
-/// Cells are missing: what the targets cannot be judged by.
+/// The exit status if cells are missing, in which case the results are inconclusive.
 const INCOMPLETE: u8 = 2;
 
-/// Puts the parts of each experiment together. Returns the exit status.
-pub fn all(experiments: Vec<Experiment>, what: &ExperimentFlags) -> Result<u8, Failure> {
+/// Merges the shards of each experiment. Returns the exit status.
+pub fn merge_all(experiments: Vec<Experiment>, flags: &ExperimentFlags) -> Result<u8> {
     let mut worst = 0;
     for mut experiment in experiments {
-        play::prepare(&mut experiment, what);
+        execute::prepare(&mut experiment, flags);
         if !experiment.cells.is_empty() {
-            worst = play::worse(worst, one(&experiment, what)?);
+            worst = execute::more_severe(worst, merge_experiment(&experiment, flags)?);
         }
     }
     Ok(worst)
 }
 
-fn one(experiment: &Experiment, what: &ExperimentFlags) -> Result<u8, Failure> {
-    let directory = what.out.join(&experiment.name);
-    let (mut parts, of) = parts(&directory)?;
+fn merge_experiment(experiment: &Experiment, flags: &ExperimentFlags) -> Result<u8> {
+    let directory = flags.out.join(&experiment.name);
+    let (mut shard_results, shard_count) = read_shards(&directory)?;
     let store = ResultStore::<CellResult>::open(&directory);
-    let mut store = store.map_err(|error| Failure::Usage(error.to_string()))?;
+    let mut store = store.map_err(usage_error)?;
     let (mut cells, mut new, mut missing) = (Vec::new(), Vec::new(), BTreeSet::new());
     for (cell, shard) in experiment
         .cells
         .iter()
-        .zip(Shard::deal(&experiment.cells, of))
+        .zip(Shard::assign(&experiment.cells, shard_count))
     {
         let key = result::key(cell, experiment.seed, experiment.trials);
-        if let Some(known) = store.find(&key) {
+        if let Some(stored) = store.get(&key) {
             cells.push(CellResult::new(
                 cell,
                 experiment.seed,
-                known.measures.clone(),
+                stored.measurements.clone(),
             ));
-        } else if let Some(found) = parts.remove(&key) {
-            let found = CellResult::new(cell, experiment.seed, found.measures);
-            new.push(found.clone());
-            cells.push(found);
+        } else if let Some(result) = shard_results.remove(&key) {
+            let result = CellResult::new(cell, experiment.seed, result.measurements);
+            new.push(result.clone());
+            cells.push(result);
         } else {
             missing.insert(shard.to_string());
         }
     }
     if missing.is_empty() {
-        // All at once, in the order in which one machine writes them.
-        new.iter().try_for_each(|found| store.write(found))?;
+        // Write only complete results, in the order of an unsharded run.
+        new.iter().try_for_each(|result| store.append(result))?;
     }
-    let (found, all) = (cells.len(), experiment.cells.len());
+    let (done, total) = (cells.len(), experiment.cells.len());
     let thresholds = Vec::new();
-    let status = conclude(
+    let status = report_results(
         experiment,
         &ExperimentResults { cells, thresholds },
-        what,
+        flags,
         &directory,
     )?;
     if missing.is_empty() {
@@ -70,29 +71,31 @@ fn one(experiment: &Experiment, what: &ExperimentFlags) -> Result<u8, Failure> {
     }
     let missing: Vec<String> = missing.into_iter().collect();
     eprintln!(
-        "{}: {} of {all} cells are missing; play these parts with the same --seed and --full, what \
-         they know is kept: --shard {}",
+        "{}: {} of {total} cells are missing; run these shards with the same --seed and --full \
+         (finished cells are kept): --shard {}",
         experiment.name,
-        all - found,
+        total - done,
         missing.join(", ")
     );
-    Ok(play::worse(status, INCOMPLETE))
+    Ok(execute::more_severe(status, INCOMPLETE))
 }
 
-/// What the parts in a directory found, by key, and of how many they are.
-fn parts(directory: &Path) -> Result<(BTreeMap<String, CellResult>, usize), Failure> {
-    let wrong = |error| {
-        let shown = directory.display();
-        Failure::Usage(format!("no parts can be read in {shown}: {error}"))
+/// Returns the results of all shards in `directory` by key, and the total number of shards.
+fn read_shards(directory: &Path) -> Result<(BTreeMap<String, CellResult>, usize)> {
+    let read_error = |error: std::io::Error| {
+        let context = format!("cannot read the shards in {}", directory.display());
+        usage_error(anyhow::Error::new(error).context(context))
     };
-    let (mut found, mut count) = (BTreeMap::new(), None);
-    for entry in std::fs::read_dir(directory).map_err(wrong)? {
-        let entry = entry.map_err(wrong)?;
-        if let Some(shard) = entry.file_name().to_str().and_then(Shard::of_directory) {
-            found.extend(ResultStore::<CellResult>::read(&entry.path()).map_err(wrong)?);
-            count = Some(shard.of);
+    let (mut results, mut count) = (BTreeMap::new(), None);
+    for entry in std::fs::read_dir(directory).map_err(read_error)? {
+        let entry = entry.map_err(read_error)?;
+        if let Some(shard) = entry.file_name().to_str().and_then(Shard::from_directory) {
+            results.extend(ResultStore::<CellResult>::read(&entry.path()).map_err(read_error)?);
+            count = Some(shard.count);
         }
     }
-    let none = || Failure::Usage(format!("there is no part in {}", directory.display()));
-    count.map(|of| (found, of)).ok_or_else(none)
+    let Some(count) = count else {
+        bail_usage!("no shards found in {}", directory.display());
+    };
+    Ok((results, count))
 }

@@ -1,57 +1,56 @@
-//! How far an experiment is: one line that is rewritten at a terminal, one line a minute
-//! in a log.
+//! The progress of an experiment: a status line on a terminal, or one line per minute in a log.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::cli::screen;
+use crate::cli::terminal;
 
-/// Shows how far an experiment is.
+/// The progress display of an experiment.
 pub struct ExperimentProgress {
     bar: ProgressBar,
-    /// Not a terminal: lines now and then.
+    /// `true` to print a line per minute, because stderr is not a terminal.
     log: bool,
-    pieces: usize,
+    tasks: usize,
     minutes: AtomicU64,
 }
 
 impl ExperimentProgress {
-    /// For an experiment of so many cells and thresholds.
-    pub fn new(pieces: usize, quiet: bool) -> ExperimentProgress {
-        let person = screen::person_at_stderr() && !quiet;
+    /// Creates a display for an experiment with `tasks` cells and threshold searches in total.
+    pub fn new(tasks: usize, quiet: bool) -> ExperimentProgress {
+        let is_interactive = terminal::is_stderr_interactive() && !quiet;
         let bar = ProgressBar::no_length();
-        bar.set_draw_target(match person {
+        bar.set_draw_target(match is_interactive {
             true => ProgressDrawTarget::stderr_with_hz(10),
             false => ProgressDrawTarget::hidden(),
         });
-        let style = ProgressStyle::with_template("{msg}, {human_pos} trials, {elapsed} gone");
+        let style = ProgressStyle::with_template("{msg}, {human_pos} trials, {elapsed} elapsed");
         bar.set_style(style.expect("the template is valid"));
         ExperimentProgress {
             bar,
-            log: !person && !quiet,
-            pieces,
+            log: !is_interactive && !quiet,
+            tasks,
             minutes: AtomicU64::new(0),
         }
     }
 
-    /// The piece of this number, counted from 0, begins.
-    pub fn begin(&self, piece: usize) {
+    /// Starts the task at `index`, counted from 0.
+    pub fn start_task(&self, index: usize) {
         self.bar.set_position(0);
-        let message = format!("{} of {}", piece + 1, self.pieces);
+        let message = format!("{} of {}", index + 1, self.tasks);
         self.bar.set_message(message);
     }
 
-    /// So many more trials of it.
-    pub fn more(&self, trials: u64) {
+    /// Adds completed trials to the current task.
+    pub fn add_trials(&self, trials: u64) {
         self.bar.inc(trials);
         let minutes = self.bar.elapsed().as_secs() / 60;
         if self.log && self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
-            eprintln!("{}, {minutes} min gone", self.bar.message());
+            eprintln!("{}, {minutes} min elapsed", self.bar.message());
         }
     }
 
-    /// Takes the line off the screen.
+    /// Removes the status line.
     pub fn clear(&self) {
         self.bar.finish_and_clear();
     }

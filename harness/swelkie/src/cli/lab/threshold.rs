@@ -1,34 +1,36 @@
-//! `swelkie lab threshold`: the smallest parameter at which everybody is reached.
+//! `swelkie lab threshold`: finds the smallest parameter value that reaches all nodes.
 
 use std::path::PathBuf;
 
+use anyhow::Result;
 use clap::Args;
 use swelkie_nodes::registry;
 
-use super::{ExperimentFlags, PlayFlags, play, usage};
-use crate::cli::Failure;
+use super::{ExperimentFlags, RunFlags, execute};
+use crate::cli::error::{bail_usage, usage_error};
 use crate::input::InputFile;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 
-/// Shown under `swelkie lab threshold --help`.
+/// The text at the end of `swelkie lab threshold --help`.
 pub const EXAMPLES: &str = "\
 Examples:
   swelkie lab threshold --builtin sample --vary fanout --target 0.99,0.999 --n 5,10,25,100,1000
   swelkie lab threshold --builtin sample --vary share --n 25 --loss 5% --trials 1000000
   swelkie lab threshold --builtin rumor:direction=pull --vary k --n 100 --target 0.9
 
-A range, 16…17, is all that so many trials can tell; more --trials make it narrower.";
+A range such as 16…17 means that the trials cannot resolve the threshold further. Increase --trials
+to narrow it.";
 
-/// What is asked.
+/// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
 pub struct ThresholdArguments {
-    /// The strategy: sample, rumor:direction=pull
+    /// Test this strategy, such as sample or rumor:direction=pull
     #[arg(long, value_name = "SPEC")]
     builtin: String,
-    /// Its parameter whose smallest sufficient value is sought: a count or a share
+    /// Search for the smallest sufficient value of this parameter, which is a count or a fraction
     #[arg(long, value_name = "PARAMETER")]
     vary: String,
-    /// P(everybody reached) that it must give; several are separated by commas
+    /// Require these comma-separated probabilities of reaching all nodes
     #[arg(
         long,
         value_name = "P",
@@ -36,7 +38,7 @@ pub struct ThresholdArguments {
         default_value = "0.99,0.999"
     )]
     target: Vec<String>,
-    /// Numbers of nodes, separated by commas
+    /// Use these comma-separated cluster sizes
     #[arg(
         long = "n",
         value_name = "NODES",
@@ -44,88 +46,89 @@ pub struct ThresholdArguments {
         default_value = "5,10,25,100,1000"
     )]
     nodes: Vec<String>,
-    /// Trials of each candidate at most [default: what takes some seconds]
+    /// Run at most this many trials per candidate [default: as many as take a few seconds]
     #[arg(long)]
     trials: Option<u64>,
-    /// The step between shares [default: 0.001 for up to 100 nodes, finer for more]
+    /// Set the step between candidate fractions [default: 0.001 up to 100 nodes, finer for more]
     #[arg(long, value_name = "STEP")]
     resolution: Option<f64>,
-    /// Who is whose neighbour: total, grid, tree4, …
+    /// Use this neighbor graph: total, grid, tree4, …
     #[arg(long, default_value = "total")]
     topology: String,
-    /// How long a message takes
+    /// Set the message latency
     #[arg(long, default_value = "1ms")]
     latency: String,
-    /// The share of messages that are lost
+    /// Drop this fraction of messages
     #[arg(long, default_value = "0%")]
     loss: String,
-    /// What else goes wrong: a fault schedule
+    /// Inject the faults of this schedule
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
-    /// Where results are kept; the same command goes on where it was interrupted
+    /// Store results in this directory; rerunning an interrupted command resumes it
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
-    /// Forgets earlier results and plays everything anew
+    /// Discard stored results and rerun everything
     #[arg(long)]
-    anew: bool,
-    /// Where all chance comes from
+    from_scratch: bool,
+    /// Set the seed of every random choice
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Threads [default: all cores]
+    /// Use N threads [default: one per core]
     #[arg(long, short = 'j', value_name = "N")]
     jobs: Option<usize>,
-    /// No progress and no table
+    /// Hide progress and tables
     #[arg(long, short)]
     quiet: bool,
 }
 
-/// Finds them.
-pub fn run(arguments: &ThresholdArguments) -> Result<u8, Failure> {
+/// Runs the threshold search. Returns the exit status.
+pub fn run(arguments: &ThresholdArguments) -> Result<u8> {
     let experiment = arguments.experiment()?;
-    let how = PlayFlags {
-        what: ExperimentFlags {
+    let flags = RunFlags {
+        common: ExperimentFlags {
             out: arguments.out.clone(),
             seed: Some(arguments.seed),
             full: true,
-            figures: Vec::new(),
+            metrics: Vec::new(),
             quiet: arguments.quiet,
         },
-        anew: arguments.anew,
+        from_scratch: arguments.from_scratch,
         jobs: arguments.jobs,
         shard: None,
     };
-    play::all(vec![experiment], &how)
+    execute::run_all(vec![experiment], &flags)
 }
 
 impl ThresholdArguments {
-    fn experiment(&self) -> Result<Experiment, Failure> {
+    fn experiment(&self) -> Result<Experiment> {
         let spec = self.builtin.trim();
-        registry::resolve(spec).map_err(usage)?;
+        registry::resolve(spec).map_err(usage_error)?;
         let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));
-        let sets =
+        let sets_varied =
             |assignment: &str| assignment.split('=').next().map(str::trim) == Some(&self.vary);
-        if assignments.split(',').any(sets) {
-            return Err(Failure::Usage(format!(
-                "--builtin {spec} sets `{}`, which --vary seeks: leave one out",
+        if assignments.split(',').any(sets_varied) {
+            bail_usage!(
+                "--builtin {spec} sets `{}`, which --vary searches for\n\
+                 help: remove the parameter from --builtin, or vary another",
                 self.vary
-            )));
+            );
         }
-        let before = if assignments.is_empty() { "" } else { "," };
+        let separator = if assignments.is_empty() { "" } else { "," };
         let strategy = format!(
-            "{name}:{assignments}{before}{vary}={{{vary}}}",
+            "{name}:{assignments}{separator}{vary}={{{vary}}}",
             vary = self.vary
         );
         // `InputFile` resolves `-` to standard input.
         let faults = self.faults.as_ref().map(InputFile::new);
         let block = SearchBlock {
-            seek: self.vary.clone(),
-            of: Block {
-                strategy: Some(Values::one(strategy)),
+            parameter: self.vary.clone(),
+            conditions: Block {
+                strategy: Some(Values::single(strategy)),
                 nodes: Values::new(&self.nodes),
-                topology: Some(Values::one(&self.topology)),
-                latency: Some(Values::one(&self.latency)),
-                loss: Some(Values::one(&self.loss)),
-                faults: faults.map(|file| Values::one(file.path().to_string_lossy())),
+                topology: Some(Values::single(&self.topology)),
+                latency: Some(Values::single(&self.latency)),
+                loss: Some(Values::single(&self.loss)),
+                faults: faults.map(|file| Values::single(file.path().to_string_lossy())),
                 ..Block::default()
             },
             target: Values::new(&self.target).expect("--target has a default"),
@@ -134,10 +137,10 @@ impl ThresholdArguments {
             expect: None,
         };
         let title = format!(
-            "The smallest {} of {spec} that reaches everybody",
+            "The smallest {} of {spec} that reaches all nodes",
             self.vary
         );
         let directory = format!("threshold-{name}-{}", self.vary);
-        Experiment::from_search(&directory, title, block).map_err(usage)
+        Experiment::from_search(&directory, title, block).map_err(usage_error)
     }
 }

@@ -1,5 +1,5 @@
-//! One line on stderr that says how things stand: rewritten for a person at a terminal, and
-//! in a log written anew each minute, so that nobody takes the program for dead.
+//! A status line on stderr. On a terminal it is updated in place. In a log it is printed once per
+//! minute, to show that the program is still running.
 
 use std::io::Write as _;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,65 +7,65 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::cli::screen::person_at_stderr;
+use crate::cli::terminal::is_stderr_interactive;
 
 pub struct ProgressLine {
     bar: ProgressBar,
-    /// Whether a person sits at the terminal.
-    pub person: bool,
+    /// `true` if the line is shown on a terminal.
+    pub is_interactive: bool,
     quiet: bool,
-    /// Minutes that a log was told about.
+    /// The elapsed minutes at the last update in a log.
     minutes: AtomicU64,
 }
 
 impl ProgressLine {
     pub fn new(quiet: bool) -> ProgressLine {
-        let person = person_at_stderr() && !quiet;
-        let bar = match person {
+        let is_interactive = is_stderr_interactive() && !quiet;
+        let bar = match is_interactive {
             true => ProgressBar::new_spinner(),
             false => ProgressBar::hidden(),
         };
         let style = ProgressStyle::with_template("{wide_msg}");
         ProgressLine {
             bar: bar.with_style(style.expect("the template is valid")),
-            person,
+            is_interactive,
             quiet,
             minutes: AtomicU64::new(0),
         }
     }
 
-    /// How things stand now.
-    pub fn stands(&self, how: impl FnOnce() -> String) {
-        if self.person {
-            self.bar.set_message(how());
+    /// Updates the status. `status` is called only if the result will be shown.
+    pub fn set_status(&self, status: impl FnOnce() -> String) {
+        if self.is_interactive {
+            self.bar.set_message(status());
             return;
         }
         let minutes = self.elapsed().as_secs() / 60;
         if self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
-            self.say(&how());
+            self.info(&status());
         }
     }
 
-    /// Since when there is this line.
+    /// Returns the time since the line was created.
     pub fn elapsed(&self) -> Duration {
         self.bar.elapsed()
     }
 
-    /// A line that stays. If nobody reads it, so be it.
-    pub fn say(&self, line: &str) {
+    /// Prints a permanent line above the status, unless `--quiet` is set.
+    pub fn info(&self, line: &str) {
         if !self.quiet {
             self.print(line);
         }
     }
 
-    /// A line that was asked for, and stays.
+    /// Prints a permanent line above the status, even with `--quiet`. Write errors are ignored.
     pub fn print(&self, line: &str) {
         self.bar.suspend(|| {
             let _ = writeln!(std::io::stderr(), "{line}");
         });
     }
 
-    /// Takes it off the screen.
+    /// Removes the status line.
     pub fn clear(&self) {
         self.bar.finish_and_clear();
     }

@@ -1,68 +1,70 @@
-//! How a suite or a sweep stands: one line that is rewritten for a person at a terminal,
-//! with what failed above it; in a log a line for each case that has ended.
+//! The progress of a suite or a sweep. A terminal shows a status line with the failed runs above
+//! it. A log of a suite gets one line per finished run.
 
 use std::time::Duration;
 
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_store::report::PlanSummary;
 
-use super::{ProgressLine, opening, status};
-use crate::suite::{Case, Rung, SuiteState, Watcher, case_line};
+use super::{ProgressLine, opening_line, status_line};
+use crate::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
 
-/// Shows a suite on stderr.
+/// The progress display of a suite or a sweep.
 pub struct SuiteProgress {
     line: ProgressLine,
-    /// Whether a log gets a line for every case, or for those that failed alone.
-    every: bool,
-    /// How many cases there are; none if time says so.
-    all: Option<u64>,
+    /// `true` if a log gets a line for every run, not only for failed runs.
+    log_every_run: bool,
+    /// The total number of runs, or `None` if it is limited only by time.
+    total: Option<u64>,
 }
 
 impl SuiteProgress {
-    /// Says which suite begins.
-    pub fn suite(name: &str, rungs: &[Rung], quiet: bool) -> SuiteProgress {
-        let all: Option<u64> = rungs.iter().map(Rung::len).sum();
-        SuiteProgress::new(&suite(name, rungs, all), all, quiet, true)
+    /// Creates the display of a suite, and prints its opening line.
+    pub fn suite(name: &str, tests: &[TestCase], quiet: bool) -> SuiteProgress {
+        let total: Option<u64> = tests.iter().map(TestCase::len).sum();
+        SuiteProgress::new(&suite_opening_line(name, tests, total), total, quiet, true)
     }
 
-    /// Says which sweep begins.
-    pub fn sweep(plan: &PlanSummary, rung: &Rung, quiet: bool) -> SuiteProgress {
-        let runs = match (rung.len(), rung.seeds.during()) {
+    /// Creates the display of a sweep, and prints its opening line.
+    pub fn sweep(plan: &PlanSummary, test: &TestCase, quiet: bool) -> SuiteProgress {
+        let runs = match (test.len(), test.seeds.duration()) {
             (Some(1), _) => "1 run".to_owned(),
-            (Some(count), _) => format!("{count} runs from this one on"),
-            (None, during) => {
-                let during = during.map_or("ever".to_owned(), exact_duration);
-                format!("runs from this one on for {during}")
-            }
+            (Some(count), _) => format!("{count} runs with consecutive seeds"),
+            (None, Some(duration)) => format!("consecutive seeds for {}", exact_duration(duration)),
+            (None, None) => "consecutive seeds until interrupted".to_owned(),
         };
-        let opening = format!("{}, {runs}", opening(plan));
-        SuiteProgress::new(&opening, rung.len(), quiet, false)
+        let opening = format!("{}, {runs}", opening_line(plan));
+        SuiteProgress::new(&opening, test.len(), quiet, false)
     }
 
-    fn new(opening: &str, all: Option<u64>, quiet: bool, every: bool) -> SuiteProgress {
+    fn new(opening: &str, total: Option<u64>, quiet: bool, log_every_run: bool) -> SuiteProgress {
         let line = ProgressLine::new(quiet);
-        line.say(opening);
-        SuiteProgress { line, every, all }
+        line.info(opening);
+        SuiteProgress {
+            line,
+            log_every_run,
+            total,
+        }
     }
 
-    /// Takes the line off the screen.
+    /// Removes the status line.
     pub fn clear(&self) {
         self.line.clear();
     }
 
-    fn told(&self, standing: &SuiteState) -> String {
-        let of = self
-            .all
-            .map_or_else(String::new, |all| format!(" of {all}"));
-        let mut parts = vec![format!("{}{of} runs", standing.done)];
-        if standing.failed > 0 {
-            parts.push(format!("{} failed", standing.failed));
+    fn format_status(&self, state: &SuiteState) -> String {
+        let of_total = self
+            .total
+            .map_or_else(String::new, |total| format!(" of {total}"));
+        let mut parts = vec![format!("{}{of_total} runs", state.done)];
+        if state.failed > 0 {
+            parts.push(format!("{} failed", state.failed));
         }
-        match standing.live {
-            Some((rung, seed, progress)) => {
-                let options = &rung.options;
-                let how = status(progress, options.nodes.len(), options.time_limit);
-                parts.push(format!("{}, seed {seed}: {how}", rung.name));
+        match state.live {
+            Some((test, seed, progress)) => {
+                let options = &test.options;
+                let status = status_line(progress, options.nodes.len(), options.time_limit);
+                parts.push(format!("{}, seed {seed}: {status}", test.name));
             }
             None => parts.push(short_duration(self.line.elapsed())),
         }
@@ -71,55 +73,53 @@ impl SuiteProgress {
 }
 
 impl Watcher for SuiteProgress {
-    fn ended(&mut self, rung: &Rung, case: &Case) {
-        if case.failed() || self.every && !self.line.person {
-            self.line.say(&case_line(rung, case));
+    fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
+        if run.failed() || self.log_every_run && !self.line.is_interactive {
+            self.line.info(&format_run_line(test, run));
         }
     }
 
-    fn line(&mut self, line: &str) {
+    fn on_line(&mut self, line: &str) {
         self.line.print(line);
     }
 
-    fn stands(&mut self, standing: &SuiteState) {
-        self.line.stands(|| self.told(standing));
+    fn on_progress(&mut self, state: &SuiteState) {
+        self.line.set_status(|| self.format_status(state));
     }
 }
 
-/// `my node: 3 rungs, 63 runs (60 simulated, 3 real ones that take 30s at least)`
-fn suite(name: &str, rungs: &[Rung], all: Option<u64>) -> String {
+/// Formats an opening line, such as
+/// `my node: 3 tests, 63 runs (60 simulated; 3 live, at least 30s)`.
+fn suite_opening_line(name: &str, tests: &[TestCase], total: Option<u64>) -> String {
     let name = swelkie_protocol::text::excerpt(name.as_bytes(), 80);
-    let (simulated, real): (Vec<&Rung>, Vec<&Rung>) =
-        rungs.iter().partition(|rung| rung.options.sim);
-    let count = |rungs: &[&Rung]| rungs.iter().map(|rung| rung.len()).sum::<Option<u64>>();
-    let least: Duration = real.iter().map(|rung| least(rung)).sum();
-    let real = (!real.is_empty()).then(|| {
-        let count = count(&real).map_or("some".to_owned(), |count| count.to_string());
-        format!(
-            "{count} with real processes, {} at least",
-            exact_duration(least)
-        )
+    let (simulated, live): (Vec<&TestCase>, Vec<&TestCase>) =
+        tests.iter().partition(|test| test.options.sim);
+    let count = |tests: &[&TestCase]| tests.iter().map(|test| test.len()).sum::<Option<u64>>();
+    let min_time: Duration = live.iter().map(|test| min_wall_time(test)).sum();
+    let live = (!live.is_empty()).then(|| {
+        let count = count(&live).map_or("some".to_owned(), |count| count.to_string());
+        format!("{count} live, at least {}", exact_duration(min_time))
     });
     let simulated = (!simulated.is_empty()).then(|| match count(&simulated) {
         Some(count) => format!("{count} simulated"),
-        None => "simulated as long as there is time".to_owned(),
+        None => "simulated until time runs out".to_owned(),
     });
-    let parts: Vec<String> = simulated.into_iter().chain(real).collect();
-    let rungs = match rungs.len() {
+    let parts: Vec<String> = simulated.into_iter().chain(live).collect();
+    let test_count = match tests.len() {
         1 => String::new(),
         count => format!("{count} tests, "),
     };
-    let runs = match all {
+    let runs = match total {
         Some(1) => "1 run".to_owned(),
-        Some(all) => format!("{all} runs"),
+        Some(total) => format!("{total} runs"),
         None => "runs".to_owned(),
     };
-    format!("{name}: {rungs}{runs} ({})", parts.join("; "))
+    format!("{name}: {test_count}{runs} ({})", parts.join("; "))
 }
 
-/// How long the real runs of a rung take at least.
-fn least(rung: &Rung) -> Duration {
-    let runs = rung.len().and_then(|runs| u32::try_from(runs).ok());
-    let runs = runs.map(|runs| rung.options.time_limit.saturating_mul(runs));
-    runs.or(rung.seeds.during()).unwrap_or(Duration::MAX)
+/// Returns a lower bound on the wall time of a live test.
+fn min_wall_time(test: &TestCase) -> Duration {
+    let runs = test.len().and_then(|runs| u32::try_from(runs).ok());
+    let runs = runs.map(|runs| test.options.time_limit.saturating_mul(runs));
+    runs.or(test.seeds.duration()).unwrap_or(Duration::MAX)
 }

@@ -1,26 +1,28 @@
-//! Where an export goes: a file that is there whole or not at all, or stdout.
+//! Writes an export to stdout, or atomically to a file.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context as _, Result};
 use swelkie_protocol::units::short_size;
 use tempfile::NamedTempFile;
 
-use crate::cli::{Failure, Signals, screen};
+use crate::cli::error::{bail_usage, usage_error};
+use crate::cli::{Signals, terminal};
 
-/// What an export is written to. Counts, and ends when a signal comes.
+/// A writer that counts bytes, and fails once a signal has arrived.
 pub struct ExportWriter {
-    to: BufWriter<Box<dyn Write + Send>>,
+    inner: BufWriter<Box<dyn Write + Send>>,
     bytes: u64,
-    /// For a file: the first signal ends the writing, so that no half of it stays.
+    /// The signal handlers, installed only for a file so that an interrupt leaves no partial file.
     signals: Option<Signals>,
 }
 
 impl ExportWriter {
     fn signal(&self) -> Option<i32> {
-        self.signals.as_ref().and_then(Signals::came)
+        self.signals.as_ref().and_then(Signals::received)
     }
 }
 
@@ -29,108 +31,105 @@ impl Write for ExportWriter {
         if self.signal().is_some() {
             return Err(io::Error::other("interrupted"));
         }
-        let written = self.to.write(bytes)?;
+        let written = self.inner.write(bytes)?;
         self.bytes += written as u64;
         Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.to.flush()
+        self.inner.flush()
     }
 }
 
-/// Writes to a file, or to stdout; returns the exit status. The file is there only when
-/// all of it is.
+/// Runs `export` with a writer for `path`, or for stdout if `path` is `None`. Returns the exit
+/// status. A file appears only once it is complete.
 pub fn write(
     path: Option<&Path>,
     export: impl FnOnce(&mut ExportWriter) -> io::Result<()>,
-) -> Result<u8, Failure> {
-    let place = Sink::find(path)?;
-    let signals = match place {
-        Sink::Fresh { .. } => Some(Signals::install()?),
+) -> Result<u8> {
+    let sink = Sink::new(path)?;
+    let signals = match sink {
+        Sink::TempFile { .. } => Some(Signals::install()?),
         _ => None,
     };
     let mut output = ExportWriter {
-        to: BufWriter::with_capacity(1 << 18, place.open()?),
+        inner: BufWriter::with_capacity(1 << 18, sink.open()?),
         bytes: 0,
         signals,
     };
-    let written = screen::patiently(&format!("writing {}", place.shown()), || {
+    let written = terminal::with_spinner(&format!("writing {}", sink.display_name()), || {
         export(&mut output).and_then(|()| output.flush())
     });
     let (bytes, signal) = (output.bytes, output.signal());
-    drop(output.to.into_parts());
-    if let (Err(_), Some(number)) = (&written, signal) {
-        return Ok(128 + number as u8);
+    drop(output.inner.into_parts());
+    if let (Err(_), Some(signal)) = (&written, signal) {
+        return Ok(128 + signal as u8);
     }
     match written {
-        Ok(()) => place.keep(bytes)?,
-        // A reader that has seen enough is no failure.
+        Ok(()) => sink.commit(bytes)?,
+        // A closed pipe, as with `| head`, is not an error.
         Err(error) if path.is_none() && error.kind() == io::ErrorKind::BrokenPipe => {}
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-            return Err(Failure::Usage(error.to_string()));
+            return Err(usage_error(error));
         }
         Err(error) => {
-            return Err(Failure::Ours(format!(
-                "cannot write {}: {error}",
-                place.shown()
-            )));
+            return Err(error).with_context(|| format!("cannot write {}", sink.display_name()));
         }
     }
     Ok(0)
 }
 
-/// Where bytes go.
+/// The destination of an export.
 enum Sink {
     Stdout,
-    /// Something that is written to as it is: a pipe, a terminal, /dev/null.
+    /// A special file that is written in place, such as a pipe, a terminal or `/dev/null`.
     Device(PathBuf),
-    /// A file beside the one it becomes.
-    Fresh {
-        fresh: NamedTempFile,
+    /// A temporary file next to `target`, renamed on success.
+    TempFile {
+        temporary: NamedTempFile,
         target: PathBuf,
-        /// As the user names it.
+        /// The path as the user wrote it.
         name: PathBuf,
     },
 }
 
 impl Sink {
-    fn find(path: Option<&Path>) -> Result<Sink, Failure> {
+    fn new(path: Option<&Path>) -> Result<Sink> {
         let Some(path) = path else {
             return Ok(Sink::Stdout);
         };
-        // What a link points to is replaced, not the link.
+        // Replace the target of a symlink, not the symlink itself.
         let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         match fs::metadata(&target) {
-            Ok(there) if there.is_dir() => {
-                return Err(Failure::Usage(format!(
+            Ok(metadata) if metadata.is_dir() => {
+                bail_usage!(
                     "--out {} is a directory; expected a file, or - for stdout",
                     path.display()
-                )));
+                );
             }
-            Ok(there) if !there.is_file() => return Ok(Sink::Device(target)),
+            Ok(metadata) if !metadata.is_file() => return Ok(Sink::Device(target)),
             _ => {}
         }
         let directory = target
             .parent()
             .filter(|parent| !parent.as_os_str().is_empty());
         let directory = directory.unwrap_or(Path::new("."));
-        let fresh = tempfile::Builder::new()
+        let temporary = tempfile::Builder::new()
             .prefix(".swelkie-export-")
             .permissions(Permissions::from_mode(0o666))
             .tempfile_in(directory);
-        match fresh {
-            Ok(fresh) => Ok(Sink::Fresh {
-                fresh,
+        match temporary {
+            Ok(temporary) => Ok(Sink::TempFile {
+                temporary,
                 target,
                 name: path.to_owned(),
             }),
-            Err(error) => Err(Failure::Usage(format!(
-                "cannot write {}: {}; --out names another place, - is stdout",
+            Err(error) => bail_usage!(
+                "cannot write {}: {}\nhelp: choose another path with --out, or - for stdout",
                 path.display(),
-                // Without the name that nobody gave.
+                // Omit the name of the temporary file, which would confuse the user.
                 io::Error::from(error.kind())
-            ))),
+            ),
         }
     }
 
@@ -138,25 +137,29 @@ impl Sink {
         Ok(match self {
             Sink::Stdout => Box::new(io::stdout()),
             Sink::Device(path) => Box::new(File::options().write(true).open(path)?),
-            Sink::Fresh { fresh, .. } => Box::new(fresh.reopen()?),
+            Sink::TempFile { temporary, .. } => Box::new(temporary.reopen()?),
         })
     }
 
-    fn shown(&self) -> String {
+    fn display_name(&self) -> String {
         match self {
             Sink::Stdout => "to stdout".to_owned(),
-            Sink::Device(name) | Sink::Fresh { name, .. } => name.display().to_string(),
+            Sink::Device(name) | Sink::TempFile { name, .. } => name.display().to_string(),
         }
     }
 
-    /// All of it was written.
-    fn keep(self, bytes: u64) -> Result<(), Failure> {
-        let shown = self.shown();
-        if let Sink::Fresh { fresh, target, .. } = self {
-            fresh
+    /// Moves a completed file into place and prints its size.
+    fn commit(self, bytes: u64) -> Result<()> {
+        let name = self.display_name();
+        if let Sink::TempFile {
+            temporary, target, ..
+        } = self
+        {
+            temporary
                 .persist(&target)
-                .map_err(|error| Failure::Ours(format!("cannot write {shown}: {}", error.error)))?;
-            anstream::eprintln!("{shown}: {}", short_size(bytes));
+                .map_err(|error| error.error)
+                .with_context(|| format!("cannot write {name}"))?;
+            anstream::eprintln!("{name}: {}", short_size(bytes));
         }
         Ok(())
     }

@@ -4,22 +4,23 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::export::{ExportSource, perfetto};
 use swelkie_store::archive::{Archive, RunState};
 
 use super::output;
-use crate::cli::{Failure, screen};
+use crate::cli::terminal;
 
 /// The number of messages that makes a trace of about 200 MB, which a browser is slow to load.
 const MANY_MESSAGES: usize = 300_000;
 
 /// Writes the trace of `window` to `path`, or to stdout if `path` is `-`. Returns the exit status.
-pub fn export(archive: &Archive, window: Range<u64>, path: &Path) -> Result<u8, Failure> {
+pub fn export(archive: &Archive, window: Range<u64>, path: &Path) -> Result<u8> {
     let run = archive.directory.display();
-    let source = screen::patiently("reading the run", || ExportSource::read(archive, window))
-        .map_err(|error| Failure::Ours(format!("{run}: cannot read the run: {error}")))?;
-    screen::warn_all(&warnings(&source));
+    let source = terminal::with_spinner("reading the run", || ExportSource::read(archive, window))
+        .with_context(|| format!("cannot read the run in {run}"))?;
+    terminal::warn_all(&warnings(&source));
     let file = (path != Path::new("-")).then_some(path);
     let status = output::write(file, |out| perfetto::write(&source, out))?;
     if file.is_some() {
@@ -34,18 +35,18 @@ fn warnings(source: &ExportSource) -> Vec<String> {
     if !source.has_messages() {
         warnings.push("the run recorded no messages, so the trace has none".to_owned());
     }
-    let left_out = source.messages.left_out;
-    if left_out.bodies > 0 {
+    let omitted = source.messages.omissions;
+    if omitted.bodies > 0 {
         warnings.push(format!(
             "{} messages were recorded without their bodies (--journal-limit)",
-            left_out.bodies
+            omitted.bodies
         ));
     }
-    if let Some((since, what)) = left_out.messages {
+    if let Some((since, omission)) = omitted.messages {
         let since = exact_duration(Duration::from_nanos(since));
-        warnings.push(format!("from {since} on {what}"));
+        warnings.push(format!("from {since} on, {omission}"));
     }
-    let malformed = left_out.lines + source.operations.unread;
+    let malformed = omitted.lines + source.operations.malformed_lines;
     if malformed > 0 {
         warnings.push(format!("skipped {malformed} malformed lines"));
     }

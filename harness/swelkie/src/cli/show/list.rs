@@ -3,17 +3,19 @@
 use std::path::Path;
 use std::time::SystemTime;
 
+use anyhow::{Context as _, Result};
 use clap::Args;
 use swelkie_report::listing::{RunRow, table};
-use swelkie_report::show::{self, Screen};
+use swelkie_report::show::{self, Terminal};
 use swelkie_store::archive::{self, RunState, StoredRun};
 
-use crate::cli::{Failure, lists, print, screen};
+use crate::cli::error::{bail_usage, usage_error};
+use crate::cli::{lists, print, terminal};
 
 /// `--list` and its filters.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Listing runs")]
-#[group(requires = "list", conflicts_with_all = ["run", "all", "figures", "follow_value", "node", "exit_status"])]
+#[group(requires = "list", conflicts_with_all = ["run", "all", "metrics", "follow_value", "node", "exit_status"])]
 pub struct ListArguments {
     /// List the stored runs, newest first
     #[arg(short, long)]
@@ -32,54 +34,50 @@ pub struct ListArguments {
 /// Prints the runs of `store` that match the filters, as a table or as JSON.
 #[expect(
     clippy::disallowed_methods,
-    reason = "says how long ago runs were, and how long those in progress have taken"
+    reason = "shows the age of runs and the elapsed time of runs in progress"
 )]
-pub fn run(
-    arguments: &ListArguments,
-    store: &Path,
-    json: bool,
-    terminal: &Screen,
-) -> Result<u8, Failure> {
+pub fn run(arguments: &ListArguments, store: &Path, json: bool, display: &Terminal) -> Result<u8> {
     if let Some(workload) = &arguments.workload
         && !store.join(workload).is_dir()
     {
-        lists::check_workload(workload).map_err(|error| {
-            Failure::Usage(format!("--workload {}: {error}", screen::name(workload)))
-        })?;
+        lists::check_workload(workload)
+            .with_context(|| format!("--workload {}", terminal::display_name(workload)))
+            .map_err(usage_error)?;
     }
     if store.join("results.json").exists() {
-        return Err(Failure::Usage(format!(
-            "{} is a run, not a place where runs are kept; `swelkie show {0}` shows it",
+        bail_usage!(
+            "{} is a run, not a store\nhelp: show it with `swelkie show {0}`",
             store.display()
-        )));
+        );
     }
-    let names = archive::names(store);
-    let names = names.map_err(|error| Failure::Usage(format!("{}: {error}", store.display())))?;
+    let names = archive::names(store)
+        .with_context(|| format!("cannot read {}", store.display()))
+        .map_err(usage_error)?;
     let now = SystemTime::now();
-    let of_workload = |name: &&String| {
+    let matches_workload = |name: &&String| {
         let workload = arguments.workload.as_deref();
         workload.is_none_or(|workload| name.split('/').next() == Some(workload))
     };
-    let stands = |run: &RunRow| {
+    let matches_verdict = |run: &RunRow| {
         let verdicts = &arguments.verdict;
         verdicts.is_empty() || verdicts.iter().any(|name| name == run.verdict.name())
     };
-    let runs = (names.iter().filter(of_workload))
-        .map(|name| RunRow::of(&StoredRun::open(store, name), now))
-        .filter(stands)
+    let runs = (names.iter().filter(matches_workload))
+        .map(|name| RunRow::new(&StoredRun::open(store, name), now))
+        .filter(matches_verdict)
         .take(arguments.limit.unwrap_or(usize::MAX));
-    let listed: Vec<RunRow> = screen::patiently("reading results", || runs.collect());
+    let rows: Vec<RunRow> = terminal::with_spinner("reading results", || runs.collect());
     if json {
-        print(&super::json(&listed)?)?;
-    } else if listed.is_empty() {
+        print(&super::json(&rows)?)?;
+    } else if rows.is_empty() {
         let store = store.display();
         print(&match names.len() {
-            0 => format!("There are no runs in {store}; `swelkie test` makes one.\n"),
-            found => format!("None of the {found} runs in {store} is like that.\n"),
+            0 => format!("No runs in {store}. Create one with `swelkie test`.\n"),
+            found => format!("None of the {found} runs in {store} matches the filters.\n"),
         })?;
     } else {
-        let text = table(&listed, screen::width_of_stdout(), terminal.color);
-        print(&match terminal.ascii {
+        let text = table(&rows, terminal::stdout_width(), display.color);
+        print(&match display.ascii {
             true => show::ascii(&text),
             false => text,
         })?;

@@ -4,44 +4,45 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use anyhow::{Result, anyhow};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint};
 
 use super::SuiteArguments;
 use super::file::{Locations, SuiteFile};
-use crate::cli::Failure;
+use crate::cli::error::{bail_usage, error_message, usage_error};
 use crate::cli::runner::Suite;
 use crate::cli::test_options::{SeedsKey, TestOptions, value};
-use crate::suite::{self, Rung, SHIPPED, Seeds};
+use crate::suite::{self, BUILTIN_SUITES, Seeds, TestCase};
 
 /// Reads the suite that `arguments` name. `program` is the name under which Swelkie was started.
-pub fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite, Failure> {
+pub fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite> {
     let path = &arguments.file;
     let display = path.display().to_string();
-    let shipped = suite::shipped(&display).filter(|_| !path.exists());
-    let (source, default_name, prefix) = match shipped {
+    let builtin = suite::find_builtin(&display).filter(|_| !path.exists());
+    let (source, default_name, prefix) = match builtin {
         Some((text, prefix)) => (Source::new(&display, text), display.clone(), prefix),
         None => {
             let stem = path.file_stem().unwrap_or_default().to_string_lossy();
             (Source::new(&display, &read(path)?), stem.into_owned(), "")
         }
     };
-    let file = SuiteFile::parse(&source).map_err(usage)?;
+    let file = SuiteFile::parse(&source).map_err(usage_error)?;
     let names: Vec<&str> = file.tests().map(|(name, _)| name).collect();
     let selected = select(&source, &names, prefix, &arguments.only)?;
 
     let mut base_seed = file.suite.seed;
-    let mut tests: Vec<Rung> = Vec::new();
+    let mut tests: Vec<TestCase> = Vec::new();
     for (index, (name, mut options)) in file.tests().enumerate() {
         if !selected.contains(&name) {
             continue;
         }
-        if shipped.is_none() {
+        if builtin.is_none() {
             options.rebase_paths(path.parent().unwrap_or(Path::new("")));
         }
         let mut options = arguments.options.or(&options);
-        // Built-in suites ask for `explore`, which applies only to programs in virtual time.
-        if shipped.is_some() && !(options.sim == Some(true) && options.bin.is_some()) {
+        // Built-in suites ask for `explore`, which applies only to simulated programs.
+        if builtin.is_some() && !(options.sim == Some(true) && options.bin.is_some()) {
             options.explore = arguments.options.explore;
         }
         let seeds = seeds(&options, || {
@@ -65,15 +66,15 @@ pub fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite, Fa
     })
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+fn read(path: &Path) -> Result<String> {
     std::fs::read_to_string(path).map_err(|error| {
-        let names: Vec<&str> = SHIPPED.iter().map(|suite| suite.0).collect();
-        let shown = path.display().to_string();
-        let begin = shown.split('/').next().unwrap_or_default();
-        Failure::Usage(format!(
-            "{shown} cannot be read: {error}{}\n\
-             expected a suite, a TOML file (swelkie suite --help shows one), or one that comes with Swelkie: {}",
-            hint(begin, names.iter().copied()),
+        let names: Vec<&str> = BUILTIN_SUITES.iter().map(|suite| suite.0).collect();
+        let display = path.display().to_string();
+        let suite_name = display.split('/').next().unwrap_or_default();
+        usage_error(anyhow!(
+            "cannot read {display}: {error}{}\n\
+             help: pass a TOML file (see `swelkie suite --help`) or a built-in suite: {}",
+            hint(suite_name, names.iter().copied()),
             names.join(", "),
         ))
     })
@@ -85,40 +86,37 @@ fn select<'a>(
     names: &[&'a str],
     prefix: &str,
     only: &[String],
-) -> Result<Vec<&'a str>, Failure> {
+) -> Result<Vec<&'a str>> {
     let mut selected = names.to_vec();
     selected.retain(|name| name.starts_with(prefix));
     if selected.is_empty() {
-        return Err(Failure::Usage(format!(
+        bail_usage!(
             "{}: no test name starts with `{prefix}`; the tests are:\n  {}",
             source.name(),
             names.join("\n  ")
-        )));
+        );
     }
     if let Some(unknown) = only.iter().find(|name| !selected.contains(&name.as_str())) {
         let suggestion = closest(unknown, selected.iter().copied())
             .map(|name| format!("; did you mean \"{name}\"?"));
-        return Err(Failure::Usage(format!(
+        bail_usage!(
             "--only \"{}\": unknown test{} (the tests are {})",
             excerpt(unknown, 60),
             suggestion.unwrap_or_default(),
             excerpt(selected.join(", "), 400)
-        )));
+        );
     }
     selected.retain(|name| only.is_empty() || only.iter().any(|wanted| wanted == name));
     Ok(selected)
 }
 
 /// Returns the seeds of a test. `base_seed` is called only if the test does not name its seeds.
-fn seeds(
-    options: &TestOptions,
-    base_seed: impl FnOnce() -> Result<u64, Failure>,
-) -> Result<Seeds, Failure> {
+fn seeds(options: &TestOptions, base_seed: impl FnOnce() -> Result<u64>) -> Result<Seeds> {
     let base_seed = || value(&options.seed).map_or_else(base_seed, Ok);
-    let consecutive = |first, count| Seeds::From {
+    let consecutive = |first, count| Seeds::Consecutive {
         first,
         count: Some(count),
-        during: None,
+        duration: None,
     };
     let seeds = match &options.seeds {
         None => consecutive(base_seed()?, 1),
@@ -132,11 +130,11 @@ fn seeds(
 
 /// Points an error from planning a test at the first option that the error mentions, or else at the
 /// name of the test.
-fn locate(error: &Failure, source: &Source, test: usize, name: &str) -> Failure {
-    let text = error.to_string();
+fn locate(error: &anyhow::Error, source: &Source, test: usize, name: &str) -> anyhow::Error {
+    let text = error_message(error);
     // An error in another file, such as a fault schedule, already has a location.
     if text.starts_with("error: ") {
-        return Failure::Usage(format!("{text}\n  = note: in test `{}`", excerpt(name, 80)));
+        return usage_error(anyhow!("{text}\n  = note: in test `{}`", excerpt(name, 80)));
     }
     let locations: Locations = source.parse_toml().unwrap_or_default();
     let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '-';
@@ -153,15 +151,11 @@ fn locate(error: &Failure, source: &Source, test: usize, name: &str) -> Failure 
         ),
         None => (text.as_str(), None),
     };
-    usage(
+    usage_error(
         Diagnostic::error(format!("cannot run test `{name}`"))
             .with_source(source)
             .with_span(span)
             .with_label(label)
             .with_suggestion(help),
     )
-}
-
-fn usage(error: Diagnostic) -> Failure {
-    Failure::Usage(error.to_string())
 }

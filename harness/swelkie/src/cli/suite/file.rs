@@ -27,7 +27,7 @@ pub struct SuiteFile {
     #[schemars(extend("propertyNames" = { "not": { "enum": ["name", "needs"] } }))]
     pub defaults: TestOptions,
     /// The tests.
-    #[serde(rename = "rung")]
+    #[serde(rename = "test")]
     #[schemars(with = "Vec<TestOptions>", length(min = 1), transform = require_names)]
     pub tests: Vec<Spanned<TestOptions>>,
 }
@@ -56,11 +56,11 @@ impl SuiteFile {
         let file: SuiteFile = source.parse_toml().map_err(shorten_key_list)?;
         if let Some(key) = file.defaults.name.as_ref().or(file.defaults.needs.as_ref()) {
             let error = source.error(key.span(), "`name` and `needs` cannot have defaults");
-            return Err(error.with_help("move this key to a `[[rung]]` table"));
+            return Err(error.with_help("move this key to a `[[test]]` table"));
         }
         if file.tests.is_empty() {
             let error = Diagnostic::error("the suite has no tests").with_source(source);
-            return Err(error.with_help("add a `[[rung]]` table for each test"));
+            return Err(error.with_help("add a `[[test]]` table for each test"));
         }
         let mut earlier: Vec<&str> = Vec::new();
         for test in &file.tests {
@@ -88,8 +88,8 @@ impl SuiteFile {
     ///
     /// # Panics
     /// Panics if there is no such suite.
-    pub fn shipped(name: &str) -> SuiteFile {
-        SuiteFile::parse(&shipped_source(name)).expect("built-in suites are valid")
+    pub fn builtin(name: &str) -> SuiteFile {
+        SuiteFile::parse(&builtin_source(name)).expect("built-in suites are valid")
     }
 
     /// Returns the name of each test, and its options with the defaults applied.
@@ -112,8 +112,8 @@ fn shorten_key_list(error: Diagnostic) -> Diagnostic {
     )
 }
 
-fn shipped_source(name: &str) -> Source {
-    let (text, _) = suite::shipped(name).expect("a built-in suite has this name");
+fn builtin_source(name: &str) -> Source {
+    let (text, _) = suite::find_builtin(name).expect("a built-in suite has this name");
     Source::new(name, text)
 }
 
@@ -122,7 +122,7 @@ fn shipped_source(name: &str) -> Source {
 #[serde(default)]
 pub struct Locations {
     defaults: BTreeMap<String, Spanned<IgnoredAny>>,
-    #[serde(rename = "rung")]
+    #[serde(rename = "test")]
     tests: Vec<BTreeMap<String, Spanned<IgnoredAny>>>,
 }
 
@@ -137,7 +137,7 @@ impl Locations {
 /// Returns a function that removes `[default: …]` from the help of the options that the built-in
 /// suite called `name` overrides.
 pub fn hide_overridden_defaults(name: &str) -> impl Fn(Arg) -> Arg {
-    let source = shipped_source(name);
+    let source = builtin_source(name);
     let Locations { defaults, tests } = source.parse_toml().expect("built-in suites are valid");
     move |argument| {
         let key = argument.get_long().unwrap_or_default();

@@ -8,19 +8,23 @@ use swelkie_report::shell::quote;
 
 use super::TestOptions;
 use crate::options::Options;
-use crate::suite::Again;
+use crate::suite::ReproduceCommand;
 
 impl TestOptions {
     /// Returns a function from a seed to the command that runs these options with that seed.
     ///
     /// `program` is the name under which Swelkie was started.
-    pub fn command(&self, program: &OsStr) -> Again {
+    pub fn command(&self, program: &OsStr) -> ReproduceCommand {
         command(program, &self.to_json())
     }
 
     /// Like [`TestOptions::command`], but names the copies of the input files that a run with the
     /// `resolved` options stores.
-    pub fn command_with_stored_inputs(&self, program: &OsStr, resolved: &Options) -> Again {
+    pub fn command_with_stored_inputs(
+        &self,
+        program: &OsStr,
+        resolved: &Options,
+    ) -> ReproduceCommand {
         let mut options = self.to_json();
         for input in resolved.stored_inputs() {
             options[input.option] = input.path.to_string_lossy().into();
@@ -34,7 +38,7 @@ impl TestOptions {
     }
 }
 
-fn command(program: &OsStr, options: &Value) -> Again {
+fn command(program: &OsStr, options: &Value) -> ReproduceCommand {
     let definition = TestOptions::augment_args(Command::new("test"));
     let mut flags = vec![quote(program), "test".to_owned()];
     for argument in definition.get_arguments() {

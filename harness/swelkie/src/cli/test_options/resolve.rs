@@ -5,37 +5,38 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Result, anyhow};
 use swelkie_engine::{EngineOptions, Recovery};
 use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_protocol::Seed;
 use swelkie_protocol::units::Unit;
-use swelkie_workloads::KeyRange;
+use swelkie_workloads::KeyConfig;
 use swelkie_workloads::registry::TransactionOptions;
 
 use super::TestOptions;
 use super::setting::{value, values};
 use crate::cli::arguments::{DuplicateRule, TraceRule};
+use crate::cli::error::{bail_usage, usage_error};
+use crate::cli::lists;
 use crate::cli::values::isolation_levels;
-use crate::cli::{Failure, lists};
 use crate::input::InputFile;
 use crate::options::{Binary, Keep, LabelChoice, Options, Target, TraceFormat};
 use crate::plan::Plan;
-use crate::run::RunError;
-use crate::suite::{Expectation, Rung, Seeds};
+use crate::suite::{Expectation, Seeds, TestCase};
 
 impl TestOptions {
     /// Returns the options of a single run with `seed`, without a reproduce command.
     ///
     /// # Errors
-    /// Fails if required options are missing or options contradict each other.
-    pub fn resolve(&self, seed: u64) -> Result<Options, Failure> {
+    /// Returns an error if required options are missing or options contradict each other.
+    pub fn resolve(&self, seed: u64) -> Result<Options> {
         let nodes = self.node_names()?;
         let target = self.target(&nodes)?;
         let workload = self.workload()?;
         let default = Options::new(&workload, target);
         let models = match self.consistency_models {
             Some(_) => isolation_levels(&values(&self.consistency_models), &workload)
-                .map_err(Failure::Usage)?,
+                .map_err(usage_error)?,
             None => default.transactions.models.clone(),
         };
         Ok(Options {
@@ -54,12 +55,13 @@ impl TestOptions {
                 team_size: value(&self.team_size),
                 branching: value(&self.branching),
             },
-            keys: KeyRange {
+            keys: KeyConfig {
                 count: value(&self.key_count).unwrap_or(default.keys.count),
-                writes: value(&self.max_writes_per_key).map_or(default.keys.writes, |n| n as u64),
+                max_writes: value(&self.max_writes_per_key)
+                    .map_or(default.keys.max_writes, |n| n as u64),
             },
             transactions: TransactionOptions {
-                length: value(&self.max_txn_length).unwrap_or(default.transactions.length),
+                max_length: value(&self.max_txn_length).unwrap_or(default.transactions.max_length),
                 models,
             },
             unique_values: is_set(self.unique_values),
@@ -71,7 +73,7 @@ impl TestOptions {
             init_timeout: value(&self.init_timeout).unwrap_or(default.init_timeout),
             rpc_timeout: value(&self.rpc_timeout),
             recovery: Recovery {
-                bound: value(&self.recovery).unwrap_or(default.recovery.bound),
+                timeout: value(&self.recovery).unwrap_or(default.recovery.timeout),
                 fixed: is_set(self.recovery_fixed),
             },
             agreement: value(&self.agreement),
@@ -112,19 +114,14 @@ impl TestOptions {
     /// `program` is the name under which Swelkie was started.
     ///
     /// # Errors
-    /// Fails if the options cannot be resolved or the first run cannot be planned.
-    pub fn to_test(
-        &self,
-        name: &str,
-        seeds: Seeds,
-        program: &OsStr,
-    ) -> Result<(Rung, Plan), Failure> {
+    /// Returns an error if the options cannot be resolved or the first run cannot be planned.
+    pub fn to_test(&self, name: &str, seeds: Seeds, program: &OsStr) -> Result<(TestCase, Plan)> {
         let mut options = self.resolve(seeds.get(0).unwrap_or_default())?;
         options.keep = self.keep.map_or(Keep::Failed, Keep::from);
-        let plan = options.plan().map_err(RunError::Usage)?;
-        let test = Rung {
+        let plan = options.plan()?;
+        let test = TestCase {
             seeds,
-            again: self.command_with_stored_inputs(program, &options),
+            reproduce: self.command_with_stored_inputs(program, &options),
             repeat: self.repeat.map_or(1, u32::from),
             expect: self
                 .expect
@@ -132,19 +129,19 @@ impl TestOptions {
                 .map(Expectation::from)
                 .unwrap_or_default(),
             budget: value(&self.budget),
-            ..Rung::new(name, options)
+            ..TestCase::new(name, options)
         };
         Ok((test, plan))
     }
 
-    /// Returns the seeds from `first` on that `--stress-count` and `--stress-duration` ask for.
+    /// Returns the seeds, starting at `first`, that `--stress-count` or `--stress-duration` select.
     pub fn stress_seeds(&self, first: u64) -> Option<Seeds> {
         let count = value(&self.stress_count).map(|count| count as u64);
-        let during = value(&self.stress_duration);
-        (count.is_some() || during.is_some()).then_some(Seeds::From {
+        let duration = value(&self.stress_duration);
+        (count.is_some() || duration.is_some()).then_some(Seeds::Consecutive {
             first,
             count,
-            during,
+            duration,
         })
     }
 
@@ -161,48 +158,48 @@ impl TestOptions {
         builtin.or(program).unwrap_or_else(|| "nothing".to_owned())
     }
 
-    fn node_names(&self) -> Result<Vec<String>, Failure> {
+    fn node_names(&self) -> Result<Vec<String>> {
         let mut names = value(&self.nodes_file).map_or_else(Vec::new, |list| list.names);
         names.extend(values(&self.nodes));
         match (names.is_empty(), value(&self.node_count)) {
             (true, count) => Ok(node_names(count.unwrap_or(Options::DEFAULT_NODE_COUNT))),
             (false, None) => Ok(names),
-            (false, Some(_)) => Err(usage("--nodes cannot be used with --node-count")),
+            (false, Some(_)) => bail_usage!("--nodes cannot be used with --node-count"),
         }
     }
 
-    fn workload(&self) -> Result<String, Failure> {
+    fn workload(&self) -> Result<String> {
         value(&self.workload).ok_or_else(|| {
-            Failure::Usage(format!(
-                "which promises shall be tested? Name a workload with -w: {}\n\
-                 (`swelkie list workloads` shows their messages; Maelstrom's default is lin-kv)",
+            usage_error(anyhow!(
+                "no workload specified; pass -w with one of {}\n\
+                 help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv",
                 lists::workload_names()
             ))
         })
     }
 
-    fn target(&self, nodes: &[String]) -> Result<Target, Failure> {
+    fn target(&self, nodes: &[String]) -> Result<Target> {
         // As with other options, the last `--builtin` wins.
         match (values(&self.builtin).last(), values(&self.bin).as_slice()) {
-            (Some(_), [_, ..]) => Err(usage(
-                "--bin and --builtin exclude each other: a run tests your program or one of Swelkie's nodes.\n\
-                 To mix them start Swelkie's as a program: --bin n0=swelkie … -- node flood",
-            )),
+            (Some(_), [_, ..]) => bail_usage!(
+                "--bin cannot be used with --builtin\n\
+                 help: to mix nodes, start the built-in node as a program: --bin n0=swelkie … -- node flood"
+            ),
             (None, []) => Err(self.nothing_to_test()),
             (Some(spec), []) => self.builtin(spec),
             (None, _) => self.binary(nodes).map(Target::Binary),
         }
     }
 
-    fn nothing_to_test(&self) -> Failure {
+    fn nothing_to_test(&self) -> anyhow::Error {
         let workload = value(&self.workload).unwrap_or_else(|| "broadcast".to_owned());
-        let known = lists::some_nodes_for(&workload);
-        Failure::Usage(format!(
-            "nothing to test: name your node program with --bin ./my-node, or a built-in node with --builtin ({known})"
+        let examples = lists::example_nodes_for(&workload);
+        usage_error(anyhow!(
+            "nothing to test\nhelp: pass your program with --bin ./my-node, or a built-in node with --builtin ({examples})"
         ))
     }
 
-    fn builtin(&self, spec: &str) -> Result<Target, Failure> {
+    fn builtin(&self, spec: &str) -> Result<Target> {
         let for_programs = [
             ("--env", !values(&self.env).is_empty()),
             ("--cwd", self.cwd.is_some()),
@@ -211,43 +208,44 @@ impl TestOptions {
             ("node arguments", !values(&self.args).is_empty()),
         ];
         if let Some((flag, _)) = for_programs.iter().find(|flag| flag.1) {
-            return Err(Failure::Usage(format!(
-                "{flag}: only for programs given by --bin; a built-in node takes its parameters in its spec \
-                 (`swelkie list nodes`).\n\
-                 To start it like any other program: --bin swelkie -- node {spec}"
-            )));
+            bail_usage!(
+                "{flag} cannot be used with --builtin, which takes its parameters in its spec (see `swelkie list nodes`)\n\
+                 help: start the built-in node as a program: --bin swelkie -- node {spec}"
+            );
         }
         Ok(Target::Builtin(spec.to_owned()))
     }
 
-    fn binary(&self, nodes: &[String]) -> Result<Binary, Failure> {
+    fn binary(&self, nodes: &[String]) -> Result<Binary> {
         let mut programs = BTreeMap::new();
-        let mut everywhere: Option<PathBuf> = None;
+        let mut default_program: Option<PathBuf> = None;
         for program in &values(&self.bin) {
             let path = program.path.clone();
             let earlier = match &program.node {
                 Some(node) => programs.insert(node.clone(), path),
-                None => everywhere.replace(path),
+                None => default_program.replace(path),
             };
             if let Some(earlier) = earlier {
-                let whose = program.node.as_deref().unwrap_or("all nodes");
-                return Err(Failure::Usage(format!(
-                    "--bin names two programs for {whose}: {} and {}; write NODE=PATH for one node alone",
+                let scope = program.node.as_deref().unwrap_or("all nodes");
+                bail_usage!(
+                    "--bin specifies two programs for {scope}: {} and {}\n\
+                     help: use NODE=PATH to set the program of one node",
                     earlier.display(),
                     program.path.display()
-                )));
+                );
             }
         }
-        check_owners(&programs, nodes)?;
+        check_program_nodes(&programs, nodes)?;
         if let (None, Some(node)) = (
-            &everywhere,
+            &default_program,
             nodes.iter().find(|node| !programs.contains_key(*node)),
         ) {
-            return Err(Failure::Usage(format!(
-                "no program for {node}: give one for it (--bin {node}=PATH) or for all other nodes (--bin PATH)"
-            )));
+            bail_usage!(
+                "no program for node {node}\n\
+                 help: pass --bin {node}=PATH for this node, or --bin PATH for all remaining nodes"
+            );
         }
-        let program = everywhere.or_else(|| programs.values().next().cloned());
+        let program = default_program.or_else(|| programs.values().next().cloned());
         Ok(Binary {
             program: program.unwrap_or_default(),
             programs,
@@ -260,47 +258,46 @@ impl TestOptions {
     }
 }
 
-/// `--bin n7=./old` must name a node.
-fn check_owners(programs: &BTreeMap<String, PathBuf>, nodes: &[String]) -> Result<(), Failure> {
-    let Some((owner, path)) = programs.iter().find(|(owner, _)| !nodes.contains(owner)) else {
+/// Checks that each per-node program, such as `--bin n7=./old`, names an existing node.
+fn check_program_nodes(programs: &BTreeMap<String, PathBuf>, nodes: &[String]) -> Result<()> {
+    let Some((node, path)) = programs.iter().find(|(node, _)| !nodes.contains(node)) else {
         return Ok(());
     };
-    let shown = swelkie_protocol::text::excerpt(owner.as_bytes(), 40);
+    let name = swelkie_protocol::text::excerpt(node.as_bytes(), 40);
     let path = path.display();
-    let some: Vec<&str> = nodes.iter().take(8).map(String::as_str).collect();
-    let more = if nodes.len() > some.len() {
+    let listed: Vec<&str> = nodes.iter().take(8).map(String::as_str).collect();
+    let ellipsis = if nodes.len() > listed.len() {
         ", …"
     } else {
         ""
     };
-    Err(Failure::Usage(format!(
-        "--bin {shown}={path}: there is no node {shown} (there are {}{more}); \
-         write ./{shown}={path} if that is the name of a file",
-        some.join(", ")
-    )))
+    bail_usage!(
+        "--bin {name}={path}: unknown node `{name}` (the nodes are {}{ellipsis})\n\
+         help: if this is a file name, write ./{name}={path}",
+        listed.join(", ")
+    )
 }
 
 impl TestOptions {
-    /// `--latency`, `--latency-dist` and its options together.
-    fn node_latency(&self, default: Latency) -> Result<Latency, Failure> {
+    /// Combines `--latency`, `--latency-dist` and the parameters of the distribution.
+    fn node_latency(&self, default: Latency) -> Result<Latency> {
         let mean = value(&self.latency).unwrap_or(default.mean);
         let distribution = value(&self.latency_dist);
         let text = distribution
             .as_deref()
             .map_or(default.shape.name(), str::trim);
-        // normal(sd=20ms) is normal sd=20ms.
-        let plain: String = match text.strip_suffix(')').and_then(|open| open.split_once('(')) {
+        // Rewrite `normal(sd=20ms)` as `normal sd=20ms`.
+        let normalized: String = match text.strip_suffix(')').and_then(|open| open.split_once('('))
+        {
             Some((name, options)) => format!("{name} {}", options.replace(',', " ")),
             None => text.to_owned(),
         };
-        let shape = LatencyShape::parse(&plain, mean, Some(Unit::Millis));
-        let mut shape =
-            shape.map_err(|error| Failure::Usage(format!("--latency-dist {text}: {error}")))?;
+        let mut shape = LatencyShape::parse(&normalized, mean, Some(Unit::Millis))
+            .with_context(|| format!("--latency-dist {text}"))
+            .map_err(usage_error)?;
         let name = shape.name();
-        let misplaced = |flag: &str, fits: &str| {
-            Err(Failure::Usage(format!(
-                "{flag} belongs to {fits} latency, and --latency-dist is {name}"
-            )))
+        let misplaced = |flag: &str, shapes: &str| {
+            bail_usage!("{flag} applies only to {shapes} latency, but --latency-dist is {name}")
         };
         if let Some(given) = value(&self.latency_sd) {
             match &mut shape {
@@ -320,8 +317,4 @@ impl TestOptions {
 
 fn is_set(switch: Option<bool>) -> bool {
     switch == Some(true)
-}
-
-fn usage(text: &str) -> Failure {
-    Failure::Usage(text.to_owned())
 }

@@ -128,7 +128,7 @@ impl<S: Syntax> TypedValueParser for SettingParser<S> {
 
 /// Reduces an error from inside an array or a table to its message.
 ///
-/// `serde_untagged` converts nested errors to text, and `toml` appends lines of context to that text.
+/// `serde_untagged` converts nested errors to text, and `toml` appends lines of context to it.
 pub fn first_line(error: serde_untagged::de::Error) -> serde_untagged::de::Error {
     serde::de::Error::custom(error.to_string().lines().next().unwrap_or_default())
 }

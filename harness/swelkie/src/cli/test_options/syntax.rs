@@ -37,7 +37,7 @@ syntax! {
     Argument: OsString = |text| Ok::<_, ParseError>(text.to_owned());
     Path: PathBuf = |text| path(text);
     Count: usize = |text| values::count(utf8(text)?);
-    GroupSize: u32 = |text| values::size(utf8(text)?);
+    GroupSize: u32 = |text| values::group_size(utf8(text)?);
     NodeCount: usize = |text| values::node_count(utf8(text)?);
     Seed: u64 = |text| values::seed(utf8(text)?);
     Bytes: u64 = |text| parse_size(utf8(text)?);
@@ -51,7 +51,7 @@ syntax! {
     Topology: TopologyChoice = |text| values::topology(utf8(text)?);
     Availability: swelkie_checkers::availability::Availability =
         |text| utf8(text)?.parse::<Self::Value>();
-    Command: Vec<OsString> = |text| values::words(text.to_owned());
+    Command: Vec<OsString> = |text| values::shell_words(text.to_owned());
     NodesFile: NodeList = |text| node_list(text);
 
     Program: values::Program = |text| values::program(text.to_owned()) => {
@@ -60,7 +60,7 @@ syntax! {
     Variable: (OsString, OsString) = |text| values::variable(text.to_owned()) => {
         const SHORTHAND: Option<Shorthand> = Some(Shorthand::Table);
     };
-    NodeName: String = |text| values::name(utf8(text)?) => {
+    NodeName: String = |text| values::node_name(utf8(text)?) => {
         const SHORTHAND: Option<Shorthand> = Some(Shorthand::Commas);
     };
     Priority: swelkie_protocol::Priority = |text| values::priority(utf8(text)?) => {
@@ -75,19 +75,19 @@ syntax! {
 
     Workload: String = |text| name(text, lists::check_workload) => {
         fn known_values() -> Vec<(&'static str, &'static str)> {
-            lists::workload_words()
+            lists::known_workloads()
         }
     };
     Builtin: String = |text| name(text, lists::check_node) => {
         fn known_values() -> Vec<(&'static str, &'static str)> {
-            lists::node_words()
+            lists::known_nodes()
         }
     };
     Fault: String = |text| name(text, lists::check_fault) => {
         const SHORTHAND: Option<Shorthand> = Some(Shorthand::Commas);
 
         fn known_values() -> Vec<(&'static str, &'static str)> {
-            lists::fault_words()
+            lists::known_faults()
         }
     };
 }
@@ -124,7 +124,7 @@ fn node_list(path: &OsStr) -> Result<NodeList, ParseError> {
     let file = InputFile::shared(path);
     let text = file
         .text()
-        .map_err(|error| format!("{error}; expected a file with a node's name on each line"))?;
+        .map_err(|error| format!("{error}; expected a file with one node name per line"))?;
     let names = text.lines().map(str::trim).filter(|name| !name.is_empty());
     let names = names.map(str::to_owned).collect();
     Ok(NodeList { file, names })

@@ -1,39 +1,41 @@
-//! What is safe when the power fails. The real disk is not waited for: its power stays on.
+//! System calls that make data durable. The tracer records the synced data for simulated power
+//! failures, and skips the real sync, since the host does not lose power.
 
 use super::*;
 use crate::system::disk::{Disk, open};
 use crate::system::proc;
 use crate::system::thread::Continuation;
 
-/// Also `fdatasync`.
+/// Handles `fsync` and `fdatasync`.
 pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
-    match sync_file(tracer, call, call.number(0)) {
+    match sync_file(tracer, call, call.int_argument(0)) {
         true => CallAction::Return(0),
-        // The kernel says what is wrong with it.
+        // Let the kernel return the appropriate error.
         false => CallAction::Native,
     }
 }
 
-/// Syncs what a descriptor leads to. False if that is nothing on a disk.
+/// Syncs the file open as `fd`. Returns `false` if it is not a regular file or a directory.
 pub(crate) fn sync_file(tracer: &mut Tracer, call: &Call, fd: i32) -> bool {
-    let on_disk = proc::file(call.tid, fd).is_some_and(|file| file.is_file() || file.is_dir());
+    let on_disk =
+        proc::fd_metadata(call.tid, fd).is_some_and(|file| file.is_file() || file.is_dir());
     if on_disk {
-        let path = proc::descriptor(call.tid, fd);
-        keep(tracer, call, |disk| disk.sync(open(&path)?));
+        let path = proc::fd_path(call.tid, fd);
+        with_disk(tracer, call, |disk| disk.sync(open(&path)?));
     }
     on_disk
 }
 
-/// Also `syncfs`.
+/// Handles `sync` and `syncfs`.
 pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
-    keep(tracer, call, Disk::sync_all);
+    with_disk(tracer, call, Disk::sync_all);
     CallAction::Return(0)
 }
 
-/// A file that is mapped into memory. Runtimes also ask so whether any memory is there.
+/// Syncs a memory-mapped file. Runtimes also call `msync` to test whether an address is mapped.
 pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> CallAction {
-    if call.number(2) & MS_SYNC != 0 {
-        keep(tracer, call, |disk| {
+    if call.int_argument(2) & MS_SYNC != 0 {
+        with_disk(tracer, call, |disk| {
             let path = proc::mapped_file(call.tid, call.argument(0));
             let path = path.filter(|path| path.is_file());
             path.map_or(Ok(()), |path| disk.sync(open(&path)?))
@@ -42,28 +44,32 @@ pub(super) fn msync(tracer: &mut Tracer, call: &Call) -> CallAction {
     CallAction::Native
 }
 
-/// Any call that writes to the descriptor which is its argument `FD`: it may have been opened to sync each.
+/// Handles a write to the file descriptor in argument `FD`, and syncs it if it has `O_DSYNC`.
 pub(super) fn write<const FD: usize>(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let fd = call.number(FD);
-    match tracer.nodes[call.node].writes_through && proc::has_flag(call.tid, fd, O_DSYNC) {
+    let fd = call.int_argument(FD);
+    match tracer.nodes[call.node].has_sync_writes && proc::has_flag(call.tid, fd, O_DSYNC) {
         true => CallAction::Then(Continuation::Sync(fd)),
         false => CallAction::Native,
     }
 }
 
 pub(super) fn pwritev2(tracer: &mut Tracer, call: &Call) -> CallAction {
-    match call.number(5) & (RWF_SYNC | RWF_DSYNC) {
+    match call.int_argument(5) & (RWF_SYNC | RWF_DSYNC) {
         0 => write::<0>(tracer, call),
-        _ => CallAction::Then(Continuation::Sync(call.number(0))),
+        _ => CallAction::Then(Continuation::Sync(call.int_argument(0))),
     }
 }
 
-/// Tells a node's disk, if its power may fail.
-fn keep(tracer: &mut Tracer, call: &Call, act: impl FnOnce(&mut Disk) -> std::io::Result<()>) {
-    let disk = tracer.nodes[call.node].disk.as_ref();
+/// Applies `action` to the node's simulated disk, if it has one.
+fn with_disk(
+    tracer: &mut Tracer,
+    call: &Call,
+    action: impl FnOnce(&mut Disk) -> std::io::Result<()>,
+) {
+    let disk = tracer.nodes[call.node].data_dir.as_ref();
     if let Some(disk) = disk.and_then(|path| tracer.disks.get_mut(path))
-        && let Err(error) = act(disk)
+        && let Err(error) = action(disk)
     {
-        tracer.disturb(&format!("a synced file could not be read: {error}"));
+        tracer.record_nondeterminism(&format!("failed to read a synced file: {error}"));
     }
 }

@@ -1,15 +1,15 @@
-//! Futexes: on what threads wait for each other.
+//! Emulation of futex(2).
 
 use super::*;
-use crate::system::futexes::{ANY, FutexKey};
+use crate::system::futexes::{FutexKey, MATCH_ANY};
 use crate::system::proc;
 use crate::system::thread::Wait;
 
-const WAITERS: u32 = 0x8000_0000;
-const OWNER: u32 = 0x3fff_ffff;
+const WAITERS_BIT: u32 = 0x8000_0000;
+const OWNER_MASK: u32 = 0x3fff_ffff;
 
 pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let operation = call.number(1);
+    let operation = call.int_argument(1);
     let private = operation & FUTEX_PRIVATE_FLAG != 0;
     let wall = operation & FUTEX_CLOCK_REALTIME != 0 || operation & FUTEX_CMD_MASK == FUTEX_LOCK_PI;
     let clock = if wall {
@@ -20,34 +20,40 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
     let address = call.argument(0);
     let key = tracer.futex_key(call.thread, address, private);
     let count = call.argument(2) as i32 as usize;
-    // A time-out, where the operation has one.
-    let until = |tracer: &Tracer, relative: bool| match (call.argument(3), &tracer.nodes[call.node])
-    {
-        (0, _) => NEVER,
-        (time, node) if relative => node.clock.after(call.timespec(time)),
-        (time, _) => at(clock, call.timespec(time)),
-    };
+    // The deadline, for operations that take a timeout.
+    let deadline =
+        |tracer: &Tracer, relative: bool| match (call.argument(3), &tracer.nodes[call.node]) {
+            (0, _) => NEVER,
+            (time, node) if relative => node.clock.after(call.read_timespec(time)),
+            (time, _) => absolute_deadline(clock, call.read_timespec(time)),
+        };
     let result = match operation & FUTEX_CMD_MASK {
         command @ (FUTEX_WAIT | FUTEX_WAIT_BITSET) => {
-            match call.word(address) {
+            match call.read_u32(address) {
                 None => return fail(EFAULT),
                 Some(word) if word != call.argument(2) as u32 => return fail(EAGAIN),
                 Some(_) => {}
             }
-            let plain = command == FUTEX_WAIT;
-            let until = until(tracer, plain);
-            let mask = if plain { ANY } else { call.argument(5) as u32 };
+            let is_plain_wait = command == FUTEX_WAIT;
+            let deadline = deadline(tracer, is_plain_wait);
+            let mask = if is_plain_wait {
+                MATCH_ANY
+            } else {
+                call.argument(5) as u32
+            };
             tracer.futexes.wait(key, call.thread, mask);
-            return CallAction::Wait(Wait::Futex, until);
+            return CallAction::Wait(Wait::Futex, deadline);
         }
-        FUTEX_WAKE => tracer.wake(key, count, ANY),
-        FUTEX_WAKE_BITSET => tracer.wake(key, count, call.argument(5) as u32),
+        FUTEX_WAKE => tracer.wake_futex(key, count, MATCH_ANY),
+        FUTEX_WAKE_BITSET => tracer.wake_futex(key, count, call.argument(5) as u32),
         command @ (FUTEX_REQUEUE | FUTEX_CMP_REQUEUE) => {
-            if command == FUTEX_CMP_REQUEUE && call.word(address) != Some(call.argument(5) as u32) {
+            if command == FUTEX_CMP_REQUEUE
+                && call.read_u32(address) != Some(call.argument(5) as u32)
+            {
                 return fail(EAGAIN);
             }
             let target = tracer.futex_key(call.thread, call.argument(4), private);
-            let woken = tracer.wake(key, count, ANY);
+            let woken = tracer.wake_futex(key, count, MATCH_ANY);
             let moved = tracer
                 .futexes
                 .requeue(key, target, call.argument(3) as i32 as usize);
@@ -55,52 +61,52 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
         }
         FUTEX_WAKE_OP => {
             let target = call.argument(4);
-            let Some(old) = call.word(target) else {
+            let Some(old) = call.read_u32(target) else {
                 return fail(EFAULT);
             };
-            let (new, holds) = wake_op(call.argument(5) as u32, old);
+            let (new, matches) = wake_op(call.argument(5) as u32, old);
             call.write(target, &new.to_le_bytes());
-            let woken = tracer.wake(key, count, ANY);
+            let woken = tracer.wake_futex(key, count, MATCH_ANY);
             let target = tracer.futex_key(call.thread, target, private);
             let count = call.argument(3) as i32 as usize;
             woken
-                + if holds {
-                    tracer.wake(target, count, ANY)
+                + if matches {
+                    tracer.wake_futex(target, count, MATCH_ANY)
                 } else {
                     0
                 }
         }
         command @ (FUTEX_LOCK_PI | FUTEX_LOCK_PI2 | FUTEX_TRYLOCK_PI) => {
-            let Some(word) = call.word(address) else {
+            let Some(word) = call.read_u32(address) else {
                 return fail(EFAULT);
             };
-            let own = proc::own_number(call.tid).cast_unsigned();
-            match word & OWNER {
-                0 => call.write(address, &(word | own).to_le_bytes()),
-                owner if owner == own => return fail(EDEADLK),
+            let caller_tid = proc::namespace_tid(call.tid).cast_unsigned();
+            match word & OWNER_MASK {
+                0 => call.write(address, &(word | caller_tid).to_le_bytes()),
+                owner if owner == caller_tid => return fail(EDEADLK),
                 _ if command == FUTEX_TRYLOCK_PI => return fail(EAGAIN),
                 _ => {
-                    call.write(address, &(word | WAITERS).to_le_bytes());
-                    let until = until(tracer, false);
-                    tracer.futexes.wait(key, call.thread, ANY);
-                    return CallAction::Wait(Wait::Futex, until);
+                    call.write(address, &(word | WAITERS_BIT).to_le_bytes());
+                    let deadline = deadline(tracer, false);
+                    tracer.futexes.wait(key, call.thread, MATCH_ANY);
+                    return CallAction::Wait(Wait::Futex, deadline);
                 }
             }
             0
         }
         FUTEX_UNLOCK_PI => {
-            // Whoever waited longest is the owner before it runs.
-            let next = tracer.futexes.wake(key, 1, ANY).first().copied();
+            // Transfer ownership to the longest waiter before that thread runs.
+            let next = tracer.futexes.wake(key, 1, MATCH_ANY).first().copied();
             let owner = next.map_or(0, |next| {
-                proc::own_number(tracer.threads[&next].tid).cast_unsigned() | WAITERS
+                proc::namespace_tid(tracer.threads[&next].tid).cast_unsigned() | WAITERS_BIT
             });
             call.write(address, &owner.to_le_bytes());
             if let Some(next) = next {
-                tracer.finish(next, 0);
+                tracer.complete_syscall(next, 0);
             }
             0
         }
-        // Old glibcs alone ask for the rest, and do without.
+        // Only old versions of glibc use the other operations, and they have fallbacks.
         _ => return fail(ENOSYS),
     };
     CallAction::Return(result as i64)
@@ -110,10 +116,11 @@ fn fail(error: i32) -> CallAction {
     CallAction::Return(-i64::from(error))
 }
 
-/// What FUTEX_WAKE_OP makes of a word, and whether its comparison holds for the old value.
+/// Evaluates a `FUTEX_WAKE_OP` operation. Returns the new value and the comparison's result.
 fn wake_op(operation: u32, old: u32) -> (u32, bool) {
-    // Twelve bits each, with a sign.
-    let [argument, other] = [operation << 8, operation << 20].map(|bits| bits.cast_signed() >> 20);
+    // `oparg` and `cmparg` are signed 12-bit fields.
+    let [argument, comparand] =
+        [operation << 8, operation << 20].map(|bits| bits.cast_signed() >> 20);
     let shifted = operation >> 31 != 0;
     let argument = if shifted {
         1 << (argument & 31)
@@ -128,37 +135,37 @@ fn wake_op(operation: u32, old: u32) -> (u32, bool) {
         _ => old ^ argument,
     };
     let old = old.cast_signed();
-    let holds = match operation >> 24 & 15 {
-        0 => old == other,
-        1 => old != other,
-        2 => old < other,
-        3 => old <= other,
-        4 => old > other,
-        _ => old >= other,
+    let matches = match operation >> 24 & 15 {
+        0 => old == comparand,
+        1 => old != comparand,
+        2 => old < comparand,
+        3 => old <= comparand,
+        4 => old > comparand,
+        _ => old >= comparand,
     };
-    (new, holds)
+    (new, matches)
 }
 
 impl Tracer {
-    /// Which futex an address means.
+    /// Returns the key that identifies the futex at `address`.
     pub(crate) fn futex_key(&self, thread: ThreadId, address: u64, private: bool) -> FutexKey {
         let thread = &self.threads[&thread];
         let shared = if private {
             None
         } else {
-            proc::shared_file(thread.tid, address)
+            proc::shared_mapping(thread.tid, address)
         };
         match shared {
-            Some((file, place)) => FutexKey::Shared(file, place),
+            Some((inode, offset)) => FutexKey::Shared(inode, offset),
             None => FutexKey::Private(thread.space, address),
         }
     }
 
-    /// Wakes threads that wait for a futex. Tells how many.
-    pub(crate) fn wake(&mut self, key: FutexKey, count: usize, mask: u32) -> usize {
+    /// Wakes up to `count` waiters of a futex and returns the number of threads woken.
+    pub(crate) fn wake_futex(&mut self, key: FutexKey, count: usize, mask: u32) -> usize {
         let woken = self.futexes.wake(key, count, mask);
         for &thread in &woken {
-            self.finish(thread, 0);
+            self.complete_syscall(thread, 0);
         }
         woken.len()
     }
@@ -169,12 +176,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wake_op_computes_and_compares_as_the_manual_says() {
-        // Add 3, compare the old value with -1: less than.
+    fn wake_op_matches_man_page() {
+        // Add 3, and test whether the old value is less than -1.
         let operation = 1 << 28 | 2 << 24 | 3 << 12 | 0xfff;
         assert_eq!(wake_op(operation, (-2_i32).cast_unsigned()), (1, true));
         assert_eq!(wake_op(operation, 0), (3, false));
-        // Set bit 4, compare with 0: equal.
+        // Set bit 4, and test whether the old value equals 0.
         assert_eq!(wake_op(0xa000_4000, 0), (16, true));
     }
 }

@@ -1,36 +1,44 @@
-//! Anti-entropy by version vectors and deltas.
+//! Anti-entropy with version vectors and deltas (Scuttlebutt).
 //!
 //! ```text
 //!   A ── x: 3, y: 7 ─────────────────────► B      B has x: 5, y: 6
-//!   A ◄─ x from 3: [r, s]; I have y: 6 ─── B
+//!   A ◄─ x from 3: [r, s]; B has y: 6 ──── B
 //!   A ── y from 6: [t] ──────────────────► B
 //! ```
 //!
-//! - Idea: who takes rumors from clients numbers them. Everybody passes them on with their
-//!   numbers and in their order, so that one number per origin says which of its rumors a
-//!   node has, however many they are; of the rest nothing need be said twice.
-//! - Source: van Renesse, Dumitriu, Gough, Thomas, "Efficient Reconciliation and Flow
-//!   Control for Anti-Entropy Protocols", LADIS 2008 (Scuttlebutt), sections 2 and 3;
-//!   Parker et al., IEEE TSE 9 (1983), for version vectors.
-//! - Parameters: `interval` (100ms), `flow` (push-pull), `peer` (random), `among`
-//!   (others), `batch` (1000), as in [`anti_entropy`](super).
-//! - Cost: per node and round one message of 16 bytes per origin and life of it (about 15
-//!   in JSON), whatever N; two or three otherwise, with nothing but what differs. Each
-//!   rumor costs a record in the store beside itself.
-//! - Survives loss, cuts, kills and wiped stores. A vector never forgets an origin: it
-//!   grows with every life in which one took rumors.
+//! The node that receives a rumor from a client (its origin) assigns it a sequence number. All
+//! nodes forward rumors in sequence order, so one number per origin describes which of that
+//! origin's rumors a node has. An exchange transfers only the missing rumors.
 //!
-//! What restarts and wiped stores must not do is give a number twice, for two rumors: the
-//! one that comes second to a node would be thought to be there. Hence an origin is not a
-//! node, but one *life* of a node, called by a 64-bit number drawn when it takes its first
-//! rumor, and the life and number of a rumor are stored before anything is sent:
+//! An origin must never reuse a sequence number after a restart or wiped storage, because nodes
+//! would take the second rumor for one that they already have. An origin is therefore one
+//! *incarnation* of a node, identified by a random 64-bit id that it draws for its first rumor. The
+//! id and the sequence number are stored before anything is sent:
 //!
 //! ```text
-//!   life 9f…: 0 1 2 │ killed │ life 31…: 0 1 │ wiped │ life c4…: 0 …
+//!   incarnation 9f…: 0 1 2 │ killed │ incarnation 31…: 0 1 │ wiped │ incarnation c4…: 0 …
 //! ```
 //!
-//! A store cut short by a kill may have a rumor and not its number. Such a rumor is
-//! numbered anew in the next life; it has two numbers at most, and that does no harm.
+//! A kill can truncate the stored data between a rumor and its sequence number. The next
+//! incarnation numbers such a rumor again. The rumor then has at most two numbers, which is
+//! harmless.
+//!
+//! # Parameters
+//! The [common parameters](super#parameters) of anti-entropy.
+//!
+//! # Cost
+//! If the sets are equal, each node sends one message per round, with 16 bytes (about 15 in JSON)
+//! per origin, regardless of the number of rumors. Otherwise an exchange takes two or three
+//! messages that carry only the differences. Each rumor needs one extra stored record. The vector
+//! never drops an entry, so it grows with every incarnation that receives a rumor from a client.
+//!
+//! # Fault tolerance
+//! Tolerates message loss, partitions, kills and wiped storage.
+//!
+//! # References
+//! - van Renesse, Dumitriu, Gough, Thomas, "Efficient Reconciliation and Flow Control for
+//!   Anti-Entropy Protocols", LADIS 2008, sections 2 and 3.
+//! - Parker et al., IEEE TSE 9 (1983), for version vectors.
 
 #[cfg(test)]
 mod tests;
@@ -43,76 +51,76 @@ use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AMONG, BATCH, Digest, DigestReply, Entropy, FLOW, Flow, INTERVAL, PEER, Span, Summary,
+    AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, KeyRange, PEER, Summary,
 };
-use crate::parameters::{ConfigError, Promises, Settings};
-use crate::strategy::{About, Context, Rumor, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::strategy::{Context, Rumor, StrategyInfo, Wire, wire};
 
-/// The digest that is a version vector. See the module.
+/// The version vector digest. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub struct Scuttlebutt {
-    /// By life: its rumors in order, from the first on without a gap.
+pub(crate) struct Scuttlebutt {
+    /// The log of each incarnation: a gap-free prefix of its rumors, in sequence order.
     logs: BTreeMap<u64, Vec<Rumor>>,
-    /// This node's life, once it took a rumor.
-    life: Option<u64>,
+    /// This incarnation's id, drawn when it numbers its first rumor.
+    incarnation: Option<u64>,
 }
 
-/// What is said of logs, in lists side by side.
+/// A version vector or a set of deltas, encoded as parallel lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Versions {
-    /// How long logs are.
+pub(crate) enum Versions {
+    /// The lengths of the sender's logs.
     #[serde(rename = "versions")]
     Vector {
-        /// No others whose lives are in this span are there.
-        span: Span,
-        /// Which ones.
-        #[serde(with = "wire::keys")]
-        lives: Vec<u64>,
-        /// How long each is.
+        /// The range of incarnation ids that is covered. The sender has no other logs in it.
+        span: KeyRange,
+        /// The ids of the incarnations.
+        #[serde(rename = "lives", with = "wire::keys")]
+        incarnations: Vec<u64>,
+        /// The length of each incarnation's log.
         lengths: Vec<u64>,
     },
-    /// Parts of logs.
+    /// Log entries that the receiver lacks, and a request for those that the sender lacks.
     #[serde(rename = "deltas")]
     Deltas {
-        /// Which ones.
-        #[serde(with = "wire::keys")]
-        lives: Vec<u64>,
-        /// From where on.
+        /// The id of each delta's incarnation.
+        #[serde(rename = "lives", with = "wire::keys")]
+        incarnations: Vec<u64>,
+        /// The sequence number of each delta's first rumor.
         firsts: Vec<u64>,
-        /// How many of each.
+        /// The number of rumors in each delta.
         counts: Vec<u64>,
-        /// One log's after the other's.
+        /// The rumors of all deltas, concatenated.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// Lives whose logs the sender knows to be longer at the receiver.
+        /// The incarnations whose logs are longer at the receiver than at the sender.
         #[serde(with = "wire::keys")]
         behind: Vec<u64>,
-        /// How long each is at the sender.
+        /// The length of each log in `behind` at the sender.
         lengths: Vec<u64>,
     },
 }
 
-/// What a node stores: these rumors come next in a log.
+/// A stored record of rumors that were appended to an incarnation's log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "numbered")]
-pub struct Numbered {
-    #[serde(with = "wire::key")]
-    life: u64,
+pub(crate) struct LogAppend {
+    #[serde(rename = "life", with = "wire::key")]
+    incarnation: u64,
     first: u64,
     #[serde(with = "wire::keys")]
     keys: Vec<u64>,
 }
 
 impl Scuttlebutt {
-    fn length(&self, life: u64) -> usize {
-        self.logs.get(&life).map_or(0, Vec::len)
+    fn length(&self, incarnation: u64) -> usize {
+        self.logs.get(&incarnation).map_or(0, Vec::len)
     }
 
-    /// Appends rumors to a log and stores that.
-    fn append(&mut self, life: u64, rumors: &[Rumor], cx: &mut Context<Entropy<Self>>) {
-        let log = self.logs.entry(life).or_default();
-        let record = Numbered {
-            life,
+    /// Appends `rumors` to an incarnation's log, and stores a record of the append.
+    fn append(&mut self, incarnation: u64, rumors: &[Rumor], cx: &mut Context<AntiEntropy<Self>>) {
+        let log = self.logs.entry(incarnation).or_default();
+        let record = LogAppend {
+            incarnation,
             first: log.len() as u64,
             keys: rumors.iter().map(|&rumor| cx.key(rumor)).collect(),
         };
@@ -120,43 +128,46 @@ impl Scuttlebutt {
         cx.store(record);
     }
 
-    /// Numbers rumors of this node's own.
-    fn number(&mut self, rumors: &[Rumor], cx: &mut Context<Entropy<Self>>) {
-        let life = *self.life.get_or_insert_with(|| cx.rng().next_u64());
-        self.append(life, rumors, cx);
+    /// Assigns the next sequence numbers of this incarnation to `rumors`.
+    fn assign_sequence_numbers(&mut self, rumors: &[Rumor], cx: &mut Context<AntiEntropy<Self>>) {
+        let incarnation = *self.incarnation.get_or_insert_with(|| cx.rng().next_u64());
+        self.append(incarnation, rumors, cx);
     }
 
-    /// The logs from these lengths on, at most `batch` rumors of them.
+    /// Builds deltas of at most `batch` rumors in total, from pairs of an incarnation and the first
+    /// sequence number to send. Returns `None` if there is nothing to send or request.
     fn deltas(
         &self,
         mut from: Vec<(u64, usize)>,
         behind: &[u64],
-        cx: &mut Context<Entropy<Self>>,
+        cx: &mut Context<AntiEntropy<Self>>,
     ) -> Option<Versions> {
-        let mut room = cx.config().batch;
+        let mut budget = cx.config().batch;
         if !from.is_empty() {
-            // Not always the same lives if there is too much.
+            // Start at a random log, so that the limit does not always skip the same logs.
             let first = cx.rng().random_range(0..from.len());
             from.rotate_left(first);
         }
-        let (mut lives, mut firsts, mut counts) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut incarnations, mut firsts, mut counts) = (Vec::new(), Vec::new(), Vec::new());
         let mut rumors = Vec::new();
-        for (life, first) in from {
-            let rest = self.logs.get(&life).and_then(|log| log.get(first..));
-            let some = rest.unwrap_or_default();
-            let some = &some[..some.len().min(room)];
-            if some.is_empty() {
+        for (incarnation, first) in from {
+            let rest = self.logs.get(&incarnation).and_then(|log| log.get(first..));
+            let delta = rest.unwrap_or_default();
+            let delta = &delta[..delta.len().min(budget)];
+            if delta.is_empty() {
                 continue;
             }
-            lives.push(life);
+            incarnations.push(incarnation);
             firsts.push(first as u64);
-            counts.push(some.len() as u64);
-            rumors.extend_from_slice(some);
-            room -= some.len();
+            counts.push(delta.len() as u64);
+            rumors.extend_from_slice(delta);
+            budget -= delta.len();
         }
-        let lengths = behind.iter().map(|&life| self.length(life) as u64);
-        (!lives.is_empty() || !behind.is_empty()).then(|| Versions::Deltas {
-            lives,
+        let lengths = behind
+            .iter()
+            .map(|&incarnation| self.length(incarnation) as u64);
+        (!incarnations.is_empty() || !behind.is_empty()).then(|| Versions::Deltas {
+            incarnations,
             firsts,
             counts,
             rumors,
@@ -165,41 +176,41 @@ impl Scuttlebutt {
         })
     }
 
-    /// Takes what comes next in the logs that this node has; what is there, or would leave
-    /// a gap, is left alone.
-    fn take(
+    /// Applies deltas to the local logs, and returns the appended rumors. Skips entries that are
+    /// already present or that would leave a gap.
+    fn apply_deltas(
         &mut self,
-        parts: impl Iterator<Item = (u64, u64, u64)>,
+        deltas: impl Iterator<Item = (u64, u64, u64)>,
         mut rumors: &[Rumor],
-        cx: &mut Context<Entropy<Self>>,
+        cx: &mut Context<AntiEntropy<Self>>,
     ) -> Vec<Rumor> {
-        let mut learnt = Vec::new();
-        for (life, first, count) in parts {
-            let (part, rest) = rumors.split_at(rumors.len().min(count as usize));
+        let mut appended = Vec::new();
+        for (incarnation, first, count) in deltas {
+            let (delta, rest) = rumors.split_at(rumors.len().min(count as usize));
             rumors = rest;
-            let there = (self.length(life) as u64).checked_sub(first);
-            let new = there.and_then(|there| part.get(usize::try_from(there).ok()?..));
+            let overlap = (self.length(incarnation) as u64).checked_sub(first);
+            let new = overlap.and_then(|overlap| delta.get(usize::try_from(overlap).ok()?..));
             if let Some(new) = new.filter(|new| !new.is_empty()) {
-                self.append(life, new, cx);
-                learnt.extend_from_slice(new);
+                self.append(incarnation, new, cx);
+                appended.extend_from_slice(new);
             }
         }
-        learnt
+        appended
     }
 }
 
 impl Digest for Scuttlebutt {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "scuttlebutt",
         family: "anti-entropy",
-        summary: "says how far it knows each origin's rumors, in order; peers swap the rest",
+        summary: "anti-entropy with version vectors and per-origin deltas",
         parameters: &[INTERVAL, FLOW, PEER, AMONG, BATCH],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
 
     type Config = ();
     type Message = Versions;
-    type Record = Numbered;
+    type Record = LogAppend;
 
     fn configure(_settings: &Settings) -> Result<(), ConfigError> {
         Ok(())
@@ -209,100 +220,114 @@ impl Digest for Scuttlebutt {
         Scuttlebutt::default()
     }
 
-    fn on_record(&mut self, record: Numbered, cx: &mut Context<Entropy<Self>>) {
-        let log = self.logs.entry(record.life).or_default();
+    fn on_record(&mut self, record: LogAppend, cx: &mut Context<AntiEntropy<Self>>) {
+        let log = self.logs.entry(record.incarnation).or_default();
         if log.len() as u64 == record.first {
-            // Up to a rumor whose line is missing: what follows would be misnumbered.
+            // Stop at a rumor that was not stored, because later ones would get wrong numbers.
             log.extend(record.keys.iter().map_while(|&key| cx.find(key)));
         }
     }
 
-    fn start(&mut self, cx: &mut Context<Entropy<Self>>) {
+    fn start(&mut self, cx: &mut Context<AntiEntropy<Self>>) {
         let numbered: FxHashSet<Rumor> = self.logs.values().flatten().copied().collect();
-        let not = |rumor: &Rumor| !numbered.contains(rumor);
-        let rumors: Vec<Rumor> = cx.known().filter(not).collect();
+        let is_unnumbered = |rumor: &Rumor| !numbered.contains(rumor);
+        let rumors: Vec<Rumor> = cx.known().filter(is_unnumbered).collect();
         if !rumors.is_empty() {
-            self.number(&rumors, cx);
+            self.assign_sequence_numbers(&rumors, cx);
         }
     }
 
-    fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Entropy<Self>>) {
-        self.number(&[rumor], cx);
+    fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<AntiEntropy<Self>>) {
+        self.assign_sequence_numbers(&[rumor], cx);
     }
 
-    fn reveal(
+    fn describe(
         &mut self,
         flow: Flow,
-        _own: Summary,
-        cx: &mut Context<Entropy<Self>>,
+        _summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Versions>,
     ) {
-        // The rumor of an entry does not matter here.
-        let logs: Vec<(u64, Rumor)> = self.logs.keys().map(|&life| (life, Rumor(0))).collect();
-        for (span, piece) in Span::WHOLE.cut(&logs, cx.config().batch.div_ceil(2)) {
-            let lives: Vec<u64> = piece.iter().map(|&(life, _)| life).collect();
-            let lengths = lives.iter().map(|&life| self.length(life) as u64).collect();
+        // `split` uses only the keys, so the rumors are placeholders.
+        let logs: Vec<(u64, Rumor)> = self
+            .logs
+            .keys()
+            .map(|&incarnation| (incarnation, Rumor(0)))
+            .collect();
+        for (span, chunk) in KeyRange::FULL.split(&logs, cx.config().batch.div_ceil(2)) {
+            let incarnations: Vec<u64> =
+                chunk.iter().map(|&(incarnation, _)| incarnation).collect();
+            let lengths = incarnations
+                .iter()
+                .map(|&incarnation| self.length(incarnation) as u64)
+                .collect();
             let vector = Versions::Vector {
                 span,
-                lives,
+                incarnations,
                 lengths,
             };
-            out.says.push((flow, vector));
+            out.digests.push((flow, vector));
         }
     }
 
     fn compare(
         &mut self,
         flow: Flow,
-        theirs: &Versions,
-        _own: Summary,
-        cx: &mut Context<Entropy<Self>>,
+        remote: &Versions,
+        _summary: Summary,
+        cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Versions>,
     ) {
-        let (from, behind) = match theirs {
+        let (from, behind) = match remote {
             Versions::Vector {
                 span,
-                lives,
+                incarnations,
                 lengths,
             } => {
-                let theirs: BTreeMap<u64, u64> =
-                    lives.iter().copied().zip(lengths.iter().copied()).collect();
-                let ours = self.logs.range(span.from..=span.to.max(span.from));
-                let ahead = ours.filter_map(|(&life, log)| {
-                    let length = theirs.get(&life).copied().unwrap_or(0);
-                    let length = usize::try_from(length).ok()?;
-                    (log.len() > length).then_some((life, length))
-                });
-                let ahead: Vec<_> = ahead.filter(|_| flow.take).collect();
-                let behind = theirs
+                let remote_lengths: BTreeMap<u64, u64> = incarnations
                     .iter()
-                    .filter(|&(&life, &length)| flow.give && length > self.length(life) as u64);
-                (ahead, behind.map(|(&life, _)| life).collect())
+                    .copied()
+                    .zip(lengths.iter().copied())
+                    .collect();
+                let local = self.logs.range(span.from..=span.to.max(span.from));
+                let ahead = local.filter_map(|(&incarnation, log)| {
+                    let length = remote_lengths.get(&incarnation).copied().unwrap_or(0);
+                    let length = usize::try_from(length).ok()?;
+                    (log.len() > length).then_some((incarnation, length))
+                });
+                let ahead: Vec<_> = ahead.filter(|_| flow.pull).collect();
+                let behind = remote_lengths.iter().filter(|&(&incarnation, &length)| {
+                    flow.push && length > self.length(incarnation) as u64
+                });
+                (ahead, behind.map(|(&incarnation, _)| incarnation).collect())
             }
             Versions::Deltas {
-                lives,
+                incarnations,
                 firsts,
                 counts,
                 rumors,
                 behind,
                 lengths,
             } => {
-                let parts = lives.iter().zip(firsts).zip(counts);
-                let parts = parts.map(|((&life, &first), &count)| (life, first, count));
-                out.learnt = self.take(parts, rumors, cx);
-                let lengths = lengths.iter().filter_map(|&at| usize::try_from(at).ok());
+                let deltas = incarnations.iter().zip(firsts).zip(counts);
+                let deltas =
+                    deltas.map(|((&incarnation, &first), &count)| (incarnation, first, count));
+                out.received = self.apply_deltas(deltas, rumors, cx);
+                let lengths = lengths
+                    .iter()
+                    .filter_map(|&length| usize::try_from(length).ok());
                 (behind.iter().copied().zip(lengths).collect(), Vec::new())
             }
         };
-        // All that is left to say goes the way it was asked for.
+        // The reply keeps the requested direction, which is reversed from this node's side.
         let deltas = self.deltas(from, &behind, cx);
-        out.says
-            .extend(deltas.map(|deltas| (flow.turned(), deltas)));
+        out.digests
+            .extend(deltas.map(|deltas| (flow.reversed(), deltas)));
     }
 }
 
 impl Wire for Versions {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
             Versions::Vector { .. } => 0,
             Versions::Deltas { rumors, .. } => rumors.len(),
@@ -310,4 +335,4 @@ impl Wire for Versions {
     }
 }
 
-impl Wire for Numbered {}
+impl Wire for LogAppend {}

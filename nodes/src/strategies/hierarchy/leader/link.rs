@@ -1,12 +1,12 @@
-//! What a node owes one peer, and what it knows of it.
+//! The delivery and liveness state that a node keeps for one peer.
 //!
 //! ```text
-//!   owed for the next batch ──► told, not acknowledged ──► the peer has it
-//!                                   └─ told again ─┘
+//!   queued for a batch ──► sent, unacknowledged ──► acknowledged
+//!                               └─ resent ─┘
 //! ```
 //!
-//! An obligation ends with an acknowledgement and with nothing else: not with a change of
-//! leaders, not with a suspicion.
+//! A rumor stays pending until the peer confirms that it has the rumor. Neither a change of leader
+//! nor a suspicion cancels it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,96 +15,101 @@ use swelkie_protocol::Time;
 
 use crate::strategy::Rumor;
 
-/// What a node owes one peer. See the module.
+/// The delivery and liveness state of one peer.
 #[derive(Debug, Default)]
-pub struct PeerLink {
-    /// What the peer is known to have.
-    has: Bits,
-    /// What it was told and did not acknowledge, and when it was told last.
-    told: BTreeMap<Rumor, Time>,
-    /// What it is to be told in a batch, and from when on.
+pub(crate) struct PeerLink {
+    /// The rumors that the peer is known to have.
+    acked: RumorSet,
+    /// The unacknowledged rumors, with the time at which each was last sent.
+    unacked: BTreeMap<Rumor, Time>,
+    /// The rumors queued for a batch, with the earliest time at which each may be sent.
     batch: BTreeMap<Rumor, Time>,
-    /// When it last said anything.
-    pub heard: Option<Time>,
-    /// By when it owes a sign of life.
+    /// The time of the peer's last message.
+    pub last_seen: Option<Time>,
+    /// The time at which the peer becomes suspected unless it sends a message.
     pub deadline: Option<Time>,
-    /// When it is to be asked for one.
-    pub ask: Option<Time>,
-    /// While it is suspected: how long until it is asked again.
-    pub pause: Duration,
-    /// For when a timer is set for it; one that fires earlier was set before and is void.
-    pub armed: Option<Time>,
+    /// The time of the next ping.
+    pub next_ping: Option<Time>,
+    /// The interval between pings while the peer is suspected.
+    pub ping_interval: Duration,
+    /// The expiry time of the current timer. A timer that fires earlier is stale.
+    pub timer_at: Option<Time>,
 }
 
 impl PeerLink {
-    /// Whether the peer has the rumor or is to get it.
-    pub fn is_served(&self, rumor: Rumor) -> bool {
-        self.has.contains(rumor)
-            || self.told.contains_key(&rumor)
+    /// Returns `true` if the peer has `rumor`, or if the rumor is already sent or queued.
+    pub(crate) fn is_acked_or_pending(&self, rumor: Rumor) -> bool {
+        self.acked.contains(rumor)
+            || self.unacked.contains_key(&rumor)
             || self.batch.contains_key(&rumor)
     }
 
-    /// The peer said that it has the rumor.
-    pub fn has(&mut self, rumor: Rumor) {
-        self.has.insert(rumor);
-        self.told.remove(&rumor);
+    /// Records that the peer has `rumor`.
+    pub(crate) fn mark_acked(&mut self, rumor: Rumor) {
+        self.acked.insert(rumor);
+        self.unacked.remove(&rumor);
         self.batch.remove(&rumor);
     }
 
-    /// The peer is being told the rumor.
-    pub fn tell(&mut self, rumor: Rumor, now: Time, patience: Duration) {
+    /// Records that `rumor` is being sent, and sets a deadline for a reply if there is none.
+    pub(crate) fn mark_sent(&mut self, rumor: Rumor, now: Time, timeout: Duration) {
         self.batch.remove(&rumor);
-        self.told.insert(rumor, now);
-        self.deadline.get_or_insert(now + patience);
+        self.unacked.insert(rumor, now);
+        self.deadline.get_or_insert(now + timeout);
     }
 
-    /// The peer is to be told the rumor in a batch at this time or later.
-    pub fn tell_later(&mut self, rumor: Rumor, from: Time) {
-        self.batch.insert(rumor, from);
+    /// Queues `rumor` for the first batch at or after `not_before`.
+    pub(super) fn enqueue(&mut self, rumor: Rumor, not_before: Time) {
+        self.batch.insert(rumor, not_before);
     }
 
-    /// The peer said something.
-    pub fn alive(&mut self, now: Time, patience: Duration) {
-        self.heard = Some(now);
-        self.deadline = (!self.told.is_empty()).then_some(now + patience);
+    /// Records a message from the peer, and resets its deadline.
+    pub(crate) fn mark_alive(&mut self, now: Time, timeout: Duration) {
+        self.last_seen = Some(now);
+        self.deadline = (!self.unacked.is_empty()).then_some(now + timeout);
     }
 
-    /// What is due for a batch.
-    pub fn batched(&self, now: Time) -> Vec<Rumor> {
-        let due = self.batch.iter().filter(|&(_, &from)| from <= now);
+    /// Returns the queued rumors that are due.
+    pub(crate) fn due_batch(&self, now: Time) -> Vec<Rumor> {
+        let due = self
+            .batch
+            .iter()
+            .filter(|&(_, &not_before)| not_before <= now);
         due.map(|(&rumor, _)| rumor).collect()
     }
 
-    /// Whether anything waits for a batch.
-    pub fn has_batch(&self) -> bool {
+    /// Returns `true` if any rumor is queued for a batch.
+    pub(crate) fn has_batch(&self) -> bool {
         !self.batch.is_empty()
     }
 
-    /// What was told `retry` ago or earlier and not acknowledged.
-    pub fn overdue(&self, now: Time, retry: Duration) -> Vec<Rumor> {
-        let late = self.told.iter().filter(|&(_, &at)| at + retry <= now);
+    /// Returns the unacknowledged rumors that were sent at least `retry` ago.
+    pub(super) fn overdue(&self, now: Time, retry: Duration) -> Vec<Rumor> {
+        let late = self
+            .unacked
+            .iter()
+            .filter(|&(_, &sent_at)| sent_at + retry <= now);
         late.map(|(&rumor, _)| rumor).collect()
     }
 
-    /// What was told and not acknowledged.
-    pub fn unacknowledged(&self) -> Vec<Rumor> {
-        self.told.keys().copied().collect()
+    /// Returns all unacknowledged rumors.
+    pub(super) fn unacknowledged(&self) -> Vec<Rumor> {
+        self.unacked.keys().copied().collect()
     }
 
-    /// When something is to be done about the peer next; one that is suspected is only
-    /// asked.
-    pub fn next(&self, suspected: bool, retry: Duration) -> Option<Time> {
-        let again = self.told.values().min().map(|&at| at + retry);
-        let rest = [again, self.deadline].into_iter().flatten();
-        rest.filter(|_| !suspected).chain(self.ask).min()
+    /// Returns the time of the next retry, deadline or ping. A suspected peer is only pinged.
+    pub(super) fn next_wakeup(&self, suspected: bool, retry: Duration) -> Option<Time> {
+        let next_retry = self.unacked.values().min().map(|&sent_at| sent_at + retry);
+        let wakeups = [next_retry, self.deadline].into_iter().flatten();
+        wakeups.filter(|_| !suspected).chain(self.next_ping).min()
     }
 }
 
-/// A set of rumors, a bit each.
+/// A bit set of rumors.
 #[derive(Debug, Default)]
-struct Bits(Vec<u64>);
+struct RumorSet(Vec<u64>);
 
-impl Bits {
+impl RumorSet {
     fn insert(&mut self, rumor: Rumor) {
         let word = rumor.index() / 64;
         if self.0.len() <= word {

@@ -1,46 +1,45 @@
-//! What nodes of a hierarchy say to each other.
+//! The messages of the `leader` strategy.
 //!
-//! | type | fields | means |
+//! | type | fields | meaning |
 //! |---|---|---|
-//! | `gossip` | `messages`, `suspected` | here is news; these members I take to be gone |
-//! | `gossip_ok` | `keys` | I have stored the rumors of these keys |
-//! | `ping`, `pong` | | are you there? I am |
+//! | `gossip` | `messages`, `suspected` | rumors, and the members that the sender suspects |
+//! | `gossip_ok` | `keys` | the sender has stored the rumors with these keys |
+//! | `ping`, `pong` | | a liveness probe and its reply |
 
 use serde::{Deserialize, Serialize};
 
 use crate::strategy::{Peer, Rumor, Wire, wire};
 
-/// What nodes say. See the module.
+/// A message between nodes of the hierarchy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message {
-    /// Here is news.
-    #[serde(rename = "gossip")]
-    News {
+    /// A batch of rumors.
+    Gossip {
         /// The rumors.
         #[serde(rename = "messages", with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// Members whom the sender takes to be gone.
+        /// The members that the sender suspects to have failed.
         #[serde(default, with = "wire::peers")]
         suspected: Vec<Peer>,
     },
-    /// These rumors, given by key, are stored.
+    /// An acknowledgment that the sender has stored rumors.
     #[serde(rename = "gossip_ok")]
-    Stored {
+    Ack {
         /// The keys of the rumors.
         #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
-    /// Are you there?
+    /// A liveness probe.
     Ping,
-    /// I am.
+    /// The reply to a ping.
     Pong,
 }
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
-            Message::News { rumors, .. } => rumors.len(),
+            Message::Gossip { rumors, .. } => rumors.len(),
             _ => 0,
         }
     }

@@ -1,4 +1,4 @@
-//! One node at a time, then the figures of theory.
+//! Tests of a single node, and comparisons with theory.
 
 use swelkie_protocol::Seed;
 
@@ -7,57 +7,65 @@ use crate::registry;
 use crate::strategy::probe::Probe;
 use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster};
 
-/// Trials per figure: an optimized build can afford more.
+/// The number of trials per measurement. An optimized build can afford more.
 const TRIALS: u64 = if cfg!(debug_assertions) { 50 } else { 1000 };
 
 #[test]
-fn a_link_is_asked_for_until_confirmed_and_then_used_both_ways() {
+fn links_are_retried_and_symmetric() {
     let mut probe = Probe::<RandomViews>::new("views:picks=3", 25);
-    let drawn: Vec<u32> = probe.node.drawn.iter().map(|peer| peer.0).collect();
-    assert_eq!(drawn.len(), 3);
-    probe.receive(drawn[1], Message::Linked { rumors: Vec::new() });
-    let asked = (vec![drawn[0], drawn[2]], "Link { joins: true }".to_owned());
-    assert_eq!(probe.wait(), std::slice::from_ref(&asked));
+    let picked: Vec<u32> = probe.node.outbound.iter().map(|peer| peer.0).collect();
+    assert_eq!(picked.len(), 3);
+    probe.receive(picked[1], Message::Linked { rumors: Vec::new() });
+    let request = (
+        vec![picked[0], picked[2]],
+        "Link { joins: true }".to_owned(),
+    );
+    assert_eq!(probe.wait(), std::slice::from_ref(&request));
     assert_eq!(probe.now.since(Time::ZERO), Duration::from_millis(100));
-    assert_eq!(probe.wait(), [asked]);
+    assert_eq!(probe.wait(), [request]);
     assert_eq!(probe.now.since(Time::ZERO), Duration::from_millis(300));
-    probe.receive(drawn[0], Message::Linked { rumors: Vec::new() });
-    probe.receive(drawn[2], Message::Linked { rumors: Vec::new() });
+    probe.receive(picked[0], Message::Linked { rumors: Vec::new() });
+    probe.receive(picked[2], Message::Linked { rumors: Vec::new() });
     assert_eq!(probe.wait(), []);
-    assert!(probe.timers.is_empty(), "silent when linked");
+    assert!(
+        probe.timers.is_empty(),
+        "no timer once all links are confirmed"
+    );
 
-    let other = (1..25).find(|peer| !drawn.contains(peer)).unwrap();
-    for from in [other, drawn[0], other] {
+    let other = (1..25).find(|peer| !picked.contains(peer)).unwrap();
+    for from in [other, picked[0], other] {
         assert_eq!(
             probe.receive(from, Message::Link { joins: false }),
             [(vec![from], "Linked { rumors: [] }".to_owned())]
         );
     }
-    let told = |to: &[u32]| vec![(to.to_vec(), "Told { rumor: Rumor(7) }".to_owned())];
+    let pushed = |to: &[u32]| vec![(to.to_vec(), "Push { rumor: Rumor(7) }".to_owned())];
     assert_eq!(
-        probe.receive(drawn[1], Message::Told { rumor: Rumor(7) }),
-        told(&[drawn[0], drawn[2], other])
+        probe.receive(picked[1], Message::Push { rumor: Rumor(7) }),
+        pushed(&[picked[0], picked[2], other])
     );
-    assert_eq!(probe.receive(other, Message::Told { rumor: Rumor(7) }), []);
-    let joins = probe.receive(drawn[0], Message::Link { joins: true });
+    assert_eq!(probe.receive(other, Message::Push { rumor: Rumor(7) }), []);
+    let reply = probe.receive(picked[0], Message::Link { joins: true });
     assert_eq!(
-        joins,
-        [(vec![drawn[0]], "Linked { rumors: [Rumor(7)] }".to_owned())]
+        reply,
+        [(vec![picked[0]], "Linked { rumors: [Rumor(7)] }".to_owned())]
     );
-    let told = "Told { rumor: Rumor(8) }".to_owned();
-    let view = vec![drawn[1], drawn[2], other];
-    let heard = probe.receive(
-        drawn[0],
+    let pushed = "Push { rumor: Rumor(8) }".to_owned();
+    let view = vec![picked[1], picked[2], other];
+    let forwarded = probe.receive(
+        picked[0],
         Message::Linked {
             rumors: vec![Rumor(7), Rumor(8)],
         },
     );
-    assert_eq!(heard, [(view, told)]);
+    assert_eq!(forwarded, [(view, pushed)]);
 }
 
 #[test]
-fn a_node_that_joins_again_is_told_what_there_is() {
-    let mut cluster = Cluster::new(7, 9, || registry::build("views").expect("a spec"));
+fn restarted_node_catches_up() {
+    let mut cluster = Cluster::new(7, 9, || {
+        registry::build("views").expect("the spec is valid")
+    });
     for value in 0..20 {
         let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
         cluster.request(value % 9, &body);
@@ -71,8 +79,8 @@ fn a_node_that_joins_again_is_told_what_there_is() {
     }
 }
 
-/// Broadcasts rumors 0… from node 0, one after the other, once all links are made.
-fn flooded(
+/// Lets the links form, and then broadcasts `rumors` rumors from node 0, one at a time.
+fn run_broadcasts(
     spec: &str,
     size: u32,
     rumors: u32,
@@ -90,20 +98,21 @@ fn flooded(
 }
 
 #[test]
-fn two_symmetric_picks_reach_everybody_for_three_messages_per_node_at_any_size() {
+fn two_picks_cost_three_messages_per_node() {
     for (size, hops) in [(25, 3.8), (100, 5.3), (1000, 7.7), (10_000, 10.0)] {
         let (mut messages, mut last) = (Vec::new(), Vec::new());
         let trials = (TRIALS * 1000 / u64::from(size)).clamp(4, 1000);
         for seed in 0..trials {
-            let cluster = flooded("views", size, 1, 0.0, seed);
+            let cluster = run_broadcasts("views", size, 1, 0.0, seed);
             assert_eq!(cluster.reached(0), size as usize, "n = {size}, seed {seed}");
-            messages.push(cluster.nodes.carried as f64 / f64::from(size));
-            let span = cluster.nodes.deliveries.last().unwrap().0 - cluster.nodes.deliveries[0].0;
-            last.push((span.as_nanos() / LATENCY.as_nanos()) as f64);
+            messages.push(cluster.nodes.rumors_sent as f64 / f64::from(size));
+            let elapsed =
+                cluster.nodes.deliveries.last().unwrap().0 - cluster.nodes.deliveries[0].0;
+            last.push((elapsed.as_nanos() / LATENCY.as_nanos()) as f64);
         }
-        let (messages, last) = (Mean::of(&messages), Mean::of(&last));
+        let (messages, last) = (Mean::from_samples(&messages), Mean::from_samples(&last));
         println!("n = {size}, {trials} trials: messages {messages:?}, hops {last:?}");
-        // Links that both ends drew are fewer, the larger the cluster is.
+        // In a larger cluster, fewer links are picked by both ends.
         let links = 2.0 - 2.0 / f64::from(size - 1);
         let expected = 2.0 * links - 1.0 + 1.0 / f64::from(size);
         messages.assert_near(expected, 0.001, &format!("messages at n = {size}"));
@@ -112,16 +121,16 @@ fn two_symmetric_picks_reach_everybody_for_three_messages_per_node_at_any_size()
 }
 
 #[test]
-fn with_messages_lost_more_picks_reach_everybody() {
+fn more_picks_mask_message_loss() {
     for (picks, target) in [(2, 0.68), (3, 0.992), (4, 0.9997)] {
         let spec = format!("views:picks={picks}");
         let reached: Vec<f64> = (0..TRIALS)
             .map(|seed| {
-                let cluster = flooded(&spec, 1000, 1, 0.05, seed);
+                let cluster = run_broadcasts(&spec, 1000, 1, 0.05, seed);
                 f64::from(cluster.reached(0) == 1000)
             })
             .collect();
-        let mut mean = Mean::of(&reached);
+        let mut mean = Mean::from_samples(&reached);
         mean.error = f64::sqrt(target * (1.0 - target) / TRIALS as f64);
         println!("{picks} picks: {mean:?}, target {target}");
         mean.assert_near(target, 0.01, &spec);
@@ -129,16 +138,16 @@ fn with_messages_lost_more_picks_reach_everybody() {
 }
 
 #[test]
-fn directed_views_miss_the_same_nodes_for_every_message_unless_they_are_redrawn() {
+fn directed_views_miss_same_nodes_until_redrawn() {
     let missed = |spec: &str| {
-        let cluster = flooded(spec, 200, 8, 0.0, 1);
+        let cluster = run_broadcasts(spec, 200, 8, 0.0, 1);
         (0..8)
             .map(|rumor| {
-                let got = |peer: &Peer| {
+                let received = |peer: &Peer| {
                     let mut all = cluster.nodes.deliveries.iter();
-                    all.any(|(_, id, what)| id == peer && what.0 == rumor)
+                    all.any(|(_, id, delivered)| id == peer && delivered.0 == rumor)
                 };
-                (0..200).map(Peer).filter(|peer| !got(peer)).collect()
+                (0..200).map(Peer).filter(|peer| !received(peer)).collect()
             })
             .collect::<Vec<Vec<Peer>>>()
     };

@@ -3,20 +3,20 @@ use crate::registry;
 use crate::strategy::probe::Probe;
 use crate::testing::{Cluster, line};
 
-fn told(rumors: &[u32]) -> Message {
-    Message::Told {
+fn gossip(rumors: &[u32]) -> Message {
+    Message::Gossip {
         rumors: rumors.iter().copied().map(Rumor).collect(),
     }
 }
 
-fn stored(rumors: &[u32]) -> Message {
-    Message::Stored {
+fn ack(rumors: &[u32]) -> Message {
+    Message::Ack {
         rumors: rumors.iter().copied().map(Rumor).collect(),
     }
 }
 
-/// Whom the node tells in its rounds, as long as it has something to say, up to a limit.
-fn rounds(probe: &mut Probe<SharedWith>, limit: usize) -> Vec<Vec<u32>> {
+/// Runs up to `limit` rounds while a timer is pending. Returns each round's destinations.
+fn run_rounds(probe: &mut Probe<SharedWith>, limit: usize) -> Vec<Vec<u32>> {
     let mut rounds = Vec::new();
     while !probe.timers.is_empty() && rounds.len() < limit {
         let sent = probe.wait();
@@ -28,56 +28,56 @@ fn rounds(probe: &mut Probe<SharedWith>, limit: usize) -> Vec<Vec<u32>> {
 }
 
 #[test]
-fn on_send_everybody_but_who_told_is_told_once_some_per_round() {
+fn on_send_contacts_each_peer_once() {
     let mut probe = Probe::<SharedWith>::new("shared-with:on=send,fanout=2", 8);
-    assert_eq!(probe.receive(3, told(&[5])), []);
-    let rounds = rounds(&mut probe, 99);
+    assert_eq!(probe.receive(3, gossip(&[5])), []);
+    let rounds = run_rounds(&mut probe, 99);
     assert_eq!(rounds.len(), 3);
     assert!(rounds.iter().all(|round| round.len() == 2), "{rounds:?}");
     let mut all = rounds.concat();
     all.sort_unstable();
     assert_eq!(all, [1, 2, 4, 5, 6, 7]);
     assert_eq!(probe.records.len(), 6);
-    assert!(probe.node.open.is_empty(), "nothing is remembered of it");
+    assert!(
+        probe.node.incomplete.is_empty(),
+        "complete sets are dropped"
+    );
 }
 
 #[test]
-fn on_acknowledgement_who_is_silent_is_told_again_when_the_retry_has_passed() {
+fn on_ack_retries_unresponsive_peers() {
     let mut probe = Probe::<SharedWith>::new("shared-with:fanout=9,retry=250ms", 4);
     probe.broadcast(5);
-    assert_eq!(rounds(&mut probe, 1), [[1, 2, 3]]);
-    assert_eq!(probe.records, [""; 0], "not yet");
-    assert_eq!(probe.receive(2, stored(&[5])), []);
+    assert_eq!(run_rounds(&mut probe, 1), [[1, 2, 3]]);
+    assert_eq!(probe.records, [""; 0], "nothing is stored before an ack");
+    assert_eq!(probe.receive(2, ack(&[5])), []);
     assert_eq!(
         probe.records,
         ["SetUpdate { with: Peer(2), rumors: [Rumor(5)] }"]
     );
-    let silence = Vec::new();
+    let empty_round = Vec::new();
     assert_eq!(
-        rounds(&mut probe, 3),
-        [silence.clone(), silence.clone(), vec![1, 3]]
+        run_rounds(&mut probe, 3),
+        [empty_round.clone(), empty_round.clone(), vec![1, 3]]
     );
-    // Who tells of it has it, and hears that it arrived.
-    let sent = probe.receive(1, told(&[5]));
-    assert_eq!(
-        sent,
-        [(vec![1], "Stored { rumors: [Rumor(5)] }".to_owned())]
-    );
-    probe.receive(3, stored(&[5]));
-    assert_eq!(rounds(&mut probe, 99), [silence]);
-    assert!(probe.node.open.is_empty());
+    // A peer that sends the rumor joins its set and gets an acknowledgment.
+    let sent = probe.receive(1, gossip(&[5]));
+    assert_eq!(sent, [(vec![1], "Ack { rumors: [Rumor(5)] }".to_owned())]);
+    probe.receive(3, ack(&[5]));
+    assert_eq!(run_rounds(&mut probe, 99), [empty_round]);
+    assert!(probe.node.incomplete.is_empty());
 }
 
 #[test]
-fn a_message_tells_all_that_its_reader_may_lack_up_to_a_batch() {
+fn batches_the_rumors_each_peer_lacks() {
     let mut probe = Probe::<SharedWith>::new("shared-with:on=send,batch=2", 3);
-    probe.receive(1, told(&[1]));
+    probe.receive(1, gossip(&[1]));
     for rumor in [2, 3] {
         probe.broadcast(rumor);
     }
     let mut sent = probe.wait();
     sent.sort();
-    let message = |rumors: &[u32]| format!("{:?}", told(rumors));
+    let message = |rumors: &[u32]| format!("{:?}", gossip(rumors));
     assert_eq!(
         sent,
         [(vec![1], message(&[2, 3])), (vec![2], message(&[1, 2]))]
@@ -86,7 +86,7 @@ fn a_message_tells_all_that_its_reader_may_lack_up_to_a_batch() {
 }
 
 #[test]
-fn rounds_are_at_the_multiples_of_the_interval() {
+fn rounds_align_to_the_interval() {
     let mut probe = Probe::<SharedWith>::new("shared-with:interval=100ms", 3);
     probe.now = Time(123_000_000);
     probe.broadcast(5);
@@ -94,20 +94,20 @@ fn rounds_are_at_the_multiples_of_the_interval() {
 }
 
 #[test]
-fn a_restarted_node_tells_only_those_who_are_not_in_the_stored_sets() {
+fn restarted_node_skips_stored_holders() {
     let mut probe = Probe::<SharedWith>::new("shared-with:fanout=9", 5);
     for rumor in [5, 6] {
         probe.known.insert(Peer(0), Rumor(rumor));
     }
-    let grown = |with: u32, rumors: &[u32]| SetUpdate {
+    let update = |with: u32, rumors: &[u32]| SetUpdate {
         with: Peer(with),
         rumors: rumors.iter().copied().map(Rumor).collect(),
     };
     for record in [
-        grown(1, &[5, 6]),
-        grown(2, &[5]),
-        grown(3, &[5]),
-        grown(4, &[5]),
+        update(1, &[5, 6]),
+        update(2, &[5]),
+        update(3, &[5]),
+        update(4, &[5]),
     ] {
         probe.call(|node, cx| node.on_record(record, cx));
     }
@@ -116,16 +116,16 @@ fn a_restarted_node_tells_only_those_who_are_not_in_the_stored_sets() {
     assert_eq!(sent.len(), 3);
     assert!(
         sent.iter()
-            .all(|(to, said)| to != &[1] && *said == format!("{:?}", told(&[6])))
+            .all(|(to, message)| to != &[1] && *message == format!("{:?}", gossip(&[6])))
     );
 }
 
 #[test]
-fn sets_among_the_neighbours_wait_for_the_topology() {
+fn sends_only_to_neighbors_if_configured() {
     let mut probe = Probe::<SharedWith>::new("shared-with:among=neighbours,on=send", 9);
-    probe.neighbours = vec![Peer(2), Peer(7)];
+    probe.neighbors = vec![Peer(2), Peer(7)];
     probe.broadcast(5);
-    assert_eq!(rounds(&mut probe, 99), [[2, 7]]);
+    assert_eq!(run_rounds(&mut probe, 99), [[2, 7]]);
 }
 
 fn cluster(seed: u64, spec: &'static str) -> Cluster {
@@ -142,14 +142,14 @@ fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     }
 }
 
-/// How many of the values each node shows.
-fn shown(cluster: &mut Cluster) -> Vec<usize> {
+/// Returns the number of values that a read returns at each node.
+fn read_counts(cluster: &mut Cluster) -> Vec<usize> {
     let mut read = |node| cluster.read(node, "messages").len();
     (0..5).map(&mut read).collect()
 }
 
 #[test]
-fn acknowledged_sets_survive_loss_cuts_and_the_kill_of_everybody() {
+fn on_ack_tolerates_loss_partitions_and_kills() {
     for seed in 0..5 {
         for spec in ["shared-with", "shared-with:among=neighbours"] {
             let mut cluster = cluster(seed, spec);
@@ -160,26 +160,33 @@ fn acknowledged_sets_survive_loss_cuts_and_the_kill_of_everybody() {
             (0..5).for_each(|node| cluster.restart(node, false));
             cluster.set_partitioned(false);
             cluster.run_for(Duration::from_secs(20));
-            assert_eq!(shown(&mut cluster), [60; 5], "{spec}");
-            assert!(cluster.is_idle(), "silence once all sets are complete");
+            assert_eq!(read_counts(&mut cluster), [60; 5], "{spec}");
+            assert!(
+                cluster.is_idle(),
+                "nodes should be idle once all sets are complete"
+            );
         }
     }
 }
 
 #[test]
-fn sets_that_grow_when_a_rumor_is_sent_survive_kills_and_delay_but_not_loss() {
-    let mut sound = cluster(1, "shared-with:on=send");
-    broadcast(&mut sound, 0..30);
-    (0..5).for_each(|node| sound.restart(node, false));
-    sound.run_for(Duration::from_secs(5));
-    assert_eq!(shown(&mut sound), [30; 5]);
-    assert!(sound.is_idle());
+fn on_send_tolerates_kills_but_not_loss() {
+    let mut fault_free = cluster(1, "shared-with:on=send");
+    broadcast(&mut fault_free, 0..30);
+    (0..5).for_each(|node| fault_free.restart(node, false));
+    fault_free.run_for(Duration::from_secs(5));
+    assert_eq!(read_counts(&mut fault_free), [30; 5]);
+    assert!(fault_free.is_idle());
 
-    let mut cut = cluster(1, "shared-with:on=send");
-    cut.set_partitioned(true);
-    broadcast(&mut cut, 0..30);
-    cut.run_for(Duration::from_secs(1));
-    cut.set_partitioned(false);
-    cut.run_for(Duration::from_secs(10));
-    assert_eq!(shown(&mut cut), [6; 5], "told once, in vain");
+    let mut partitioned = cluster(1, "shared-with:on=send");
+    partitioned.set_partitioned(true);
+    broadcast(&mut partitioned, 0..30);
+    partitioned.run_for(Duration::from_secs(1));
+    partitioned.set_partitioned(false);
+    partitioned.run_for(Duration::from_secs(10));
+    assert_eq!(
+        read_counts(&mut partitioned),
+        [6; 5],
+        "lost values are not resent"
+    );
 }

@@ -1,29 +1,29 @@
-//! What a hub has taken over and who has acknowledged how much of it.
+//! A hub's log of rumors, and each peer's acknowledged position in it.
 //!
 //! ```text
-//!             base     acked by n7    flushed      end
-//!   trimmed ··· │ ──────────┴────────────│───────────│
-//!    all have it      n7 may miss it       told to nobody yet
+//!               base     acked by n7    flushed      end
+//!   trimmed ···  │ ──────────┴────────────│───────────│
+//!   acked by all       n7 may lack these    not sent yet
 //! ```
 //!
-//! Positions count from the hub's start; its epoch tells them from those of its earlier
-//! lives. What everybody acknowledged is trimmed.
+//! Positions start at 0 in each incarnation of the hub, and the hub's epoch distinguishes the
+//! incarnations. Entries that all peers have acknowledged are trimmed.
 
 use crate::strategy::{Peer, Rumor};
 
-/// The hub's log. See the module.
+/// The log of a hub.
 #[derive(Clone, Debug, Default)]
-pub struct HubLog {
+pub(crate) struct HubLog {
     rumors: Vec<Rumor>,
     base: u64,
     flushed: u64,
-    /// Per peer up to where it has everything; empty until the hub is one.
+    /// The position that each peer has acknowledged. Empty until the node acts as a hub.
     acked: Vec<u64>,
 }
 
-/// A part of the log.
+/// A contiguous part of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub(super) struct Segment {
     /// The position of the first rumor.
     pub from: u64,
     /// The rumors.
@@ -31,8 +31,9 @@ pub struct Part {
 }
 
 impl HubLog {
-    /// Takes rumors over; whether nothing waited to be flushed before and something does now.
-    pub fn take(&mut self, rumors: impl IntoIterator<Item = Rumor>, size: u32) -> bool {
+    /// Appends `rumors`, for a cluster of `size` members. Returns `true` if they are the first
+    /// unflushed entries, in which case the caller must schedule a flush.
+    pub(super) fn append(&mut self, rumors: impl IntoIterator<Item = Rumor>, size: u32) -> bool {
         let idle = self.end() == self.flushed;
         self.rumors.extend(rumors);
         self.acked
@@ -40,46 +41,46 @@ impl HubLog {
         idle && self.end() > self.flushed
     }
 
-    /// What was told to nobody yet; now it is.
-    pub fn flush(&mut self) -> Part {
-        let part = self.part(self.flushed, usize::MAX);
+    /// Marks the unflushed entries as flushed, and returns them.
+    pub(super) fn flush(&mut self) -> Segment {
+        let segment = self.segment(self.flushed, usize::MAX);
         self.flushed = self.end();
-        part
+        segment
     }
 
-    /// Up to here everybody was told.
-    pub fn flushed(&self) -> u64 {
+    /// Returns the position before which all entries have been sent to every peer.
+    pub(super) fn flushed(&self) -> u64 {
         self.flushed
     }
 
-    /// A peer has everything up to a position.
-    pub fn acknowledge(&mut self, peer: Peer, upto: u64) {
-        let upto = upto.min(self.flushed);
+    /// Records that `peer` has all entries before `position`.
+    pub(super) fn acknowledge(&mut self, peer: Peer, position: u64) {
+        let position = position.min(self.flushed);
         if let Some(acked) = self.acked.get_mut(peer.index()) {
-            *acked = upto.max(*acked);
+            *acked = position.max(*acked);
         }
     }
 
-    /// Who, but the hub itself, has not acknowledged everything up to a position.
-    pub fn behind(&self, me: Peer, upto: u64) -> Vec<Peer> {
+    /// Returns the peers, other than `me`, whose acknowledged position is less than `position`.
+    pub(super) fn behind(&self, me: Peer, position: u64) -> Vec<Peer> {
         let peers = (0..).map(Peer).zip(&self.acked);
-        let behind = peers.filter(|&(peer, &acked)| peer != me && acked < upto);
+        let behind = peers.filter(|&(peer, &acked)| peer != me && acked < position);
         behind.map(|(peer, _)| peer).collect()
     }
 
-    /// What a peer may miss of what was flushed, at most so much.
-    pub fn missing(&self, peer: Peer, most: usize) -> Part {
+    /// Returns up to `limit` flushed entries that `peer` has not acknowledged.
+    pub(super) fn missing(&self, peer: Peer, limit: usize) -> Segment {
         let acked = self.acked.get(peer.index()).copied().unwrap_or_default();
         let flushed = (self.flushed - acked.min(self.flushed)) as usize;
-        self.part(acked, most.min(flushed))
+        self.segment(acked, limit.min(flushed))
     }
 
-    /// Forgets what everybody acknowledged.
-    pub fn trim(&mut self, me: Peer) {
+    /// Drops the entries that all peers have acknowledged.
+    pub(super) fn trim(&mut self, me: Peer) {
         let peers = (0..).map(Peer).zip(&self.acked);
         let others = peers.filter(|&(peer, _)| peer != me);
-        let least = others.map(|(_, &acked)| acked).min();
-        let base = least.unwrap_or(self.flushed).max(self.base);
+        let min_acked = others.map(|(_, &acked)| acked).min();
+        let base = min_acked.unwrap_or(self.flushed).max(self.base);
         self.rumors.drain(..(base - self.base) as usize);
         self.base = base;
     }
@@ -88,11 +89,11 @@ impl HubLog {
         self.base + self.rumors.len() as u64
     }
 
-    fn part(&self, from: u64, most: usize) -> Part {
+    fn segment(&self, from: u64, limit: usize) -> Segment {
         let from = from.max(self.base);
         let rest = &self.rumors[(from - self.base) as usize..];
-        let rumors = rest[..most.min(rest.len())].to_vec();
-        Part { from, rumors }
+        let rumors = rest[..limit.min(rest.len())].to_vec();
+        Segment { from, rumors }
     }
 }
 
@@ -105,39 +106,39 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_misses_what_was_flushed_and_not_acknowledged() {
+    fn missing_returns_flushed_unacknowledged_entries() {
         let mut log = HubLog::default();
-        assert!(log.take(rumors(0..3), 3));
-        assert!(!log.take(rumors(3..5), 3));
+        assert!(log.append(rumors(0..3), 3));
+        assert!(!log.append(rumors(3..5), 3));
         assert_eq!(log.flush().rumors, rumors(0..5));
-        assert!(log.take(rumors(5..7), 3));
+        assert!(log.append(rumors(5..7), 3));
         assert_eq!(log.missing(Peer(1), 9).rumors, rumors(0..5));
         log.acknowledge(Peer(1), 2);
         log.acknowledge(Peer(1), 1);
-        let part = log.missing(Peer(1), 2);
-        assert_eq!((part.from, part.rumors), (2, rumors(2..4)));
+        let segment = log.missing(Peer(1), 2);
+        assert_eq!((segment.from, segment.rumors), (2, rumors(2..4)));
         assert_eq!(log.behind(Peer(0), 2), [Peer(2)]);
-        // What was never flushed cannot be acknowledged, whatever a peer says.
+        // A peer cannot acknowledge entries that were never flushed.
         log.acknowledge(Peer(2), 99);
         assert_eq!(log.behind(Peer(0), 5), [Peer(1)]);
-        let part = log.flush();
-        assert_eq!((part.from, part.rumors), (5, rumors(5..7)));
+        let segment = log.flush();
+        assert_eq!((segment.from, segment.rumors), (5, rumors(5..7)));
         assert_eq!(log.behind(Peer(0), 7), [Peer(1), Peer(2)]);
     }
 
     #[test]
-    fn what_all_acknowledged_is_forgotten_and_positions_stay() {
+    fn trim_preserves_positions() {
         let mut log = HubLog::default();
-        log.take(rumors(0..6), 3);
+        log.append(rumors(0..6), 3);
         log.flush();
         log.acknowledge(Peer(1), 6);
         log.trim(Peer(0));
         assert_eq!(log.missing(Peer(2), 9).rumors.len(), 6);
         log.acknowledge(Peer(2), 4);
         log.trim(Peer(0));
-        let part = log.missing(Peer(2), 9);
-        assert_eq!((part.from, part.rumors), (4, rumors(4..6)));
-        log.take(rumors(6..7), 3);
+        let segment = log.missing(Peer(2), 9);
+        assert_eq!((segment.from, segment.rumors), (4, rumors(4..6)));
+        log.append(rumors(6..7), 3);
         assert_eq!(log.flush().from, 6);
     }
 }

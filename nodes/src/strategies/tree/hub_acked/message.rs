@@ -1,63 +1,64 @@
-//! What nodes of the acknowledged hub say to each other.
+//! The messages and stored records of the `hub-acked` strategy.
 
 use serde::{Deserialize, Serialize};
 
 use crate::strategy::{Rumor, Wire, wire};
 
-/// Up to where a node has a hub's log.
+/// A node's position in a hub's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPosition {
-    /// Which life of the hub's.
+    /// The incarnation of the hub that the log belongs to.
     pub epoch: u64,
-    /// Everything before this position.
+    /// The node has all entries before this position.
     pub have: u64,
 }
 
-/// What nodes say.
+/// A message of the `hub-acked` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Message {
-    /// To a hub: take these over. And: I have your log up to here.
+    /// Rumors for a hub to take responsibility for, with a piggybacked acknowledgment.
     Up {
         /// The rumors.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
         /// The sender's position in the hub's log.
         #[serde(flatten)]
-        upto: LogPosition,
+        position: LogPosition,
     },
-    /// To a hub: I have your log up to here; if `more`, tell me what follows.
+    /// A standalone acknowledgment of a hub's log.
     Ack {
-        /// Up to where.
+        /// The sender's position in the hub's log.
         #[serde(flatten)]
-        upto: LogPosition,
-        /// Something follows that did not arrive.
+        position: LogPosition,
+        /// `true` if the sender has detected a gap, and requests the entries after its position.
         more: bool,
     },
-    /// From a hub: these you need not care for any more, I knew them.
+    /// A hub's reply that it already knew these rumors, so the receiver can stop resending them.
     Taken {
         /// The rumors.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
     },
-    /// From a hub: a part of my log.
+    /// A segment of a hub's log.
     Down {
-        /// Which life of mine.
+        /// The incarnation of the hub.
         epoch: u64,
-        /// The position of the first.
+        /// The position of the first rumor.
         from: u64,
-        /// They.
+        /// The rumors.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
-        /// Up to where I told everybody.
+        /// The position before which the hub has sent all entries to every node.
         flushed: u64,
-        /// To you alone: what is before `from` you have acknowledged.
-        again: bool,
+        /// `true` for a resend to one node, which has acknowledged everything before `from`.
+        #[serde(rename = "again")]
+        resent: bool,
     },
 }
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
             Message::Up { rumors, .. } | Message::Down { rumors, .. } => rumors.len(),
             Message::Ack { .. } | Message::Taken { .. } => 0,
@@ -65,7 +66,7 @@ impl Wire for Message {
     }
 }
 
-/// A record: this node took something over as a hub.
+/// A stored record that this node has taken responsibility for rumors as a hub.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "was-hub")]
 pub struct WasHub;

@@ -1,40 +1,50 @@
-//! A hub that loses nothing: batches, acknowledged on the way, and another hub if it is gone.
+//! A fault-tolerant star: batches with piggybacked acknowledgments, and hub failover.
 //!
 //! ```text
-//!   n7 ── up [8] ───────► n0 · · 180 ms · · ── down 3 [8 9 4] ──► n7  "n0 has 8: n0's care now"
-//!   n9 ── up [4] + ack 2 ─┘                  └ down 3 ──────────► n9  owes an ack: with its next up,
-//!                                                                     or alone after a second
+//!   n7 ── up [8] ───────► n0 · · 180 ms · · ── down 3 [8 9 4] ──► n7  n0 is now responsible for 8
+//!   n9 ── up [4] + ack 2 ─┘                  └ down 3 ──────────► n9  acks with its next up,
+//!                                                                     or separately after 1 s
 //! ```
 //!
-//! - Idea: the star of [`hub`](super::hub). The hub keeps a log of what it took over, tells
-//!   everybody its next part every `down`, and each node says up to where it has it, for
-//!   free if it has something to say anyway. A gap in the positions is asked for at once.
-//!   Somebody is responsible for each rumor at any time: the node a client gave it to until
-//!   it sees it in a hub's batch, then that hub until all have acknowledged it.
-//! - The hub is the first member. Whom it does not answer twice turns to the next one, and
-//!   so on round the members; a node that is its own turn is its own hub, the way out of
-//!   any corner. Any node plays the hub for whoever asks. A node comes back as soon as it
-//!   hears from an earlier member, and tries the first one, beside its own hub, from time
-//!   to time.
-//! - Source: folklore for the star; acknowledgements up to a position with a request for what
-//!   is missing as in log replication and reliable multicast (SRM: Floyd et al., SIGCOMM
-//!   1995, section III).
-//! - Parameters: `down` (180ms) how long a hub collects; `ack` (1s) how long an
-//!   acknowledgement waits for something to go with; `retry` (500ms) how much longer than
-//!   agreed an answer may take before it is missed.
-//! - Cost: on the usual scoreboard (25 nodes, 100 ms constant latency, 100 operations a second,
-//!   half reads, 20 s) 1.75 messages per operation, stable after 274 ms in the median and 380 ms
-//!   at most (mean of 20 seeds). That of `hub`, and an acknowledgement by itself per node and second at most. After
-//!   the last one nobody says anything. A hub keeps what somebody has not acknowledged; a
-//!   node without that role keeps a position per hub.
-//! - Survives delay, loss, cuts and kills. Everything is stored before it is acknowledged. A
-//!   node that restarts does not remember what it was responsible for: it takes all it
-//!   knows for that, one that was a hub before as a hub again. What a dead hub took over and
-//!   did not bring to all waits for its return.
+//! This strategy extends [`hub`](super::hub). The hub appends rumors to a log, and sends the next
+//! segment to all nodes every `down`. Each node acknowledges its position in the log, piggybacked
+//! on its next message if possible. A node that detects a gap requests it immediately.
 //!
-//! Why nothing falls between two nodes: a node lets go of a rumor only when somebody says
-//! that he knew it or spreads it, so he is responsible or got it from one who is. Two
-//! nodes cannot let go in favour of each other, for nobody's hub comes after himself.
+//! Some node is always responsible for each rumor. The origin is responsible until it sees the
+//! rumor in a hub's batch. That hub is then responsible until all nodes have acknowledged the
+//! rumor. A node releases a rumor only when another node already knew it or is spreading it, so the
+//! other node is responsible or got the rumor from a node that is. Two nodes cannot release a rumor
+//! to each other, because a node's hub never comes after the node in member order.
+//!
+//! # Failover
+//! The hub is initially the first member. After two consecutive timeouts, a node moves on to the
+//! next member. A node that reaches itself becomes its own hub, so it can always make progress. Any
+//! node acts as a hub for any node that asks. A node switches back as soon as it receives a message
+//! from an earlier member, and periodically tries the first member in addition to its current hub.
+//!
+//! # Parameters
+//! - `down` (180ms): the time for which a hub collects rumors.
+//! - `ack` (1s): the time for which an acknowledgment waits to be piggybacked.
+//! - `retry` (500ms): the time that a reply may take, beyond `down` or `ack`, before it times out.
+//!
+//! # Cost
+//! The cost of `hub`, plus at most one standalone acknowledgment per node and second. The cluster
+//! is idle after the last acknowledgment. A hub keeps the entries that some node has not
+//! acknowledged, and other nodes keep one position per hub.
+//!
+//! With 25 nodes, a constant latency of 100 ms, and 100 operations per second (half of them reads)
+//! for 20 s, it sends 1.75 messages per operation. The stable latency has a median of 274 ms and a
+//! maximum of 380 ms (means over 20 seeds).
+//!
+//! # Fault tolerance
+//! Tolerates delay, message loss, partitions and kills. A rumor is stored before it is
+//! acknowledged. A restarted node does not remember which rumors it was responsible for, so it
+//! takes responsibility for all that it knows, as a hub if it was one before. Rumors that a dead
+//! hub did not deliver to every node wait for its return.
+//!
+//! # References
+//! Cumulative acknowledgments with requests for gaps, as in log replication and reliable multicast
+//! (SRM: Floyd et al., SIGCOMM 1995, section III).
 
 mod log;
 mod message;
@@ -47,60 +57,60 @@ use std::time::Duration;
 use rand::RngExt as _;
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, Peer, Rumor, Strategy, Tag};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, Peer, Rumor, Strategy, StrategyInfo, Tag};
 use log::HubLog;
 
-pub use message::{LogPosition, Message, WasHub};
+pub(crate) use message::{LogPosition, Message, WasHub};
 
-/// The hub that everybody turns to first.
-const FIRST: Peer = Peer(0);
-/// At most so many rumors in one message but a hub's first telling.
+/// The preferred hub of all nodes.
+const FIRST_HUB: Peer = Peer(0);
+/// The maximum number of rumors per message, except in a hub's regular flush.
 const BATCH: usize = 1000;
-/// So many answers may be missed before a node turns to the next hub.
-const PATIENCE: u32 = 2;
-/// A node with another hub than the first tries the first after so many times `retry`.
-const RETURN: u32 = 10;
+/// The number of consecutive timeouts after which a node moves on to the next hub.
+const MAX_TIMEOUTS: u32 = 2;
+/// The time between attempts to return to the first hub, as a multiple of `retry`.
+const FAILBACK_RETRIES: u32 = 10;
 
 const FLUSH: Tag = Tag(0);
 const RESEND: Tag = Tag(1);
-const ASK: Tag = Tag(2);
+const RETRY: Tag = Tag(2);
 const ACK: Tag = Tag(3);
 
-/// The acknowledged hub. See the module.
+/// The `hub-acked` strategy. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub struct HubAcked {
-    /// Whom this node turns to.
+    /// This node's current hub.
     hub: Peer,
-    /// Since when, or when it tried the first last.
+    /// The time at which the node switched to `hub`, or last tried the first hub.
     hub_since: Time,
-    /// What it is responsible for until a hub is, oldest first, and when it told it last.
+    /// The rumors that no hub has taken over yet, oldest first, with their last send times.
     pending: Vec<(Rumor, Time)>,
-    asking: bool,
-    /// How many answers it missed in a row.
-    missed: u32,
-    /// As a hub.
+    retry_armed: bool,
+    /// The number of consecutive timeouts of the current hub.
+    timeouts: u32,
+    /// This node's own log, used when it acts as a hub.
     log: HubLog,
     epoch: u64,
-    /// In this life or an earlier one.
+    /// `true` if this node has acted as a hub, in this incarnation or an earlier one.
     was_hub: bool,
-    resending: bool,
-    /// What should be acknowledged when the resend timer fires.
-    mark: u64,
-    /// Where it is in hubs' logs.
-    heard: BTreeMap<Peer, Cursor>,
-    acking: bool,
+    resend_armed: bool,
+    /// The position that all peers should have acknowledged when the resend timer fires.
+    expected_ack: u64,
+    /// This node's position in each hub's log.
+    cursors: BTreeMap<Peer, Cursor>,
+    ack_armed: bool,
 }
 
-/// Where a node is in a hub's log.
+/// A node's progress through one hub's log.
 #[derive(Clone, Copy, Debug, Default)]
 struct Cursor {
-    upto: LogPosition,
-    /// Since when it owes an acknowledgement.
-    owed: Option<Time>,
+    position: LogPosition,
+    /// The time since which an acknowledgment has been pending.
+    ack_pending_since: Option<Time>,
 }
 
-/// Its parameters.
+/// The parameters of [`HubAcked`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     down: Duration,
@@ -109,126 +119,126 @@ pub struct Config {
 }
 
 impl HubAcked {
-    /// A rumor that this node is responsible for.
-    fn care_for(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) {
+    /// Takes responsibility for `rumors`, and sends them to the current hub.
+    fn submit(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) {
         if self.hub == cx.id() {
-            self.take(rumors.iter().copied(), cx);
+            self.append_to_log(rumors.iter().copied(), cx);
             return;
         }
         let now = cx.now();
         for batch in rumors.chunks(BATCH) {
             self.pending.extend(batch.iter().map(|&rumor| (rumor, now)));
-            self.tell_hub(self.hub, batch.to_vec(), cx);
+            self.send_up(self.hub, batch.to_vec(), cx);
         }
-        if !self.asking && !self.pending.is_empty() {
-            self.asking = true;
-            cx.set_timer(self.patience(cx), ASK);
+        if !self.retry_armed && !self.pending.is_empty() {
+            self.retry_armed = true;
+            cx.set_timer(self.timeout(cx), RETRY);
         }
     }
 
-    fn tell_hub(&mut self, hub: Peer, rumors: Vec<Rumor>, cx: &mut Context<Self>) {
-        let heard = self.heard.get_mut(&hub);
-        let upto = heard.map_or_else(LogPosition::default, |heard| {
-            heard.owed = None;
-            heard.upto
+    fn send_up(&mut self, hub: Peer, rumors: Vec<Rumor>, cx: &mut Context<Self>) {
+        let cursor = self.cursors.get_mut(&hub);
+        let position = cursor.map_or_else(LogPosition::default, |cursor| {
+            cursor.ack_pending_since = None;
+            cursor.position
         });
-        cx.send(hub, Message::Up { rumors, upto });
+        cx.send(hub, Message::Up { rumors, position });
     }
 
-    /// How long to wait for the hub's batch; longer after each that was missed.
-    fn patience(&self, cx: &Context<Self>) -> Duration {
-        (cx.config().down + cx.config().retry) * (1 << self.missed.min(2))
+    /// Returns the time to wait for the hub's batch, which doubles after each timeout.
+    fn timeout(&self, cx: &Context<Self>) -> Duration {
+        (cx.config().down + cx.config().retry) * (1 << self.timeouts.min(2))
     }
 
-    /// As a hub, takes rumors over.
-    fn take(&mut self, rumors: impl IntoIterator<Item = Rumor>, cx: &mut Context<Self>) {
+    /// Appends `rumors` to this node's own log, as a hub.
+    fn append_to_log(&mut self, rumors: impl IntoIterator<Item = Rumor>, cx: &mut Context<Self>) {
         if self.epoch == 0 {
-            // Below 2^52, exact in every JSON library.
+            // Integers below 2^52 are exact in every JSON library.
             self.epoch = cx.rng().random_range(1..1 << 52);
         }
         if !self.was_hub {
             self.was_hub = true;
             cx.store(WasHub);
         }
-        if self.log.take(rumors, cx.size()) {
+        if self.log.append(rumors, cx.size()) {
             cx.set_timer(cx.config().down, FLUSH);
         }
     }
 
-    /// A hub is responsible for these now.
-    fn let_go(&mut self, rumors: &[Rumor]) {
+    /// Stops resending `rumors`, because a hub has taken responsibility for them.
+    fn release(&mut self, rumors: &[Rumor]) {
         if self.pending.is_empty() {
             return;
         }
         let before = self.pending.len();
         self.pending.retain(|(rumor, _)| !rumors.contains(rumor));
         if self.pending.len() < before {
-            self.missed = 0;
+            self.timeouts = 0;
         }
     }
 
-    /// As a hub: tells everybody what came in.
+    /// Sends the unflushed part of this hub's log to all nodes.
     fn flush(&mut self, cx: &mut Context<Self>) {
-        let part = self.log.flush();
+        let segment = self.log.flush();
         let flushed = self.log.flushed();
         let down = Message::Down {
             epoch: self.epoch,
-            from: part.from,
-            rumors: part.rumors,
+            from: segment.from,
+            rumors: segment.rumors,
             flushed,
-            again: false,
+            resent: false,
         };
-        cx.tell(cx.others(), None, down);
-        if !self.resending {
-            self.resending = true;
-            self.mark = flushed;
+        cx.send_to_all(cx.others(), None, down);
+        if !self.resend_armed {
+            self.resend_armed = true;
+            self.expected_ack = flushed;
             cx.set_timer(cx.config().ack + cx.config().retry, RESEND);
         }
     }
 
-    /// As a hub: tells those again who should have acknowledged by now.
+    /// Resends this hub's log to the peers whose acknowledgments are overdue.
     fn resend(&mut self, cx: &mut Context<Self>) {
-        for peer in self.log.behind(cx.id(), self.mark) {
-            self.tell_again(peer, cx);
+        for peer in self.log.behind(cx.id(), self.expected_ack) {
+            self.resend_to(peer, cx);
         }
         self.log.trim(cx.id());
-        self.mark = self.log.flushed();
-        self.resending = !self.log.behind(cx.id(), self.mark).is_empty();
-        if self.resending {
+        self.expected_ack = self.log.flushed();
+        self.resend_armed = !self.log.behind(cx.id(), self.expected_ack).is_empty();
+        if self.resend_armed {
             cx.set_timer(cx.config().ack + cx.config().retry, RESEND);
         }
     }
 
-    fn tell_again(&mut self, peer: Peer, cx: &mut Context<Self>) {
-        let part = self.log.missing(peer, BATCH);
+    fn resend_to(&mut self, peer: Peer, cx: &mut Context<Self>) {
+        let segment = self.log.missing(peer, BATCH);
         let down = Message::Down {
             epoch: self.epoch,
-            from: part.from,
-            rumors: part.rumors,
+            from: segment.from,
+            rumors: segment.rumors,
             flushed: self.log.flushed(),
-            again: true,
+            resent: true,
         };
         cx.send(peer, down);
     }
 
-    /// As a hub: a peer has the log up to here.
-    fn acknowledged(&mut self, from: Peer, upto: LogPosition, more: bool, cx: &mut Context<Self>) {
-        if upto.epoch == self.epoch {
-            self.log.acknowledge(from, upto.have);
+    /// Handles a peer's acknowledgment of this hub's log.
+    fn on_ack(&mut self, from: Peer, position: LogPosition, more: bool, cx: &mut Context<Self>) {
+        if position.epoch == self.epoch {
+            self.log.acknowledge(from, position.have);
         }
         if more && self.epoch != 0 {
-            self.tell_again(from, cx);
+            self.resend_to(from, cx);
         }
     }
 
-    /// A hub's batch: learns it and notes or asks for what it owes for it.
-    fn told(&mut self, from: Peer, down: &Message, cx: &mut Context<Self>) {
+    /// Handles a hub's batch: delivers its rumors, and acknowledges it or requests a gap.
+    fn on_down(&mut self, from: Peer, down: &Message, cx: &mut Context<Self>) {
         let Message::Down {
             epoch,
             from: first,
             rumors,
             flushed,
-            again,
+            resent,
         } = down
         else {
             return;
@@ -236,115 +246,123 @@ impl HubAcked {
         for &rumor in rumors {
             cx.deliver(rumor);
         }
-        self.let_go(rumors);
-        let heard = self.heard.entry(from).or_default();
-        if heard.upto.epoch != *epoch {
-            heard.upto = LogPosition {
+        self.release(rumors);
+        let cursor = self.cursors.entry(from).or_default();
+        if cursor.position.epoch != *epoch {
+            cursor.position = LogPosition {
                 epoch: *epoch,
                 have: 0,
             };
         }
-        if *again || *first <= heard.upto.have {
+        if *resent || *first <= cursor.position.have {
             let end = first.saturating_add(rumors.len() as u64);
-            heard.upto.have = heard.upto.have.max(end);
+            cursor.position.have = cursor.position.have.max(end);
         }
-        let more = heard.upto.have < *flushed;
-        if more || *again {
-            heard.owed = None;
-            let upto = heard.upto;
-            cx.send(from, Message::Ack { upto, more });
-        } else if heard.owed.is_none() {
-            heard.owed = Some(cx.now());
-            if !self.acking {
-                self.acking = true;
+        let more = cursor.position.have < *flushed;
+        if more || *resent {
+            cursor.ack_pending_since = None;
+            let position = cursor.position;
+            cx.send(from, Message::Ack { position, more });
+        } else if cursor.ack_pending_since.is_none() {
+            cursor.ack_pending_since = Some(cx.now());
+            if !self.ack_armed {
+                self.ack_armed = true;
                 cx.set_timer(cx.config().ack, ACK);
             }
         }
     }
 
-    /// Sends the acknowledgements that found nothing to go with.
-    fn acknowledge(&mut self, cx: &mut Context<Self>) {
+    /// Sends the acknowledgments that could not be piggybacked in time.
+    fn send_due_acks(&mut self, cx: &mut Context<Self>) {
         let (ack, now) = (cx.config().ack, cx.now());
         let mut next: Option<Duration> = None;
-        for (&hub, heard) in &mut self.heard {
-            let Some(since) = heard.owed else { continue };
-            match ack.checked_sub(now - since).filter(|rest| !rest.is_zero()) {
-                Some(rest) => next = Some(next.map_or(rest, |next| next.min(rest))),
+        for (&hub, cursor) in &mut self.cursors {
+            let Some(since) = cursor.ack_pending_since else {
+                continue;
+            };
+            match ack
+                .checked_sub(now - since)
+                .filter(|remaining| !remaining.is_zero())
+            {
+                Some(remaining) => next = Some(next.map_or(remaining, |next| next.min(remaining))),
                 None => {
-                    heard.owed = None;
-                    let (upto, more) = (heard.upto, false);
-                    cx.send(hub, Message::Ack { upto, more });
+                    cursor.ack_pending_since = None;
+                    let (position, more) = (cursor.position, false);
+                    cx.send(hub, Message::Ack { position, more });
                 }
             }
         }
-        self.acking = next.is_some();
-        if let Some(rest) = next {
-            cx.set_timer(rest, ACK);
+        self.ack_armed = next.is_some();
+        if let Some(remaining) = next {
+            cx.set_timer(remaining, ACK);
         }
     }
 
-    /// Tells the hub again what it has not taken over, or turns to the next.
-    fn ask_again(&mut self, cx: &mut Context<Self>) {
-        self.asking = false;
+    /// Resends overdue rumors to the hub, or to the next hub after too many timeouts.
+    fn retry_pending(&mut self, cx: &mut Context<Self>) {
+        self.retry_armed = false;
         let Some(&(_, oldest)) = self.pending.first() else {
             return;
         };
-        let (now, patience) = (cx.now(), self.patience(cx));
-        if let Some(rest) = patience.checked_sub(now - oldest).filter(|r| !r.is_zero()) {
-            self.asking = true;
-            cx.set_timer(rest, ASK);
+        let (now, timeout) = (cx.now(), self.timeout(cx));
+        if let Some(remaining) = timeout
+            .checked_sub(now - oldest)
+            .filter(|delay| !delay.is_zero())
+        {
+            self.retry_armed = true;
+            cx.set_timer(remaining, RETRY);
             return;
         }
-        self.missed += 1;
-        if self.missed >= PATIENCE {
-            self.missed = 0;
+        self.timeouts += 1;
+        if self.timeouts >= MAX_TIMEOUTS {
+            self.timeouts = 0;
             self.hub = Peer((self.hub.0 + 1) % cx.size());
             self.hub_since = now;
         }
         let pending = std::mem::take(&mut self.pending);
         let rumors: Vec<Rumor> = pending.into_iter().map(|(rumor, _)| rumor).collect();
-        self.care_for(&rumors, cx);
+        self.submit(&rumors, cx);
     }
 
-    /// Turns to an earlier member that is there again.
-    fn hear(&mut self, from: Peer, cx: &Context<Self>) {
+    /// Switches to `from` if it precedes the current hub, because it is evidently up.
+    fn fail_back(&mut self, from: Peer, cx: &Context<Self>) {
         if from < self.hub {
             self.hub = from;
             self.hub_since = cx.now();
-            self.missed = 0;
+            self.timeouts = 0;
         }
     }
 }
 
 impl Strategy for HubAcked {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "hub-acked",
         family: "tree",
-        summary: "a hub with batches, stored and acknowledged, and another hub if it is gone",
+        summary: "a durable hub with acknowledged batches and failover",
         parameters: &[
             Parameter {
                 name: "down",
                 kind: Kind::Duration,
                 default: "180ms",
-                summary: "how long a hub collects before it tells all",
+                summary: "time for which a hub collects values before broadcasting them",
             },
             Parameter {
                 name: "ack",
                 kind: Kind::Duration,
                 default: "1s",
-                summary: "how long an acknowledgement waits for something to go with",
+                summary: "time for which an acknowledgment waits to be piggybacked",
             },
             Parameter {
                 name: "retry",
                 kind: Kind::Duration,
                 default: "500ms",
-                summary: "how much longer than agreed an answer may take before it is missed",
+                summary: "time that a reply may take, beyond `down` or `ack`, before it times out",
             },
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
 
-    const STORES: bool = true;
+    const DURABLE: bool = true;
 
     type Config = Config;
     type Message = Message;
@@ -363,16 +381,17 @@ impl Strategy for HubAcked {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        self.hub = FIRST;
+        self.hub = FIRST_HUB;
         let known: Vec<Rumor> = cx.known().collect();
         if known.is_empty() {
             return;
         }
-        // Others let go of what a hub had: it cannot hand that over, they may know it.
+        // Other nodes have released the rumors that a hub took over. A former hub cannot hand them
+        // to another hub, which may already know them and would then not spread them.
         if self.was_hub {
-            self.take(known, cx);
+            self.append_to_log(known, cx);
         } else {
-            self.care_for(&known, cx);
+            self.submit(&known, cx);
         }
     }
 
@@ -381,37 +400,39 @@ impl Strategy for HubAcked {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        if self.hub != FIRST && cx.now() - self.hub_since >= cx.config().retry * RETURN {
+        if self.hub != FIRST_HUB
+            && cx.now() - self.hub_since >= cx.config().retry * FAILBACK_RETRIES
+        {
             self.hub_since = cx.now();
-            self.tell_hub(FIRST, vec![rumor], cx);
+            self.send_up(FIRST_HUB, vec![rumor], cx);
         }
-        self.care_for(&[rumor], cx);
+        self.submit(&[rumor], cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
-        self.hear(from, cx);
+        self.fail_back(from, cx);
         match message {
-            Message::Up { rumors, upto } => {
+            Message::Up { rumors, position } => {
                 let (mut new, mut known) = (Vec::new(), Vec::new());
                 for &rumor in rumors {
-                    let to = if cx.deliver(rumor) {
+                    let list = if cx.deliver(rumor) {
                         &mut new
                     } else {
                         &mut known
                     };
-                    to.push(rumor);
+                    list.push(rumor);
                 }
                 if !new.is_empty() {
-                    self.take(new, cx);
+                    self.append_to_log(new, cx);
                 }
                 if !known.is_empty() {
                     cx.send(from, Message::Taken { rumors: known });
                 }
-                self.acknowledged(from, *upto, false, cx);
+                self.on_ack(from, *position, false, cx);
             }
-            Message::Ack { upto, more } => self.acknowledged(from, *upto, *more, cx),
-            Message::Taken { rumors } => self.let_go(rumors),
-            Message::Down { .. } => self.told(from, message, cx),
+            Message::Ack { position, more } => self.on_ack(from, *position, *more, cx),
+            Message::Taken { rumors } => self.release(rumors),
+            Message::Down { .. } => self.on_down(from, message, cx),
         }
     }
 
@@ -419,8 +440,8 @@ impl Strategy for HubAcked {
         match tag {
             FLUSH => self.flush(cx),
             RESEND => self.resend(cx),
-            ASK => self.ask_again(cx),
-            _ => self.acknowledge(cx),
+            RETRY => self.retry_pending(cx),
+            _ => self.send_due_acks(cx),
         }
     }
 }

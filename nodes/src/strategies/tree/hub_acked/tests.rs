@@ -9,7 +9,7 @@ fn rumors(numbers: &[u32]) -> Vec<Rumor> {
 fn up(numbers: &[u32]) -> Message {
     Message::Up {
         rumors: rumors(numbers),
-        upto: LogPosition::default(),
+        position: LogPosition::default(),
     }
 }
 
@@ -19,7 +19,7 @@ fn down(from: u64, numbers: &[u32], flushed: u64) -> Message {
         from,
         rumors: rumors(numbers),
         flushed,
-        again: false,
+        resent: false,
     }
 }
 
@@ -30,20 +30,20 @@ fn leaf(id: u32) -> Probe<HubAcked> {
 }
 
 fn ack(have: u64, more: bool) -> String {
-    format!("Ack {{ upto: LogPosition {{ epoch: 9, have: {have} }}, more: {more} }}")
+    format!("Ack {{ position: LogPosition {{ epoch: 9, have: {have} }}, more: {more} }}")
 }
 
 #[test]
-fn a_hub_tells_all_in_a_batch_and_those_again_who_do_not_acknowledge() {
+fn hub_resends_unacknowledged_batches() {
     let mut hub = Probe::<HubAcked>::new("hub-acked", 4);
     assert_eq!(hub.receive(2, up(&[7])), []);
     assert_eq!(hub.broadcast(5), []);
     let [(dests, batch)] = &hub.wait()[..] else {
-        panic!("one batch")
+        panic!("expected one batch")
     };
     assert_eq!(dests, &[1, 2, 3]);
-    assert!(batch.contains("from: 0, rumors: [Rumor(7), Rumor(5)], flushed: 2, again: false"));
-    let upto = LogPosition {
+    assert!(batch.contains("from: 0, rumors: [Rumor(7), Rumor(5)], flushed: 2, resent: false"));
+    let position = LogPosition {
         epoch: hub.node.epoch,
         have: 2,
     };
@@ -51,32 +51,49 @@ fn a_hub_tells_all_in_a_batch_and_those_again_who_do_not_acknowledge() {
         2,
         Message::Up {
             rumors: Vec::new(),
-            upto,
+            position,
         },
     );
-    hub.receive(1, Message::Ack { upto, more: false });
+    hub.receive(
+        1,
+        Message::Ack {
+            position,
+            more: false,
+        },
+    );
     let [(dests, batch)] = &hub.wait()[..] else {
-        panic!("one is behind")
+        panic!("expected a resend to one peer")
     };
     assert_eq!(dests, &[3]);
-    assert!(batch.contains("rumors: [Rumor(7), Rumor(5)], flushed: 2, again: true"));
-    hub.receive(3, Message::Ack { upto, more: false });
+    assert!(batch.contains("rumors: [Rumor(7), Rumor(5)], flushed: 2, resent: true"));
+    hub.receive(
+        3,
+        Message::Ack {
+            position,
+            more: false,
+        },
+    );
     assert_eq!(hub.wait(), []);
-    assert!(hub.timers.is_empty(), "all have it");
+    assert!(hub.timers.is_empty(), "no timer once all peers acknowledge");
     assert_eq!(hub.records, ["WasHub"]);
 }
 
 #[test]
-fn an_acknowledgement_goes_with_the_next_rumor_or_by_itself_after_a_second() {
+fn ack_is_piggybacked_or_sent_later() {
     let mut node = leaf(2);
     assert_eq!(node.receive(0, down(0, &[1, 2], 2)), []);
     let sent = node.broadcast(3);
-    let with = "Up { rumors: [Rumor(3)], upto: LogPosition { epoch: 9, have: 2 } }".to_owned();
-    assert_eq!(sent, [(vec![0], with)]);
+    let piggybacked =
+        "Up { rumors: [Rumor(3)], position: LogPosition { epoch: 9, have: 2 } }".to_owned();
+    assert_eq!(sent, [(vec![0], piggybacked)]);
     node.now = Time::ZERO + Duration::from_millis(400);
     assert_eq!(node.receive(0, down(2, &[3], 3)), []);
-    assert_eq!(node.wait(), [], "nothing is pending");
-    assert_eq!(node.wait(), [], "the first was paid, the second is not due");
+    assert_eq!(node.wait(), [], "no rumor is pending");
+    assert_eq!(
+        node.wait(),
+        [],
+        "the first ack was sent, the second is not due"
+    );
     assert_eq!(node.wait(), [(vec![0], ack(3, false))]);
     assert_eq!(node.now, Time::ZERO + Duration::from_millis(1400));
     assert!(node.timers.is_empty());
@@ -87,35 +104,35 @@ fn an_acknowledgement_goes_with_the_next_rumor_or_by_itself_after_a_second() {
 }
 
 #[test]
-fn a_gap_is_asked_for_at_once() {
+fn requests_gaps_immediately() {
     let mut node = leaf(2);
     node.receive(0, down(0, &[1], 1));
     assert_eq!(node.receive(0, down(3, &[4], 4)), [(vec![0], ack(1, true))]);
-    let again = Message::Down {
+    let resent = Message::Down {
         epoch: 9,
         from: 1,
         rumors: rumors(&[2, 3, 4]),
         flushed: 4,
-        again: true,
+        resent: true,
     };
-    assert_eq!(node.receive(0, again), [(vec![0], ack(4, false))]);
+    assert_eq!(node.receive(0, resent), [(vec![0], ack(4, false))]);
     assert_eq!(node.known(), [1, 2, 3, 4]);
 }
 
 #[test]
-fn a_hub_that_does_not_answer_twice_is_replaced_by_the_next_until_it_is_heard_again() {
+fn fails_over_and_back() {
     let mut node = leaf(3);
-    let told = |hub: u32| {
+    let expected = |hub: u32| {
         vec![(
             vec![hub],
-            "Up { rumors: [Rumor(5)], upto: LogPosition { epoch: 0, have: 0 } }".into(),
+            "Up { rumors: [Rumor(5)], position: LogPosition { epoch: 0, have: 0 } }".into(),
         )]
     };
-    assert_eq!(node.broadcast(5), told(0));
-    assert_eq!(node.wait(), told(0));
-    assert_eq!(node.wait(), told(1));
-    assert_eq!(node.wait(), told(1));
-    assert_eq!(node.wait(), told(2));
+    assert_eq!(node.broadcast(5), expected(0));
+    assert_eq!(node.wait(), expected(0));
+    assert_eq!(node.wait(), expected(1));
+    assert_eq!(node.wait(), expected(1));
+    assert_eq!(node.wait(), expected(2));
     assert_eq!(
         node.receive(
             2,
@@ -132,19 +149,19 @@ fn a_hub_that_does_not_answer_twice_is_replaced_by_the_next_until_it_is_heard_ag
 }
 
 #[test]
-fn a_node_that_nobody_answers_is_its_own_hub_at_last() {
+fn isolated_node_becomes_its_own_hub() {
     let mut node = leaf(1);
     node.broadcast(5);
     node.wait();
-    assert_eq!(node.wait(), [], "it takes over itself");
+    assert_eq!(node.wait(), [], "the node should become its own hub");
     let [(dests, _)] = &node.wait()[..] else {
-        panic!("a batch")
+        panic!("expected one batch")
     };
     assert_eq!(dests, &[0, 2, 3]);
 }
 
 #[test]
-fn the_first_is_tried_again_beside_another_hub() {
+fn periodically_retries_the_first_hub() {
     let mut node = leaf(3);
     node.node.hub = Peer(1);
     node.now = Time::ZERO + Duration::from_secs(5);
@@ -154,20 +171,22 @@ fn the_first_is_tried_again_beside_another_hub() {
 }
 
 #[test]
-fn a_restarted_node_hands_over_what_it_knows_but_one_that_was_a_hub_tells_all_itself() {
+fn restart_resubmits_or_resumes_as_hub() {
     let mut node = leaf(2);
     node.known.insert(Peer(2), Rumor(4));
     let sent = node.call(|node, cx| node.start(cx));
-    let told = "Up { rumors: [Rumor(4)], upto: LogPosition { epoch: 0, have: 0 } }".to_owned();
-    assert_eq!(sent, [(vec![0], told)]);
+    let expected =
+        "Up { rumors: [Rumor(4)], position: LogPosition { epoch: 0, have: 0 } }".to_owned();
+    assert_eq!(sent, [(vec![0], expected)]);
 
-    // The others let go of what it took over; the first knows it, and would take it for told.
+    // Other nodes released the rumors that this node took over. The first hub may know them, and
+    // would not spread them.
     let mut node = leaf(2);
     node.known.insert(Peer(2), Rumor(4));
     node.call(|node, cx| node.on_record(WasHub, cx));
     assert_eq!(node.call(|node, cx| node.start(cx)), []);
     let [(dests, batch)] = &node.wait()[..] else {
-        panic!("a batch")
+        panic!("expected one batch")
     };
     assert_eq!(dests, &[0, 1, 3]);
     assert!(batch.contains("rumors: [Rumor(4)]"));
@@ -195,25 +214,25 @@ fn assert_all_know(cluster: &mut Cluster, count: i64) {
 }
 
 #[test]
-fn on_a_sound_network_acknowledgements_cost_next_to_nothing() {
+fn acks_are_cheap_without_faults() {
     let mut cluster = cluster(7);
     broadcast(&mut cluster, 0..60);
     cluster.run_for(Duration::from_secs(3));
     assert_all_know(&mut cluster, 60);
-    // As `hub`, and 5 acknowledgements of the last batches.
+    // The messages of `hub`, plus 5 acknowledgments of the last batches.
     assert_eq!(cluster.sent(), 50 + 7 * 5 + 5);
     assert!(cluster.is_idle());
 }
 
 #[test]
-fn what_was_acknowledged_survives_restarts_of_anybody_at_any_time() {
+fn acknowledged_values_survive_restarts() {
     for seed in 0..20 {
         let mut cluster = cluster(seed);
         cluster.set_loss(0.2);
-        for part in 0..9 {
-            broadcast(&mut cluster, part * 10..part * 10 + 10);
-            cluster.restart((part + seed as usize) % 6, false);
-            cluster.restart(part % 2, false);
+        for step in 0..9 {
+            broadcast(&mut cluster, step * 10..step * 10 + 10);
+            cluster.restart((step + seed as usize) % 6, false);
+            cluster.restart(step % 2, false);
         }
         for node in 0..6 {
             cluster.restart(node, false);
@@ -225,7 +244,7 @@ fn what_was_acknowledged_survives_restarts_of_anybody_at_any_time() {
 }
 
 #[test]
-fn without_its_disk_a_killed_node_forgets() {
+fn wiped_node_loses_unreplicated_values() {
     let mut cluster = cluster(1);
     cluster.set_partitioned(true);
     broadcast(&mut cluster, 0..6);

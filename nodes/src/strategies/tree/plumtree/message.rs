@@ -1,16 +1,16 @@
-//! What nodes of a Plumtree say to each other.
+//! The messages of Plumtree and HyParView.
 
 use serde::{Deserialize, Serialize};
 
 use crate::strategy::{Peer, Rumor, Wire, wire};
 
-/// What nodes say.
+/// A message of the `plumtree` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Message {
-    /// I am new here.
+    /// A request to join the overlay through the receiver.
     Join,
-    /// This one is new here; pass it on so many more times.
+    /// A join request on a random walk through the overlay.
     ForwardJoin {
         /// The joining node.
         #[serde(with = "wire::peer")]
@@ -18,76 +18,78 @@ pub enum Message {
         /// The remaining steps of the random walk.
         steps: u64,
     },
-    /// Let us be neighbours; if urgent, there is no saying no.
-    Neighbour {
-        /// I have no other.
+    /// A request to add the sender to the receiver's active view.
+    #[serde(rename = "neighbour")]
+    Neighbor {
+        /// `true` for a high-priority request, which the receiver must accept.
         urgent: bool,
     },
-    /// Whether we are neighbours.
+    /// The reply to a neighbor request.
     Accept {
-        /// Whether the request is accepted.
-        yes: bool,
+        /// `true` if the request is accepted.
+        #[serde(rename = "yes")]
+        accepted: bool,
     },
-    /// We are neighbours no longer.
+    /// A notice that the receiver is not in the sender's active view.
     Disconnect,
-    /// On a walk of so many more steps: this one knows these, and would know others.
+    /// An offer to exchange passive view entries, on a random walk through the overlay.
     Shuffle {
-        /// The node where the message originated.
+        /// The node that started the shuffle.
         #[serde(with = "wire::peer")]
         origin: Peer,
-        /// A sample of known nodes.
+        /// A sample of the origin's views.
         #[serde(with = "wire::peers")]
         nodes: Vec<Peer>,
         /// The remaining steps of the random walk.
         steps: u64,
     },
-    /// Here are others.
+    /// The reply to a shuffle, from the node at the end of the walk.
     ShuffleReply {
-        /// A sample of known nodes.
+        /// A sample of the sender's passive view.
         #[serde(with = "wire::peers")]
         nodes: Vec<Peer>,
     },
-    /// A rumor along the tree, and where it was born.
+    /// A rumor that is pushed eagerly along the tree.
     Gossip {
         /// The rumor.
         #[serde(with = "wire::rumor")]
         rumor: Rumor,
-        /// The node where the message originated.
+        /// The node that received the rumor from a client.
         #[serde(with = "wire::peer")]
         origin: Peer,
     },
-    /// Rumors that were missed.
+    /// Rumors that repair an omission, after a graft or an inventory.
     Missed {
         /// The rumors.
         #[serde(with = "wire::rumors")]
         rumors: Vec<Rumor>,
     },
-    /// I have the rumors with these keys.
+    /// A lazy announcement of rumors that the sender has.
     #[serde(rename = "ihave")]
     IHave {
         /// The keys of the rumors.
         #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
-    /// I want the rumors with these keys, and to be told along the tree from now on.
+    /// A request for missing rumors, which also makes the link eager.
     Graft {
         /// The keys of the rumors.
         #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
-    /// I had that from somebody else: just announce in the future.
+    /// A request to make the link lazy, because it delivered a duplicate.
     Prune,
-    /// I am here.
+    /// A heartbeat.
     Alive {
-        /// All that I know: the keys, exclusive-or.
+        /// The XOR of the keys of all rumors that the sender knows.
         #[serde(with = "wire::key")]
         sum: u64,
-        /// I heard nothing new for a while.
+        /// `true` if the sender has received no new rumor recently.
         quiet: bool,
-        /// You are in my active view.
+        /// `true` if the receiver is in the sender's active view.
         linked: bool,
     },
-    /// The keys of all that I know.
+    /// The keys of all rumors that the sender knows.
     Inventory {
         /// The keys of the rumors.
         #[serde(with = "wire::keys")]
@@ -96,7 +98,7 @@ pub enum Message {
 }
 
 impl Wire for Message {
-    fn carried(&self) -> usize {
+    fn rumor_count(&self) -> usize {
         match self {
             Message::Gossip { .. } => 1,
             Message::Missed { rumors } => rumors.len(),

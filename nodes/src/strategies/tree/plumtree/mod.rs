@@ -1,35 +1,48 @@
-//! Plumtree: a broadcast tree that grows out of gossip, and gossip that mends it.
+//! Plumtree: an epidemic broadcast tree that is built and repaired by gossip.
 //!
 //! ```text
-//!        eager ═══ the rumor, at once          n1 ═══► n2 ═══► n4
+//!        eager ═══ the rumor, immediately      n1 ═══► n2 ═══► n4
 //!        lazy  ··· announcements, batched      ║        ·       ║
 //!                                              ▼        ·       ▼
-//!   n5 heard of 7 from n2, not from n3:        n3 ═ X ► n5 ◄··· n6
-//!   after `wait` n5 ── graft 7 ──► n6          n6 ── gossip 7 ──► n5, along the tree from now on
+//!   n6 announces 7, but n3 never sends it:     n3 ═ X ► n5 ◄··· n6
+//!   after `wait`, n5 ── graft 7 ──► n6         n6 sends 7 to n5, and the link becomes eager
 //! ```
 //!
-//! - Idea: every link starts eager. Who gets a rumor twice prunes the link it came over second:
-//!   it becomes lazy and carries announcements only. What remains eager is a spanning tree. Who
-//!   was announced a rumor and does not get it within `wait` grafts: asks for it, and makes
-//!   that link eager. `wait` should be longer than a rumor's way along the tree.
-//! - One tree for all sources: rumors of several that are on their way at once prune different
-//!   links of a cycle, and the tree breaks and is mended for ever. So only those of one source
-//!   prune: the first member of whom there was a rumor within ten ticks. (The paper
-//!   measures one source at a time.)
-//! - Source: Leitão, Pereira, Rodrigues, "Epidemic Broadcast Trees", SRDS 2007, section 3 (all but
-//!   the optimisation of 3.8, which trades stability for a lower tree); who is linked to
-//!   whom: the same, "HyParView", DSN 2007, see `overlay.rs`.
-//! - Parameters: `active` (5) and `passive` (12) how large the views are; `wait` (600ms) how
-//!   long an announced rumor may take; `lazy` (200ms) how long announcements are collected;
-//!   `interval` (500ms) the heartbeat.
-//! - Cost: n−1 messages per broadcast once the tree stands; announcements, up to
-//!   n(active−2) per `lazy` while there is something to announce; and n(active+1) heartbeats per
-//!   `interval`, for ever. State: the views, and one sum of all that is known.
-//! - Survives delay, loss, cuts and kills. Our additions for that, as the papers leave it to
-//!   others: what is delivered is stored; two new neighbours compare what they know; a heartbeat
-//!   holds a sum of it (the keys, exclusive-or), to neighbours and to one stranger, and when
-//!   it differs although both heard nothing new for two ticks, they compare. A comparison lists
-//!   the keys of everything, so it is dear; without trouble there is none.
+//! Every link starts eager. A node that receives a duplicate prunes the link that delivered it: the
+//! link becomes lazy and carries only announcements. The remaining eager links form a spanning
+//! tree. If an announced rumor does not arrive within `wait`, the node grafts: it requests the
+//! rumor and makes that link eager.
+//!
+//! All origins share one tree. Concurrent rumors from different origins would prune different links
+//! of a cycle, so the tree would break and be repaired endlessly. Therefore only one origin's
+//! rumors prune: those of the lowest-numbered origin seen in the last ten ticks. (The paper
+//! measures one origin at a time.)
+//!
+//! # Parameters
+//! - `active` (5) and `passive` (12): the sizes of HyParView's two views.
+//! - `wait` (600ms): the time to wait for an announced rumor. It should exceed the time that a
+//!   rumor takes to cross the tree.
+//! - `lazy` (200ms): the time for which announcements are batched.
+//! - `interval` (500ms): the time between ticks, at which nodes send heartbeats.
+//!
+//! # Cost
+//! n−1 messages per broadcast once the tree has formed. Announcements add up to n(active−2)
+//! messages per `lazy` while there is something to announce. Heartbeats add n(active+1) messages
+//! per `interval`, indefinitely. A node's state is its views and one checksum.
+//!
+//! # Fault tolerance
+//! Tolerates delay, message loss, partitions and kills. This needs three additions to the papers:
+//! - Delivered rumors are stored.
+//! - New neighbors reconcile their sets.
+//! - Heartbeats, which go to all neighbors and one non-neighbor, carry the XOR of all known keys.
+//!   Two nodes reconcile if their checksums differ and both have been quiet for two ticks.
+//!
+//! Reconciliation lists all keys and is therefore expensive, but it is not needed without faults.
+//!
+//! # References
+//! - Leitão, Pereira, Rodrigues, "Epidemic Broadcast Trees", SRDS 2007, section 3. The optimization
+//!   of section 3.8, which trades stability for a shallower tree, is omitted.
+//! - Leitão, Pereira, Rodrigues, "HyParView", DSN 2007, for the overlay.
 
 mod message;
 mod overlay;
@@ -41,93 +54,95 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Kind, Parameter, Promises, Settings};
-use crate::strategy::{About, Context, NoRecord, Peer, Rumor, Strategy, Tag};
-use views::{PartialViews, Sizes};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag};
+use views::{PartialViews, ViewSizes};
 
-pub use message::Message;
+pub(crate) use message::Message;
 
 const TICK: Tag = Tag(0);
 const ANNOUNCE: Tag = Tag(1);
 const GRAFT: Tag = Tag(2);
 
-/// Both heard nothing new for so many ticks: what differs now is missing.
-const QUIET: u32 = 2;
-/// After so many ticks without a rumor of the source that prunes another takes its place.
-const FADE: u32 = 10;
-/// At most so many rumors in one message.
+/// The number of ticks without a new rumor after which a node is quiet. A difference between two
+/// quiet nodes means that a rumor was lost, and is not merely in flight.
+const QUIET_TICKS: u32 = 2;
+/// The number of ticks without a rumor from the root after which another origin replaces it.
+const ROOT_TIMEOUT_TICKS: u32 = 10;
+/// The maximum number of rumors per message.
 const BATCH: usize = 1000;
 
-/// The Plumtree strategy. See the module.
+/// The `plumtree` strategy. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub struct Plumtree {
     views: PartialViews,
-    /// A spare that was asked to be a neighbour, and when.
-    asked: Option<(Peer, Time)>,
+    /// The passive peer with an outstanding neighbor request, and the time of the request.
+    neighbor_request: Option<(Peer, Time)>,
     ticks: u32,
-    /// The source whose rumors prune, and when it was heard last.
+    /// The origin whose rumors prune links.
     root: Option<Peer>,
-    root_heard: Time,
-    /// The keys of all that this node knows, exclusive-or.
-    sum: u64,
-    /// When it heard something new last.
-    news: Time,
-    /// To be announced to lazy neighbours but those who have it: what, and who told.
-    announcing: Vec<(u64, Option<Peer>)>,
-    /// Announced and not arrived.
+    root_last_seen: Time,
+    /// The XOR of the keys of all known rumors.
+    checksum: u64,
+    /// The time at which the node last learned a new rumor.
+    last_delivery: Time,
+    /// The keys to announce to lazy neighbors, each with the sender, which needs no announcement.
+    announcements: Vec<(u64, Option<Peer>)>,
+    /// The rumors that have been announced but not received.
     missing: Vec<AnnouncedRumor>,
-    grafting: bool,
+    graft_armed: bool,
 }
 
-/// A rumor that was announced and has not arrived.
+/// A rumor that has been announced but not received.
 #[derive(Clone, Debug)]
 struct AnnouncedRumor {
     key: u64,
-    /// Who has it and was not asked yet.
+    /// The peers that announced the rumor and have not been asked for it yet.
     sources: Vec<Peer>,
-    /// When to ask the next.
+    /// The time at which to ask the next source.
     due: Time,
 }
 
-/// Its parameters.
+/// The parameters of [`Plumtree`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    sizes: Sizes,
+    sizes: ViewSizes,
     wait: Duration,
     lazy: Duration,
     interval: Duration,
 }
 
 impl Plumtree {
-    /// Notes new rumors and passes them on, whole over eager links, announced over lazy ones.
-    fn pass_on(
+    /// Records new rumors, pushes `message` over eager links, and queues lazy announcements.
+    fn forward(
         &mut self,
         from: Option<Peer>,
         rumors: &[Rumor],
-        said: Message,
+        message: Message,
         cx: &mut Context<Self>,
     ) {
-        self.news = cx.now();
+        self.last_delivery = cx.now();
         let keys: Vec<u64> = rumors.iter().map(|&rumor| cx.key(rumor)).collect();
-        self.sum = keys.iter().fold(self.sum, |sum, key| sum ^ key);
+        self.checksum = keys.iter().fold(self.checksum, |sum, key| sum ^ key);
         self.missing.retain(|missing| !keys.contains(&missing.key));
         let eager = self.views.active.iter().filter(|link| !link.lazy);
         let dests = eager
             .map(|link| link.peer)
             .filter(|&peer| Some(peer) != from);
-        cx.send_to(dests, said);
+        cx.send_to(dests, message);
         if self.views.active.iter().any(|link| link.lazy) {
-            if self.announcing.is_empty() {
+            if self.announcements.is_empty() {
                 cx.set_timer(cx.config().lazy, ANNOUNCE);
             }
-            self.announcing.extend(keys.iter().map(|&key| (key, from)));
+            self.announcements
+                .extend(keys.iter().map(|&key| (key, from)));
         }
     }
 
     fn announce(&mut self, cx: &mut Context<Self>) {
-        let announcing = std::mem::take(&mut self.announcing);
+        let announcements = std::mem::take(&mut self.announcements);
         for link in self.views.active.iter().filter(|link| link.lazy) {
-            let unknown = announcing
+            let unknown = announcements
                 .iter()
                 .filter(|(_, from)| *from != Some(link.peer));
             let keys: Vec<u64> = unknown.map(|(key, _)| *key).collect();
@@ -137,14 +152,15 @@ impl Plumtree {
         }
     }
 
-    fn gossip(&mut self, from: Peer, rumor: Rumor, origin: Peer, cx: &mut Context<Self>) {
-        let faded = cx.now() - self.root_heard > cx.config().interval * FADE;
-        if faded || self.root.is_none_or(|root| origin <= root) {
+    fn on_gossip(&mut self, from: Peer, rumor: Rumor, origin: Peer, cx: &mut Context<Self>) {
+        let root_expired =
+            cx.now() - self.root_last_seen > cx.config().interval * ROOT_TIMEOUT_TICKS;
+        if root_expired || self.root.is_none_or(|root| origin <= root) {
             self.root = Some(origin);
-            self.root_heard = cx.now();
+            self.root_last_seen = cx.now();
         }
         if cx.deliver(rumor) {
-            self.pass_on(Some(from), &[rumor], Message::Gossip { rumor, origin }, cx);
+            self.forward(Some(from), &[rumor], Message::Gossip { rumor, origin }, cx);
         } else if self.root == Some(origin)
             && let Some(link) = self.views.link(from)
         {
@@ -153,8 +169,8 @@ impl Plumtree {
         }
     }
 
-    /// A peer has these: one that is not here should come within this time.
-    fn expect(&mut self, from: Peer, keys: &[u64], wait: Duration, cx: &mut Context<Self>) {
+    /// Records that `from` has these keys, and schedules a graft after `wait` for unknown ones.
+    fn expect_rumors(&mut self, from: Peer, keys: &[u64], wait: Duration, cx: &mut Context<Self>) {
         let due = cx.now() + wait;
         for &key in keys {
             if cx.find(key).is_some_and(|rumor| cx.has(rumor)) {
@@ -170,23 +186,23 @@ impl Plumtree {
                 }),
             }
         }
-        self.graft_later(cx);
+        self.arm_graft_timer(cx);
     }
 
-    fn graft_later(&mut self, cx: &mut Context<Self>) {
+    fn arm_graft_timer(&mut self, cx: &mut Context<Self>) {
         let next = self.missing.iter().map(|missing| missing.due).min();
-        if let Some(next) = next.filter(|_| !self.grafting) {
-            self.grafting = true;
+        if let Some(next) = next.filter(|_| !self.graft_armed) {
+            self.graft_armed = true;
             cx.set_timer(next - cx.now(), GRAFT);
         }
     }
 
-    /// Asks for what should have come by now.
+    /// Requests the announced rumors that are overdue.
     fn graft(&mut self, cx: &mut Context<Self>) {
-        self.grafting = false;
+        self.graft_armed = false;
         let (now, next) = (cx.now(), cx.now() + cx.config().wait);
-        let mut asked: Vec<(Peer, Vec<u64>)> = Vec::new();
-        // Who was asked is not asked again; announcements and comparisons bring sources anew.
+        let mut requests: Vec<(Peer, Vec<u64>)> = Vec::new();
+        // Each source is asked once. Later announcements and inventories add sources again.
         self.missing.retain_mut(|missing| {
             if missing.due > now {
                 return true;
@@ -196,38 +212,38 @@ impl Plumtree {
             }
             let source = missing.sources.remove(0);
             missing.due = next;
-            match asked.iter_mut().find(|(peer, _)| *peer == source) {
+            match requests.iter_mut().find(|(peer, _)| *peer == source) {
                 Some((_, keys)) => keys.push(missing.key),
-                None => asked.push((source, vec![missing.key])),
+                None => requests.push((source, vec![missing.key])),
             }
             true
         });
-        for (source, keys) in asked {
+        for (source, keys) in requests {
             if let Some(link) = self.views.link(source) {
                 link.lazy = false;
             }
             cx.send(source, Message::Graft { keys });
         }
-        self.graft_later(cx);
+        self.arm_graft_timer(cx);
     }
 
-    fn tell_all(to: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+    fn send_missed(to: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         for batch in rumors.chunks(BATCH) {
             let rumors = batch.to_vec();
             cx.send(to, Message::Missed { rumors });
         }
     }
 
-    /// A peer lists what it knows: it gets what it lacks, and is asked for what is not here.
-    fn compare(&mut self, from: Peer, theirs: &[u64], cx: &mut Context<Self>) {
-        let mut sorted = theirs.to_vec();
+    /// Handles a peer's inventory: sends the rumors that it lacks, and expects the unknown ones.
+    fn on_inventory(&mut self, from: Peer, remote_keys: &[u64], cx: &mut Context<Self>) {
+        let mut sorted = remote_keys.to_vec();
         sorted.sort_unstable();
-        let lacks = cx
+        let missing = cx
             .known()
             .filter(|&rumor| sorted.binary_search(&cx.key(rumor)).is_err());
-        let lacks: Vec<Rumor> = lacks.collect();
-        Plumtree::tell_all(from, &lacks, cx);
-        self.expect(from, theirs, cx.config().lazy, cx);
+        let missing: Vec<Rumor> = missing.collect();
+        Plumtree::send_missed(from, &missing, cx);
+        self.expect_rumors(from, remote_keys, cx.config().lazy, cx);
     }
 
     fn inventory(&self, cx: &Context<Self>) -> Message {
@@ -236,57 +252,57 @@ impl Plumtree {
         }
     }
 
-    fn alive(&self, linked: bool, cx: &Context<Self>) -> Message {
-        let (sum, quiet) = (self.sum, self.is_quiet(cx));
+    fn heartbeat(&self, linked: bool, cx: &Context<Self>) -> Message {
+        let (sum, quiet) = (self.checksum, self.is_quiet(cx));
         Message::Alive { sum, quiet, linked }
     }
 
     fn is_quiet(&self, cx: &Context<Self>) -> bool {
-        cx.now() - self.news >= cx.config().interval * QUIET
+        cx.now() - self.last_delivery >= cx.config().interval * QUIET_TICKS
     }
 }
 
 impl Strategy for Plumtree {
-    const ABOUT: About = About {
+    const INFO: StrategyInfo = StrategyInfo {
         name: "plumtree",
         family: "tree",
-        summary: "a tree grown out of gossip that mends itself, over partial views; stored",
+        summary: "a durable, self-repairing epidemic broadcast tree over HyParView",
         parameters: &[
             Parameter {
                 name: "active",
                 kind: Kind::Count,
                 default: "5",
-                summary: "how many neighbours a node has at most",
+                summary: "maximum number of neighbors (the active view)",
             },
             Parameter {
                 name: "passive",
                 kind: Kind::Count,
                 default: "12",
-                summary: "how many spare ones it knows of at most",
+                summary: "maximum number of backup peers (the passive view)",
             },
             Parameter {
                 name: "wait",
                 kind: Kind::Duration,
                 default: "600ms",
-                summary: "how long an announced rumor may take before it is asked for",
+                summary: "time to wait for an announced value before requesting it",
             },
             Parameter {
                 name: "lazy",
                 kind: Kind::Duration,
                 default: "200ms",
-                summary: "how long announcements are collected",
+                summary: "time for which announcements are batched",
             },
             Parameter {
                 name: "interval",
                 kind: Kind::Duration,
                 default: "500ms",
-                summary: "the heartbeat",
+                summary: "time between heartbeats",
             },
         ],
-        promises: Promises::ALL,
+        promises: Guarantees::ALL,
     };
 
-    const STORES: bool = true;
+    const DURABLE: bool = true;
 
     type Config = Config;
     type Message = Message;
@@ -294,7 +310,7 @@ impl Strategy for Plumtree {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            sizes: Sizes {
+            sizes: ViewSizes {
                 active: settings.number("active"),
                 passive: settings.number("passive"),
             },
@@ -309,8 +325,8 @@ impl Strategy for Plumtree {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        self.sum = cx.known().fold(0, |sum, rumor| sum ^ cx.key(rumor));
-        self.news = cx.now();
+        self.checksum = cx.known().fold(0, |sum, rumor| sum ^ cx.key(rumor));
+        self.last_delivery = cx.now();
         self.join(cx);
         cx.set_cycle_timer(cx.config().interval, TICK);
     }
@@ -320,16 +336,16 @@ impl Strategy for Plumtree {
             rumor,
             origin: cx.id(),
         };
-        self.pass_on(None, &[rumor], message, cx);
+        self.forward(None, &[rumor], message, cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         let now = cx.now();
         if let Some(link) = self.views.link(from) {
-            link.heard = now;
+            link.last_seen = now;
         }
         match message {
-            &Message::Gossip { rumor, origin } => self.gossip(from, rumor, origin, cx),
+            &Message::Gossip { rumor, origin } => self.on_gossip(from, rumor, origin, cx),
             Message::Missed { rumors } => {
                 let new = rumors.iter().copied().filter(|&rumor| cx.deliver(rumor));
                 let new: Vec<Rumor> = new.collect();
@@ -337,17 +353,17 @@ impl Strategy for Plumtree {
                     let message = Message::Missed {
                         rumors: new.clone(),
                     };
-                    self.pass_on(Some(from), &new, message, cx);
+                    self.forward(Some(from), &new, message, cx);
                 }
             }
-            Message::IHave { keys } => self.expect(from, keys, cx.config().wait, cx),
+            Message::IHave { keys } => self.expect_rumors(from, keys, cx.config().wait, cx),
             Message::Graft { keys } => {
                 if let Some(link) = self.views.link(from) {
                     link.lazy = false;
                 }
                 let known = keys.iter().filter_map(|&key| cx.find(key));
                 let known: Vec<Rumor> = known.filter(|&rumor| cx.has(rumor)).collect();
-                Plumtree::tell_all(from, &known, cx);
+                Plumtree::send_missed(from, &known, cx);
             }
             Message::Prune => {
                 if let Some(link) = self.views.link(from) {
@@ -355,10 +371,10 @@ impl Strategy for Plumtree {
                 }
             }
             &Message::Alive { sum, quiet, linked } => {
-                self.alive_from(from, (sum, quiet, linked), cx);
+                self.on_heartbeat(from, (sum, quiet, linked), cx);
             }
-            Message::Inventory { keys } => self.compare(from, keys, cx),
-            _ => self.arrange(from, message, cx),
+            Message::Inventory { keys } => self.on_inventory(from, keys, cx),
+            _ => self.on_membership(from, message, cx),
         }
     }
 

@@ -1,39 +1,43 @@
-//! Who talks to whom: HyParView.
+//! The HyParView membership protocol, which maintains the overlay.
 //!
 //! ```text
-//!   n9 ─ join ─► n4 ─ forward-join ─► its neighbours ─ … 6 steps ─► n7 ─ neighbour ─► n9
-//!   every tick:  alive ─► neighbours, and a stranger; one silent for 5 ticks is given up
-//!                and a spare is asked:  n9 ─ neighbour ─► n3 ─ accept ─► n9
-//!   every 4:     shuffle, 6 steps: spares are swapped
+//!   n9 ─ join ─► n4 ─ forward-join ─► its neighbors ─ … 6 steps ─► n7 ─ neighbour ─► n9
+//!   every tick:     alive ─► all neighbors and one non-neighbor
+//!   after 5 ticks:  an unresponsive neighbor is dropped and a passive peer is promoted:
+//!                   n9 ─ neighbour ─► n3 ─ accept ─► n9
+//!   every 4 ticks:  a shuffle of 6 steps exchanges passive peers
 //! ```
 //!
-//! The paper learns of failures from TCP; here there is a heartbeat. A link that only one
-//! side has (a message was lost) is completed or ended at the next heartbeat.
+//! The paper detects failures through TCP, whereas this implementation uses heartbeats. If a lost
+//! message leaves a link asymmetric, the next heartbeat completes or removes the link.
 
 use rand::RngExt as _;
 
 use super::message::Message;
-use super::views::{self, Sizes};
+use super::views::{self, ViewSizes};
 use super::{Plumtree, TICK};
 use crate::strategy::{Context, Peer};
 
-/// A joining node is passed on so many times (ARWL), and kept as a spare after the third (PRWL).
-const WALK: u64 = 6;
-const SPARE_AT: u64 = 3;
-/// A silent neighbour is given up after so many ticks.
-const SILENT: u32 = 5;
-/// A node that was asked to be a neighbour answers within so many ticks.
-const ANSWER: u32 = 2;
-/// Spares are swapped every so many ticks: that many of the active and the passive view.
-const SHUFFLE: u32 = 4;
+/// The length of a join's or shuffle's random walk (the paper's active random walk length).
+const ACTIVE_WALK_LENGTH: u64 = 6;
+/// The remaining steps at which a joining node enters the passive view (passive walk length).
+const PASSIVE_WALK_LENGTH: u64 = 3;
+/// The number of ticks after which an unresponsive neighbor is dropped.
+const NEIGHBOR_TIMEOUT_TICKS: u32 = 5;
+/// The number of ticks to wait for the reply to a neighbor request.
+const REQUEST_TIMEOUT_TICKS: u32 = 2;
+/// The number of ticks between shuffles.
+const SHUFFLE_TICKS: u32 = 4;
+/// The number of active peers in a shuffle.
 const SHUFFLE_ACTIVE: usize = 3;
+/// The number of passive peers in a shuffle.
 const SHUFFLE_PASSIVE: usize = 4;
-/// One stranger in so many becomes a neighbour, so that overlays that grew apart in a long
-/// partition grow together although no link of theirs breaks.
-const MEET: u32 = 64;
+/// On average, one in this many contacted non-neighbors becomes a neighbor. This merges overlays
+/// that separated during a long partition, even if none of their links fails.
+const RANDOM_LINK_ODDS: u32 = 64;
 
 impl Plumtree {
-    /// Joins through a member with a lower number: then all are connected at the start.
+    /// Joins through a lower-numbered member, so that the initial overlay is connected.
     pub(super) fn join(&mut self, cx: &mut Context<Self>) {
         let Peer(me) = cx.id();
         if me > 0 {
@@ -43,75 +47,77 @@ impl Plumtree {
         }
     }
 
-    /// A heartbeat, and what it finds to repair.
+    /// Sends heartbeats and repairs the overlay.
     pub(super) fn tick(&mut self, cx: &mut Context<Self>) {
         cx.set_cycle_timer(cx.config().interval, TICK);
         self.ticks = self.ticks.wrapping_add(1);
-        self.give_up(cx);
-        self.ask_spare(cx);
+        self.drop_unresponsive(cx);
+        self.promote_passive(cx);
         let linked: Vec<Peer> = self.views.active.iter().map(|link| link.peer).collect();
-        cx.send_to(linked, self.alive(true, cx));
+        cx.send_to(linked, self.heartbeat(true, cx));
         let Some(stranger) = cx.pick(cx.others()) else {
             return;
         };
         if self.views.active.is_empty() {
             self.connect(stranger, cx);
             cx.send(stranger, Message::Join);
-        } else if !self.views.has(stranger) {
-            if cx.rng().random_ratio(1, MEET) {
+        } else if !self.views.is_active(stranger) {
+            if cx.rng().random_ratio(1, RANDOM_LINK_ODDS) {
                 self.connect(stranger, cx);
-                cx.send(stranger, Message::Neighbour { urgent: true });
+                cx.send(stranger, Message::Neighbor { urgent: true });
             } else {
-                cx.send(stranger, self.alive(false, cx));
+                cx.send(stranger, self.heartbeat(false, cx));
             }
         }
-        if self.ticks.is_multiple_of(SHUFFLE) {
+        if self.ticks.is_multiple_of(SHUFFLE_TICKS) {
             self.shuffle(cx);
         }
     }
 
-    fn give_up(&mut self, cx: &mut Context<Self>) {
-        let (now, bound) = (cx.now(), cx.config().interval * SILENT);
-        self.views.active.retain(|link| now - link.heard < bound);
-        if let Some((peer, since)) = self.asked
-            && now - since > cx.config().interval * ANSWER
+    fn drop_unresponsive(&mut self, cx: &mut Context<Self>) {
+        let (now, timeout) = (cx.now(), cx.config().interval * NEIGHBOR_TIMEOUT_TICKS);
+        self.views
+            .active
+            .retain(|link| now - link.last_seen < timeout);
+        if let Some((peer, since)) = self.neighbor_request
+            && now - since > cx.config().interval * REQUEST_TIMEOUT_TICKS
         {
-            self.views.passive.retain(|&spare| spare != peer);
-            self.asked = None;
+            self.views.passive.retain(|&candidate| candidate != peer);
+            self.neighbor_request = None;
         }
     }
 
-    fn ask_spare(&mut self, cx: &mut Context<Self>) {
-        let room = self.views.active.len() < cx.config().sizes.active;
-        if !room || self.asked.is_some() {
+    fn promote_passive(&mut self, cx: &mut Context<Self>) {
+        let has_room = self.views.active.len() < cx.config().sizes.active;
+        if !has_room || self.neighbor_request.is_some() {
             return;
         }
-        if let Some(spare) = views::draw(&self.views.passive, cx.rng()) {
-            self.asked = Some((spare, cx.now()));
+        if let Some(candidate) = views::choose(&self.views.passive, cx.rng()) {
+            self.neighbor_request = Some((candidate, cx.now()));
             let urgent = self.views.active.is_empty();
-            cx.send(spare, Message::Neighbour { urgent });
+            cx.send(candidate, Message::Neighbor { urgent });
         }
     }
 
     fn shuffle(&mut self, cx: &mut Context<Self>) {
-        let Some(peer) = self.views.any(&[], cx.rng()) else {
+        let Some(peer) = self.views.random_active(&[], cx.rng()) else {
             return;
         };
         let sample = self.views.sample(SHUFFLE_ACTIVE, SHUFFLE_PASSIVE, cx.rng());
         let message = Message::Shuffle {
             origin: cx.id(),
             nodes: sample,
-            steps: WALK,
+            steps: ACTIVE_WALK_LENGTH,
         };
         cx.send(peer, message);
     }
 
-    /// A link to a peer from now on. The earlier member says what it knows.
+    /// Adds `peer` to the active view. The lower-numbered node of the two sends its inventory.
     pub(super) fn connect(&mut self, peer: Peer, cx: &mut Context<Self>) {
-        if peer == cx.id() || self.views.has(peer) {
+        if peer == cx.id() || self.views.is_active(peer) {
             return;
         }
-        let (sizes, now): (Sizes, _) = (cx.config().sizes, cx.now());
+        let (sizes, now): (ViewSizes, _) = (cx.config().sizes, cx.now());
         if let Some(evicted) = self.views.connect(peer, sizes, now, cx.rng()) {
             cx.send(evicted, Message::Disconnect);
         }
@@ -120,56 +126,56 @@ impl Plumtree {
         }
     }
 
-    fn spare(&mut self, peers: &[Peer], cx: &mut Context<Self>) {
+    fn add_passive(&mut self, peers: &[Peer], cx: &mut Context<Self>) {
         let sizes = cx.config().sizes;
         let me = cx.id();
         for &peer in peers.iter().filter(|&&peer| peer != me) {
-            self.views.spare(peer, sizes, cx.rng());
+            self.views.add_passive(peer, sizes, cx.rng());
         }
     }
 
-    /// A message about who talks to whom.
-    pub(super) fn arrange(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
+    /// Handles a HyParView message.
+    pub(super) fn on_membership(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         match message {
             Message::Join => {
-                if self.views.has(from) {
-                    // It started anew, or was given up by the other side.
+                if self.views.is_active(from) {
+                    // The peer has restarted, or has dropped its side of the link.
                     cx.send(from, self.inventory(cx));
                 }
                 self.connect(from, cx);
-                let all = self.views.active.iter().map(|link| link.peer);
-                let all: Vec<Peer> = all.filter(|&peer| peer != from).collect();
+                let neighbors = self.views.active.iter().map(|link| link.peer);
+                let neighbors: Vec<Peer> = neighbors.filter(|&peer| peer != from).collect();
                 let message = Message::ForwardJoin {
                     node: from,
-                    steps: WALK,
+                    steps: ACTIVE_WALK_LENGTH,
                 };
-                cx.send_to(all, message);
+                cx.send_to(neighbors, message);
             }
             &Message::ForwardJoin { node, steps } => self.forward_join(from, node, steps, cx),
-            Message::Neighbour { urgent } => {
-                let room = self.views.active.len() < cx.config().sizes.active;
-                let yes = *urgent || room || self.views.has(from);
-                if yes {
+            Message::Neighbor { urgent } => {
+                let has_room = self.views.active.len() < cx.config().sizes.active;
+                let accepted = *urgent || has_room || self.views.is_active(from);
+                if accepted {
                     self.connect(from, cx);
                 }
-                cx.send(from, Message::Accept { yes });
+                cx.send(from, Message::Accept { accepted });
             }
-            Message::Accept { yes } => {
-                self.asked = self.asked.filter(|(peer, _)| *peer != from);
-                if *yes {
+            Message::Accept { accepted } => {
+                self.neighbor_request = self.neighbor_request.filter(|(peer, _)| *peer != from);
+                if *accepted {
                     self.connect(from, cx);
                 }
             }
             Message::Disconnect => {
-                let had = self.views.disconnect(from).then_some(from);
-                self.spare(had.as_slice(), cx);
+                let removed = self.views.disconnect(from).then_some(from);
+                self.add_passive(removed.as_slice(), cx);
             }
             Message::Shuffle {
                 origin,
                 nodes,
                 steps,
-            } => self.pass_shuffle(from, *origin, nodes, *steps, cx),
-            Message::ShuffleReply { nodes } => self.spare(nodes, cx),
+            } => self.on_shuffle(from, *origin, nodes, *steps, cx),
+            Message::ShuffleReply { nodes } => self.add_passive(nodes, cx),
             _ => {}
         }
     }
@@ -178,25 +184,25 @@ impl Plumtree {
         if node == cx.id() {
             return;
         }
-        let next = self.views.any(&[from, node], cx.rng());
+        let next = self.views.random_active(&[from, node], cx.rng());
         let Some(next) = next.filter(|_| steps > 0) else {
-            if !self.views.has(node) {
+            if !self.views.is_active(node) {
                 self.connect(node, cx);
-                cx.send(node, Message::Neighbour { urgent: true });
+                cx.send(node, Message::Neighbor { urgent: true });
             }
             return;
         };
-        if steps == SPARE_AT {
-            self.spare(&[node], cx);
+        if steps == PASSIVE_WALK_LENGTH {
+            self.add_passive(&[node], cx);
         }
         let message = Message::ForwardJoin {
             node,
-            steps: steps.min(WALK) - 1,
+            steps: steps.min(ACTIVE_WALK_LENGTH) - 1,
         };
         cx.send(next, message);
     }
 
-    fn pass_shuffle(
+    fn on_shuffle(
         &mut self,
         from: Peer,
         origin: Peer,
@@ -207,9 +213,9 @@ impl Plumtree {
         if origin == cx.id() {
             return;
         }
-        let next = self.views.any(&[from, origin], cx.rng());
+        let next = self.views.random_active(&[from, origin], cx.rng());
         if let Some(next) = next.filter(|_| steps > 0) {
-            let steps = steps.min(WALK) - 1;
+            let steps = steps.min(ACTIVE_WALK_LENGTH) - 1;
             let message = Message::Shuffle {
                 origin,
                 nodes: nodes.to_vec(),
@@ -220,26 +226,26 @@ impl Plumtree {
         }
         let others = self.views.sample(0, nodes.len(), cx.rng());
         cx.send(origin, Message::ShuffleReply { nodes: others });
-        self.spare(nodes, cx);
-        self.spare(&[origin], cx);
+        self.add_passive(nodes, cx);
+        self.add_passive(&[origin], cx);
     }
 
-    /// A heartbeat arrived.
-    pub(super) fn alive_from(
+    /// Handles a heartbeat.
+    pub(super) fn on_heartbeat(
         &mut self,
         from: Peer,
-        said: (u64, bool, bool),
+        heartbeat: (u64, bool, bool),
         cx: &mut Context<Self>,
     ) {
-        let (sum, quiet, linked) = said;
-        if linked && !self.views.has(from) {
+        let (sum, quiet, linked) = heartbeat;
+        if linked && !self.views.is_active(from) {
             if self.views.active.len() < cx.config().sizes.active {
                 self.connect(from, cx);
             } else {
                 cx.send(from, Message::Disconnect);
             }
         }
-        if sum != self.sum && quiet && self.is_quiet(cx) {
+        if sum != self.checksum && quiet && self.is_quiet(cx) {
             cx.send(from, self.inventory(cx));
         }
     }

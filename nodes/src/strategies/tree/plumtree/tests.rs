@@ -2,9 +2,9 @@ use super::*;
 use crate::strategy::probe::Probe;
 use crate::testing::Cluster;
 
-fn probe(neighbours: &[u32]) -> Probe<Plumtree> {
+fn probe(neighbors: &[u32]) -> Probe<Plumtree> {
     let mut probe = Probe::<Plumtree>::new("plumtree", 9);
-    for &peer in neighbours {
+    for &peer in neighbors {
         probe.call(|node, cx| node.connect(Peer(peer), cx));
     }
     probe
@@ -23,11 +23,11 @@ fn key(probe: &Probe<Plumtree>, rumor: u32) -> u64 {
 }
 
 fn dests(sent: &[(Vec<u32>, String)], kind: &str) -> Vec<u32> {
-    let of_kind = sent.iter().filter(|(_, said)| said.starts_with(kind));
+    let of_kind = sent.iter().filter(|(_, message)| message.starts_with(kind));
     of_kind.flat_map(|(dests, _)| dests.clone()).collect()
 }
 
-/// Lets timers fire until one of them sends this; when it did.
+/// Fires timers until one sends a message of `kind`. Returns the time and that timer's messages.
 fn wait_for(probe: &mut Probe<Plumtree>, kind: &str) -> (Time, Vec<(Vec<u32>, String)>) {
     for _ in 0..50 {
         let sent = probe.wait();
@@ -39,7 +39,7 @@ fn wait_for(probe: &mut Probe<Plumtree>, kind: &str) -> (Time, Vec<(Vec<u32>, St
 }
 
 #[test]
-fn a_duplicate_prunes_its_link_which_carries_announcements_from_then_on() {
+fn duplicate_makes_its_link_lazy() {
     let mut node = probe(&[1, 2, 3]);
     let sent = node.receive(1, gossip(5, 4));
     assert_eq!(dests(&sent, "Gossip"), [2, 3]);
@@ -47,39 +47,43 @@ fn a_duplicate_prunes_its_link_which_carries_announcements_from_then_on() {
     assert_eq!(sent, [(vec![2], "Prune".to_owned())]);
     let sent = node.receive(1, gossip(6, 4));
     assert_eq!(dests(&sent, "Gossip"), [3]);
-    let (at, sent) = wait_for(&mut node, "IHave");
+    let (time, sent) = wait_for(&mut node, "IHave");
     assert_eq!(dests(&sent, "IHave"), [2]);
-    assert_eq!(at, Time::ZERO + Duration::from_millis(200));
-    // Whom this node's prune did not reach prunes for its part.
+    assert_eq!(time, Time::ZERO + Duration::from_millis(200));
+    // A prune from a peer also makes the link lazy.
     node.receive(3, Message::Prune);
     assert_eq!(dests(&node.receive(1, gossip(7, 4)), "Gossip"), [0; 0]);
 }
 
 #[test]
-fn rumors_of_another_source_do_not_prune() {
+fn only_the_root_origin_prunes() {
     let mut node = probe(&[1, 2, 3]);
     node.receive(1, gossip(5, 4));
     node.receive(1, gossip(6, 8));
     assert_eq!(node.receive(2, gossip(6, 8)), []);
-    // An earlier one takes over.
+    // A lower-numbered origin becomes the root.
     node.receive(1, gossip(7, 2));
     assert_eq!(dests(&node.receive(3, gossip(7, 2)), "Prune"), [3]);
     assert_eq!(node.receive(2, gossip(5, 4)), []);
 }
 
 #[test]
-fn what_was_announced_and_does_not_come_is_asked_for_and_the_link_is_eager_again() {
+fn overdue_announcement_triggers_a_graft() {
     let mut node = probe(&[1, 2, 3]);
     node.receive(2, Message::Prune);
     let key = key(&node, 8);
     assert_eq!(node.receive(2, Message::IHave { keys: vec![key] }), []);
     assert_eq!(node.receive(3, Message::IHave { keys: vec![key] }), []);
-    let (at, sent) = wait_for(&mut node, "Graft");
-    assert_eq!(at, Time::ZERO + Duration::from_millis(600));
+    let (time, sent) = wait_for(&mut node, "Graft");
+    assert_eq!(time, Time::ZERO + Duration::from_millis(600));
     assert_eq!(dests(&sent, "Graft"), [2]);
-    let (at, sent) = wait_for(&mut node, "Graft");
-    assert_eq!(at, Time::ZERO + Duration::from_millis(1200));
-    assert_eq!(dests(&sent, "Graft"), [3], "the next one that has it");
+    let (time, sent) = wait_for(&mut node, "Graft");
+    assert_eq!(time, Time::ZERO + Duration::from_millis(1200));
+    assert_eq!(
+        dests(&sent, "Graft"),
+        [3],
+        "the next source should be asked"
+    );
     let sent = node.receive(
         3,
         Message::Missed {
@@ -90,7 +94,7 @@ fn what_was_announced_and_does_not_come_is_asked_for_and_the_link_is_eager_again
 }
 
 #[test]
-fn a_graft_is_answered_and_an_inventory_filled_up() {
+fn graft_and_inventory_get_missed_rumors() {
     let mut node = probe(&[1, 2]);
     node.receive(1, gossip(5, 4));
     node.receive(2, gossip(5, 4));
@@ -109,7 +113,7 @@ fn a_graft_is_answered_and_an_inventory_filled_up() {
 }
 
 #[test]
-fn a_silent_neighbour_is_given_up_and_a_spare_asked() {
+fn replaces_unresponsive_neighbor_from_passive_view() {
     let mut node = probe(&[1, 2, 3, 4, 5]);
     node.receive(
         1,
@@ -126,13 +130,13 @@ fn a_silent_neighbour_is_given_up_and_a_spare_asked() {
         for peer in 1..5 {
             node.receive(peer, alive());
         }
-        let (at, sent) = wait_for(&mut node, "Alive");
-        if at < Time::ZERO + Duration::from_millis(2500) {
-            assert!(node.node.views.has(Peer(5)));
+        let (time, sent) = wait_for(&mut node, "Alive");
+        if time < Time::ZERO + Duration::from_millis(2500) {
+            assert!(node.node.views.is_active(Peer(5)));
             continue;
         }
-        assert!(!node.node.views.has(Peer(5)));
-        assert_eq!(dests(&sent, "Neighbour"), [8]);
+        assert!(!node.node.views.is_active(Peer(5)));
+        assert_eq!(dests(&sent, "Neighbor"), [8]);
         return;
     }
 }
@@ -160,12 +164,12 @@ fn assert_all_know(cluster: &mut Cluster, count: i64) {
 }
 
 #[test]
-fn what_was_acknowledged_survives_restarts() {
+fn acknowledged_values_survive_restarts() {
     for seed in 0..20 {
         let mut cluster = cluster(seed);
-        for part in 0..9 {
-            broadcast(&mut cluster, part * 10..part * 10 + 10);
-            cluster.restart((part + seed as usize) % 9, false);
+        for step in 0..9 {
+            broadcast(&mut cluster, step * 10..step * 10 + 10);
+            cluster.restart((step + seed as usize) % 9, false);
         }
         for node in 0..9 {
             cluster.restart(node, false);

@@ -1,113 +1,119 @@
-//! The two views of HyParView: a small active one, symmetric, whose members a node talks to,
-//! and a larger passive one of spare members it knows of.
+//! The two partial views of HyParView: a small, symmetric active view of neighbors, and a larger
+//! passive view of backup peers.
 
 use rand::RngExt as _;
 use swelkie_protocol::{Rng, Time};
 
 use crate::strategy::Peer;
 
-/// A link to a peer of the active view.
+/// A link to a peer in the active view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ActiveLink {
-    /// The peer.
+pub(crate) struct ActiveLink {
+    /// The other end of the link.
     pub peer: Peer,
-    /// It gets only announcements: the link is not part of the tree.
+    /// `true` if the link is not part of the tree, and carries only announcements.
     pub lazy: bool,
-    /// When it said something last.
-    pub heard: Time,
+    /// The time of the peer's last message.
+    pub last_seen: Time,
 }
 
-/// Both views. See the module.
+/// A node's active and passive views.
 #[derive(Clone, Debug, Default)]
-pub struct PartialViews {
-    /// Whom the node talks to.
+pub(crate) struct PartialViews {
+    /// The links to the node's neighbors.
     pub active: Vec<ActiveLink>,
-    /// Whom it could talk to.
+    /// The backup peers that can replace failed neighbors.
     pub passive: Vec<Peer>,
 }
 
 impl PartialViews {
-    /// The link to a peer.
-    pub fn link(&mut self, peer: Peer) -> Option<&mut ActiveLink> {
+    /// Returns the link to `peer`, if it is in the active view.
+    pub(super) fn link(&mut self, peer: Peer) -> Option<&mut ActiveLink> {
         self.active.iter_mut().find(|link| link.peer == peer)
     }
 
-    /// Whether there is a link to a peer.
-    pub fn has(&self, peer: Peer) -> bool {
+    /// Returns `true` if `peer` is in the active view.
+    pub(super) fn is_active(&self, peer: Peer) -> bool {
         self.active.iter().any(|link| link.peer == peer)
     }
 
-    /// Adds an eager link to a new peer. If the view is full, one drawn at random has to go
-    /// to the passive view, and is returned.
-    pub fn connect(&mut self, peer: Peer, sizes: Sizes, now: Time, rng: &mut Rng) -> Option<Peer> {
-        self.passive.retain(|&spare| spare != peer);
+    /// Adds an eager link to a new peer. If the active view is full, moves a random neighbor to the
+    /// passive view and returns it.
+    pub(super) fn connect(
+        &mut self,
+        peer: Peer,
+        sizes: ViewSizes,
+        now: Time,
+        rng: &mut Rng,
+    ) -> Option<Peer> {
+        self.passive.retain(|&candidate| candidate != peer);
         let full = self.active.len() >= sizes.active;
         let evicted = full.then(|| {
-            let at = rng.random_range(0..self.active.len());
-            self.active.swap_remove(at).peer
+            let index = rng.random_range(0..self.active.len());
+            self.active.swap_remove(index).peer
         });
         self.active.push(ActiveLink {
             peer,
             lazy: false,
-            heard: now,
+            last_seen: now,
         });
         if let Some(evicted) = evicted {
-            self.spare(evicted, sizes, rng);
+            self.add_passive(evicted, sizes, rng);
         }
         evicted
     }
 
-    /// Removes the link to a peer; whether there was one.
-    pub fn disconnect(&mut self, peer: Peer) -> bool {
+    /// Removes the link to `peer`. Returns `true` if there was one.
+    pub(crate) fn disconnect(&mut self, peer: Peer) -> bool {
         let before = self.active.len();
         self.active.retain(|link| link.peer != peer);
         self.active.len() < before
     }
 
-    /// Keeps a peer in the passive view; if it is full, in place of one drawn at random.
-    pub fn spare(&mut self, peer: Peer, sizes: Sizes, rng: &mut Rng) {
-        if self.has(peer) || self.passive.contains(&peer) {
+    /// Adds `peer` to the passive view, replacing a random entry if the view is full.
+    pub(crate) fn add_passive(&mut self, peer: Peer, sizes: ViewSizes, rng: &mut Rng) {
+        if self.is_active(peer) || self.passive.contains(&peer) {
             return;
         }
         if self.passive.len() < sizes.passive {
             self.passive.push(peer);
         } else {
-            let at = rng.random_range(0..self.passive.len());
-            self.passive[at] = peer;
+            let index = rng.random_range(0..self.passive.len());
+            self.passive[index] = peer;
         }
     }
 
-    /// A peer of the active view, drawn at random, but none of these.
-    pub fn any(&self, but: &[Peer], rng: &mut Rng) -> Option<Peer> {
+    /// Returns a random active peer that is not in `excluded`.
+    pub(crate) fn random_active(&self, excluded: &[Peer], rng: &mut Rng) -> Option<Peer> {
         let peers = self.active.iter().map(|link| link.peer);
-        let peers: Vec<Peer> = peers.filter(|peer| !but.contains(peer)).collect();
-        draw(&peers, rng)
+        let peers: Vec<Peer> = peers.filter(|peer| !excluded.contains(peer)).collect();
+        choose(&peers, rng)
     }
 
-    /// Up to so many of the active and of the passive view, drawn at random.
-    pub fn sample(&self, active: usize, passive: usize, rng: &mut Rng) -> Vec<Peer> {
+    /// Returns up to `active` random active peers, followed by up to `passive` random passive ones.
+    pub(super) fn sample(&self, active: usize, passive: usize, rng: &mut Rng) -> Vec<Peer> {
         let peers: Vec<Peer> = self.active.iter().map(|link| link.peer).collect();
-        let mut sample = some(peers, active, rng);
-        sample.extend(some(self.passive.clone(), passive, rng));
+        let mut sample = choose_many(peers, active, rng);
+        sample.extend(choose_many(self.passive.clone(), passive, rng));
         sample
     }
 }
 
-/// How large the views may be; at least 1 each.
+/// The capacities of the two views. Each is at least 1.
 #[derive(Clone, Copy, Debug)]
-pub struct Sizes {
-    /// The active one.
+pub(crate) struct ViewSizes {
+    /// The capacity of the active view.
     pub active: usize,
-    /// The passive one.
+    /// The capacity of the passive view.
     pub passive: usize,
 }
 
-/// One of them.
-pub fn draw(peers: &[Peer], rng: &mut Rng) -> Option<Peer> {
+/// Returns a random element of `peers`, or `None` if it is empty.
+pub(super) fn choose(peers: &[Peer], rng: &mut Rng) -> Option<Peer> {
     (!peers.is_empty()).then(|| peers[rng.random_range(0..peers.len())])
 }
 
-fn some(mut peers: Vec<Peer>, count: usize, rng: &mut Rng) -> Vec<Peer> {
+fn choose_many(mut peers: Vec<Peer>, count: usize, rng: &mut Rng) -> Vec<Peer> {
     let mut drawn = Vec::new();
     while drawn.len() < count && !peers.is_empty() {
         drawn.push(peers.swap_remove(rng.random_range(0..peers.len())));
@@ -120,22 +126,22 @@ mod tests {
     use super::*;
     use swelkie_protocol::Seed;
 
-    const SIZES: Sizes = Sizes {
+    const SIZES: ViewSizes = ViewSizes {
         active: 2,
         passive: 3,
     };
 
     #[test]
-    fn a_full_active_view_sends_one_to_the_passive_view_and_nobody_is_in_both() {
+    fn full_active_view_evicts_to_passive_view() {
         let (mut views, mut rng) = (PartialViews::default(), Seed(1).rng());
         assert_eq!(views.connect(Peer(1), SIZES, Time::ZERO, &mut rng), None);
         assert_eq!(views.connect(Peer(2), SIZES, Time::ZERO, &mut rng), None);
         for peer in 3..20 {
-            views.spare(Peer(peer), SIZES, &mut rng);
+            views.add_passive(Peer(peer), SIZES, &mut rng);
             let evicted = views.connect(Peer(peer), SIZES, Time::ZERO, &mut rng);
             let evicted = evicted.expect("the view is full");
-            assert!(!views.has(evicted) && views.passive.contains(&evicted));
-            assert!(views.has(Peer(peer)) && !views.passive.contains(&Peer(peer)));
+            assert!(!views.is_active(evicted) && views.passive.contains(&evicted));
+            assert!(views.is_active(Peer(peer)) && !views.passive.contains(&Peer(peer)));
             assert!(views.active.len() == 2 && views.passive.len() <= 3);
         }
         assert_eq!(views.sample(9, 9, &mut rng).len(), 5);

@@ -1,0 +1,207 @@
+//! Extracts an excerpt of a crashed node's stderr that includes the error message.
+//!
+//! The position of the message depends on the runtime:
+//!
+//! ```text
+//!   Node.js, Java, Ruby   message, then indented frames
+//!   Python                indented frames, then message
+//!   Go                    message, then pairs of an unindented and an indented line
+//! ```
+//!
+//! A stack trace is taken to be the longest suffix of the log that has only short runs of
+//! unindented lines. The excerpt keeps the unindented lines and both ends of each run of indented
+//! lines.
+
+/// The maximum number of lines selected. Of a longer excerpt, the first and last lines are kept.
+const MAX_LINES: usize = 16;
+/// The number of lines kept at each end of a run of indented lines.
+const CONTEXT_FRAMES: usize = 2;
+/// The maximum number of consecutive unindented lines in a stack trace.
+const MAX_UNINDENTED_LINES: usize = 3;
+/// The maximum number of characters kept of a line.
+const MAX_LINE_WIDTH: usize = 400;
+/// The number of bytes kept from the start of a long stack trace. Exceeds what an excerpt shows.
+const TRACE_HEAD_BYTES: usize = 4 << 10;
+/// Marks removed output. It is indented so that it counts as part of the stack trace.
+const TRUNCATION_MARKER: &str = " … ";
+
+/// Truncates `log` to its last `tail_len` bytes, plus the start of the stack trace they belong to.
+///
+/// Go dumps every goroutine after some errors, so the message may be megabytes before the end.
+pub(super) fn truncate_log(log: &mut Vec<u8>, tail_len: usize) {
+    let line_lengths =
+        stack_trace_lines(log.rsplit(|&byte| byte == b'\n')).map(|line| line.len() + 1);
+    let start = log.len() + 1 - line_lengths.sum::<usize>();
+    let end = log.len() - tail_len;
+    if start + TRACE_HEAD_BYTES < end {
+        log.splice(
+            start + TRACE_HEAD_BYTES..end,
+            format!("\n{TRUNCATION_MARKER}").into_bytes(),
+        );
+    }
+    log.drain(..start.min(end));
+}
+
+/// Summarizes the end of `log` in a few lines. Omitted lines are replaced by `… 7 lines …`.
+pub(super) fn excerpt(log: &str) -> String {
+    let lines: Vec<&str> = log.trim_end().lines().collect();
+    let trace_len = stack_trace_lines(lines.iter().rev()).count();
+    let start = lines.len() - trace_len.max(MAX_LINES).min(lines.len());
+    let lines = lines[start..].iter().filter(|line| !line.trim().is_empty());
+    let lines: Vec<&str> = lines.copied().collect();
+    let is_inner_frame = |index: usize| {
+        let window = index
+            .checked_sub(CONTEXT_FRAMES)
+            .and_then(|from| lines.get(from..=index + CONTEXT_FRAMES));
+        window.is_some_and(|window| !window.iter().any(is_unindented))
+    };
+    let mut selected: Vec<usize> = (0..lines.len())
+        .filter(|&index| !is_inner_frame(index))
+        .collect();
+    if selected.len() > MAX_LINES {
+        selected.drain(MAX_LINES / 2..selected.len() - MAX_LINES / 2);
+    }
+    let mut text = Vec::new();
+    let mut next = 0;
+    for index in selected {
+        match &lines[next..index] {
+            [] => {}
+            [line] => text.push(elide_middle(line)),
+            omitted
+                if omitted
+                    .iter()
+                    .any(|line| line.starts_with(TRUNCATION_MARKER)) =>
+            {
+                text.push("…".to_owned())
+            }
+            omitted => text.push(format!("… {} lines …", omitted.len())),
+        }
+        text.push(elide_middle(lines[index]));
+        next = index + 1;
+    }
+    text.join("\n")
+}
+
+/// Returns the lines that may belong to a stack trace. `lines` must be in reverse order.
+fn stack_trace_lines<L: AsRef<[u8]>>(lines: impl Iterator<Item = L>) -> impl Iterator<Item = L> {
+    let mut unindented = 0;
+    lines.take_while(move |line| {
+        unindented = if is_unindented(line) {
+            unindented + 1
+        } else {
+            0
+        };
+        unindented <= MAX_UNINDENTED_LINES
+    })
+}
+
+fn is_unindented(line: impl AsRef<[u8]>) -> bool {
+    let first = line.as_ref().first();
+    first.is_some_and(|byte| !byte.is_ascii_whitespace())
+}
+
+/// Replaces the middle of a long line with an ellipsis.
+fn elide_middle(line: &str) -> String {
+    let byte_offset = |character: usize| line.char_indices().nth(character).map(|(index, _)| index);
+    let last = line.char_indices().rev().nth(MAX_LINE_WIDTH / 2 - 1);
+    match (
+        byte_offset(MAX_LINE_WIDTH),
+        byte_offset(MAX_LINE_WIDTH / 2),
+        last,
+    ) {
+        (Some(_), Some(first), Some((last, _))) => format!("{}…{}", &line[..first], &line[last..]),
+        _ => line.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns ten ordinary log lines followed by `output`, in which `~` is replaced by 40 copies
+    /// of `frame`.
+    fn crash(output: &str, frame: &str) -> String {
+        let log: String = (0..10)
+            .map(|line| format!("12:00:00 got message {line}\n"))
+            .collect();
+        log + &output.replace('~', &frame.repeat(40))
+    }
+
+    #[test]
+    fn includes_error_message_of_each_runtime() {
+        for (language, output, frame, messages) in [
+            (
+                "node",
+                "/srv/a.js:2\nfunction deep(n){ if(n===0) throw new Error(\"no disk left\"); deep(n-1) }\n                            ^\n\nError: no disk left\n~\nNode.js v20.20.2\n",
+                "    at deep (/srv/a.js:2:62)\n",
+                &["Error: no disk left"][..],
+            ),
+            (
+                "go",
+                "panic: assignment to entry in nil map\n\ngoroutine 6 [running]:\n~created by main.main\n\t/srv/a.go:5 +0xc5\nexit status 2\n",
+                "main.handle(0x0?, 0x0?)\n\t/srv/a.go:4 +0x5e\n",
+                &["panic: assignment to entry in nil map"],
+            ),
+            (
+                "java",
+                "Exception in thread \"main\" java.lang.IllegalStateException: no disk left\n~Caused by: java.io.IOException: disk is full\n~",
+                "\tat A.f(A.java:1)\n",
+                &[
+                    "IllegalStateException: no disk left",
+                    "Caused by: java.io.IOException: disk is full",
+                ],
+            ),
+            (
+                "rust",
+                "\nthread 'main' (2706) panicked at a.rs:1:94:\nindex out of bounds: the len is 0 but the index is 3\nstack backtrace:\n~note: Some details are omitted, run with `RUST_BACKTRACE=full` for a verbose backtrace.\n",
+                "   1: core::panicking::panic_fmt\n             at /rustc/library/core/src/panicking.rs:80:14\n",
+                &["index out of bounds: the len is 0 but the index is 3"],
+            ),
+            (
+                "python",
+                "Traceback (most recent call last):\n~KeyError: 'disk'\n",
+                "  File \"/srv/a.py\", line 2, in f\n    return f(n - 1)\n",
+                &["KeyError: 'disk'"],
+            ),
+            (
+                "ruby",
+                "a.rb:1:in `f': no disk (RuntimeError)\n~",
+                "\tfrom a.rb:1:in `f'\n",
+                &["no disk (RuntimeError)"],
+            ),
+            (
+                "perl",
+                "no disk at a.pl line 3, <STDIN> line 4.\n",
+                "",
+                &["no disk at a.pl line 3"],
+            ),
+        ] {
+            let text = excerpt(&crash(output, frame));
+            for message in messages {
+                assert!(text.contains(message), "{language}: {text}");
+            }
+            assert!(text.lines().count() <= MAX_LINES + 3, "{language}: {text}");
+        }
+    }
+
+    #[test]
+    fn counts_omitted_lines() {
+        let text = excerpt("a\n b1\n b2\n b3\n b4\n b5\n b6\n b7\n\nc\n");
+        assert_eq!(text, "a\n b1\n b2\n… 3 lines …\n b6\n b7\nc");
+        assert_eq!(
+            excerpt("a\n b1\n b2\n b3\n b4\n b5\nc\n"),
+            "a\n b1\n b2\n b3\n b4\n b5\nc"
+        );
+        let log: String = (0..100).map(|line| format!("{line}\n")).collect();
+        let last: Vec<String> = (84..100).map(|line| line.to_string()).collect();
+        assert_eq!(excerpt(&log), last.join("\n"));
+    }
+
+    #[test]
+    fn elides_middle_of_long_line() {
+        let line = format!("é{}ü", "x".repeat(1000));
+        let text = excerpt(&line);
+        assert_eq!(text.chars().count(), MAX_LINE_WIDTH + 1);
+        assert!(text.starts_with("éx") && text.ends_with("xü"));
+    }
+}

@@ -1,0 +1,335 @@
+//! The reaper process, which spawns nodes, signals their process trees and reaps them. It kills all
+//! of its descendants before it exits.
+//!
+//! ```text
+//!   harness ── Spawn, Signal ──►┌──────────┐── posix_spawn ──► n0 ─┬─ helper
+//!           ◄── Spawned, Exited─┤  reaper  │◄── SIGCHLD ──── n1    └─ helper
+//!           ──┤ (socket closes) └──────────┘── SIGKILL until wait() returns ECHILD, then exit
+//! ```
+//!
+//! A signal for a node is first sent to its process group. It is then sent to the descendants that
+//! have left the group, which are found in `/proc`. SIGKILL is repeated until no descendant is
+//! alive, so that a concurrent `fork` cannot escape it.
+
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+
+use rustc_hash::FxHashMap;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::Errno;
+use rustix::process::{Pid, WaitOptions, kill_process, kill_process_group, wait};
+use swelkie_engine::Exit;
+
+use super::channel::{Channel, Received};
+use super::message::{IncarnationId, ProcessEvent, Signal, Spawn, SupervisorRequest};
+use super::sandbox::Sandbox;
+use super::tree::{Descendant, SWEEP_INTERVAL, become_subreaper, descendants, kill_and_reap_all};
+use super::{ENVIRONMENT, INCARNATION, NODE};
+use crate::platform;
+
+/// The maximum number of scans for newly forked processes when a tree is stopped.
+const MAX_STOP_SCANS: usize = 5;
+
+/// The state of the reaper process.
+pub(super) struct Reaper {
+    channel: Channel<ProcessEvent, SupervisorRequest>,
+    /// The sandbox of a traced run, in which programs wait for the tracer before `execve`.
+    sandbox: Option<Sandbox>,
+    sigchld: UnixStream,
+    /// The main process of each incarnation by PID. An entry is kept until its whole tree has
+    /// exited.
+    main_processes: FxHashMap<i32, IncarnationId>,
+    /// Main processes that have not been reaped, so their PIDs cannot have been reused.
+    running: Vec<i32>,
+    names: Vec<(IncarnationId, String)>,
+    /// Incarnations whose process trees are being killed.
+    being_killed: Vec<IncarnationId>,
+    /// Signals that have yet to be sent to the descendants outside the process group, in order.
+    pending_signals: Vec<(IncarnationId, Signal)>,
+}
+
+impl Reaper {
+    pub(super) fn new(
+        channel: Channel<ProcessEvent, SupervisorRequest>,
+        sandbox: Option<Sandbox>,
+    ) -> io::Result<Reaper> {
+        become_subreaper()?;
+        Ok(Reaper {
+            channel,
+            sandbox,
+            sigchld: platform::signal_stream(signal_hook::consts::SIGCHLD)?,
+            main_processes: FxHashMap::default(),
+            running: Vec::new(),
+            names: Vec::new(),
+            being_killed: Vec::new(),
+            pending_signals: Vec::new(),
+        })
+    }
+
+    /// Serves requests until the harness closes the socket, then kills all descendants.
+    pub(super) fn run(mut self) -> io::Result<()> {
+        let result = self.serve();
+        self.kill_all()?;
+        match result {
+            // The harness was killed while an event was being sent to it.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            result => result,
+        }
+    }
+
+    fn serve(&mut self) -> io::Result<()> {
+        loop {
+            self.wait_for_events()?;
+            while platform::read(&self.sigchld, &mut [0; 256])?.is_some() {}
+            self.reap()?;
+            self.channel.flush()?;
+            loop {
+                match self.channel.receive()? {
+                    Received::Message(request, fds) => self.handle_request(request, fds)?,
+                    Received::Empty => break,
+                    Received::Closed => return Ok(()),
+                }
+            }
+            self.signal_descendants()?;
+        }
+    }
+
+    fn wait_for_events(&self) -> io::Result<()> {
+        let mut events = PollFlags::IN;
+        events.set(PollFlags::OUT, self.channel.has_unsent());
+        let fd = self.channel.fd();
+        let mut fds = [
+            PollFd::from_borrowed_fd(fd, events),
+            PollFd::new(&self.sigchld, PollFlags::IN),
+        ];
+        let sweep_interval = platform::timespec(SWEEP_INTERVAL);
+        let timeout = (!self.being_killed.is_empty()).then_some(&sweep_interval);
+        match poll(&mut fds, timeout) {
+            Ok(_) | Err(Errno::INTR) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn handle_request(&mut self, request: SupervisorRequest, fds: Vec<OwnedFd>) -> io::Result<()> {
+        match request {
+            SupervisorRequest::Init { .. } => unreachable!("the guard consumes the `Init` request"),
+            SupervisorRequest::Spawn(spawn) => {
+                // Kill the descendants of the previous incarnation before starting the next one.
+                self.signal_descendants()?;
+                let incarnation_id = spawn.incarnation_id;
+                let event = match self.spawn(spawn, fds) {
+                    // A traced child sends `Spawned` itself, before `execve`.
+                    Ok(_) if self.sandbox.is_some() => return Ok(()),
+                    Ok(pid) => ProcessEvent::Spawned {
+                        incarnation_id,
+                        pid,
+                    },
+                    Err(error) => ProcessEvent::SpawnFailed {
+                        incarnation_id,
+                        error: error.to_string(),
+                    },
+                };
+                self.channel.send(&event, Vec::new())?;
+            }
+            SupervisorRequest::Signal(incarnation_id, signal) => {
+                let main = self
+                    .running
+                    .iter()
+                    .find(|pid| self.main_processes[*pid] == incarnation_id);
+                if let Some(group) = main.copied().and_then(Pid::from_raw) {
+                    // The process may have exited already, in which case its exit will be reported.
+                    let _ = kill_process_group(group, to_os_signal(signal));
+                }
+                match signal {
+                    Signal::Kill => {
+                        if !self.being_killed.contains(&incarnation_id) {
+                            self.being_killed.push(incarnation_id);
+                        }
+                    }
+                    Signal::Stop | Signal::Continue => {
+                        self.pending_signals.push((incarnation_id, signal))
+                    }
+                    Signal::Terminate => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn spawn(&mut self, mut spawn: Spawn, fds: Vec<OwnedFd>) -> io::Result<i32> {
+        if let Some(sandbox) = &self.sandbox {
+            sandbox.translate_paths(&mut spawn);
+        }
+        let Ok([stdin, stdout, stderr]) = <[OwnedFd; 3]>::try_from(fds) else {
+            return Err(io::Error::other("the open file limit is too low"));
+        };
+        let mut command = Command::new(&spawn.program);
+        command
+            .args(&spawn.args)
+            .env_remove(ENVIRONMENT)
+            .env(NODE, &spawn.name)
+            .env(INCARNATION, spawn.incarnation_id.incarnation.to_string())
+            .envs(spawn.env.iter().map(|(name, value)| (name, value)))
+            .current_dir(&spawn.cwd)
+            .process_group(0)
+            .stdin(Stdio::from(stdin))
+            .stdout(Stdio::from(stdout))
+            .stderr(Stdio::from(stderr));
+        if let Some(sandbox) = &self.sandbox {
+            sandbox.wait_for_tracer(&mut command, spawn.incarnation_id, self.channel.fd())?;
+        }
+        let child = spawn_with_retry(&mut command)?;
+        let pid = child.id().cast_signed();
+        self.main_processes.insert(pid, spawn.incarnation_id);
+        self.running.push(pid);
+        self.names.push((spawn.incarnation_id, spawn.name));
+        Ok(pid)
+    }
+
+    /// Reaps all exited children, both nodes and their orphaned descendants.
+    fn reap(&mut self) -> io::Result<()> {
+        while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
+            let pid = pid.as_raw_nonzero().get();
+            let Some(index) = self.running.iter().position(|&main| main == pid) else {
+                continue;
+            };
+            self.running.remove(index);
+            let exit = match (status.exit_status(), status.terminating_signal()) {
+                (Some(code), _) => Exit::Code(code),
+                (None, signal) => Exit::Signal(signal.unwrap_or(0)),
+            };
+            let incarnation_id = self.main_processes[&pid];
+            self.channel.send(
+                &ProcessEvent::Exited {
+                    incarnation_id,
+                    exit,
+                },
+                Vec::new(),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Sends the pending signals to descendants, which may have left their node's process group.
+    fn signal_descendants(&mut self) -> io::Result<()> {
+        if self.pending_signals.is_empty() && self.being_killed.is_empty() {
+            return Ok(());
+        }
+        let mut tree = self.scan_descendants()?;
+        for (incarnation_id, signal) in std::mem::take(&mut self.pending_signals) {
+            if signal == Signal::Continue {
+                live_members(&tree, incarnation_id)
+                    .for_each(|process| send_signal(process, signal));
+                continue;
+            }
+            for _ in 0..MAX_STOP_SCANS {
+                let mut not_stopped = live_members(&tree, incarnation_id)
+                    .filter(|process| process.entry.state != 'T')
+                    .peekable();
+                if not_stopped.peek().is_none() {
+                    break;
+                }
+                not_stopped.for_each(|process| send_signal(process, signal));
+                tree = self.scan_descendants()?;
+            }
+        }
+        for incarnation_id in self.being_killed.clone() {
+            let mut alive = live_members(&tree, incarnation_id).peekable();
+            if alive.peek().is_none() && !self.is_running(incarnation_id) {
+                self.forget(incarnation_id);
+            }
+            alive.for_each(|process| send_signal(process, Signal::Kill));
+        }
+        Ok(())
+    }
+
+    fn is_running(&self, incarnation_id: IncarnationId) -> bool {
+        self.running
+            .iter()
+            .any(|pid| self.main_processes[pid] == incarnation_id)
+    }
+
+    fn forget(&mut self, incarnation_id: IncarnationId) {
+        self.being_killed
+            .retain(|&owner_id| owner_id != incarnation_id);
+        self.names
+            .retain(|(owner_id, _)| *owner_id != incarnation_id);
+        self.main_processes
+            .retain(|_, owner_id| *owner_id != incarnation_id);
+    }
+
+    fn scan_descendants(&self) -> io::Result<Vec<Descendant>> {
+        let owner_from_environment = |pid| {
+            let name = platform::environment_variable(pid, NODE)?;
+            let incarnation: u32 = platform::environment_variable(pid, INCARNATION)?
+                .parse()
+                .ok()?;
+            let mut names = self.names.iter();
+            let owner =
+                names.find(|(id, node_name)| *node_name == name && id.incarnation == incarnation);
+            owner.map(|(id, _)| *id)
+        };
+        let reaper_pid = std::process::id().cast_signed();
+        Ok(descendants(
+            &platform::processes()?,
+            reaper_pid,
+            &self.main_processes,
+            owner_from_environment,
+        ))
+    }
+
+    /// Kills and reaps all descendants.
+    fn kill_all(&mut self) -> io::Result<()> {
+        for &pid in &self.running {
+            if let Some(group) = Pid::from_raw(pid) {
+                let _ = kill_process_group(group, to_os_signal(Signal::Kill));
+            }
+        }
+        kill_and_reap_all(&self.sigchld)
+    }
+}
+
+/// Spawns a process, retrying on `ETXTBSY`. That error occurs briefly after an executable is
+/// written, if a concurrently forked process has inherited the writable file descriptor.
+fn spawn_with_retry(command: &mut Command) -> io::Result<std::process::Child> {
+    let mut attempts = 0;
+    loop {
+        match command.spawn() {
+            Err(error) if error.kind() == io::ErrorKind::ExecutableFileBusy && attempts < 20 => {
+                attempts += 1;
+                std::thread::sleep(SWEEP_INTERVAL);
+            }
+            result => return result,
+        }
+    }
+}
+
+fn live_members(
+    tree: &[Descendant],
+    incarnation_id: IncarnationId,
+) -> impl Iterator<Item = &Descendant> {
+    let belongs_to_node =
+        move |process: &&Descendant| process.incarnation_id == Some(incarnation_id);
+    tree.iter()
+        .filter(belongs_to_node)
+        .filter(|process| process.entry.is_alive())
+}
+
+fn send_signal(process: &Descendant, signal: Signal) {
+    if let Some(pid) = Pid::from_raw(process.entry.pid) {
+        // The process may have exited since `/proc` was read.
+        let _ = kill_process(pid, to_os_signal(signal));
+    }
+}
+
+fn to_os_signal(signal: Signal) -> rustix::process::Signal {
+    match signal {
+        Signal::Kill => rustix::process::Signal::KILL,
+        Signal::Terminate => rustix::process::Signal::TERM,
+        Signal::Stop => rustix::process::Signal::STOP,
+        Signal::Continue => rustix::process::Signal::CONT,
+    }
+}

@@ -1,0 +1,111 @@
+//! A sandbox that gives traced programs the same environment in every run.
+//!
+//! Programs run in their own PID namespace. The run directory is mounted at a fixed path in a
+//! private mount namespace. If the system does not allow these namespaces, programs run without
+//! them.
+
+use std::ffi::OsStr;
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::fd::{BorrowedFd, OwnedFd};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::channel::Channel;
+use super::message::{IncarnationId, ProcessEvent, Spawn, SupervisorRequest};
+use crate::platform;
+
+/// The path at which programs see the run directory. Mounting over `/dev/shm` also hides shared
+/// memory objects that earlier programs have left behind.
+const MOUNT_POINT: &str = "/dev/shm";
+/// A fresh `TMPDIR`. Otherwise, a compiler's cache would make a second run differ from the first.
+const TEMP_DIR: &str = "/dev/shm/tmp";
+
+pub(super) struct Sandbox {
+    /// The run directory, if it is mounted at [`MOUNT_POINT`].
+    mounted_run_dir: Option<PathBuf>,
+}
+
+impl Sandbox {
+    /// Sets up the mounts, provided that this process is in its own namespaces.
+    pub(super) fn new(run_dir: PathBuf, has_namespaces: bool) -> Sandbox {
+        let mounted =
+            has_namespaces && platform::mount_proc().is_ok() && mount_run_dir(&run_dir).is_ok();
+        Sandbox {
+            mounted_run_dir: mounted.then_some(run_dir),
+        }
+    }
+
+    /// Rewrites the paths in `spawn` that point into the run directory to their paths in the
+    /// sandbox.
+    pub(super) fn translate_paths(&self, spawn: &mut Spawn) {
+        let Some(run_dir) = &self.mounted_run_dir else {
+            return;
+        };
+        let translated = |path: &Path| {
+            let relative = path.strip_prefix(run_dir).ok()?;
+            Some(Path::new(MOUNT_POINT).join(relative))
+        };
+        if let Some(path) = translated(&spawn.cwd) {
+            spawn.cwd = path;
+        }
+        for (_, value) in &mut spawn.env {
+            if let Some(path) = translated(Path::new(value)) {
+                *value = path.into_os_string();
+            }
+        }
+        spawn.env.insert(0, ("TMPDIR".into(), TEMP_DIR.into()));
+    }
+
+    /// Makes the child report itself on `socket`, and then wait for the tracer before `execve`.
+    pub(super) fn wait_for_tracer(
+        &self,
+        command: &mut Command,
+        incarnation_id: IncarnationId,
+        socket: BorrowedFd,
+    ) -> io::Result<()> {
+        let mut channel: Channel<ProcessEvent, SupervisorRequest> =
+            Channel::new(socket.try_clone_to_owned()?)?;
+        swelkie_tracer::wait_for_tracer(command, move |pidfd: OwnedFd| {
+            let pid = std::process::id().cast_signed();
+            channel.send(
+                &ProcessEvent::Spawned {
+                    incarnation_id,
+                    pid,
+                },
+                vec![pidfd],
+            )
+        });
+        Ok(())
+    }
+}
+
+fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
+    platform::mount(OsStr::new("tmpfs"), Path::new(MOUNT_POINT))?;
+    fs::create_dir(TEMP_DIR)?;
+    for entry in fs::read_dir(run_dir)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            let target = Path::new(MOUNT_POINT).join(entry.file_name());
+            fs::create_dir(&target)?;
+            platform::bind_mount(&entry.path(), &target)?;
+        }
+    }
+    // Best effort: without this, programs still run, but can observe other runs.
+    let _ = isolate_jvm_perf_data();
+    Ok(())
+}
+
+/// Mounts a private directory over `/tmp/hsperfdata_<user>`. Each JVM writes performance data to a
+/// file there that is named after its PID, and inspects the other files. Concurrent runs use the
+/// same PIDs.
+fn isolate_jvm_perf_data() -> io::Result<()> {
+    let private_dir = Path::new(MOUNT_POINT).join("java");
+    fs::create_dir(&private_dir)?;
+    fs::set_permissions(&private_dir, Permissions::from_mode(0o755))?;
+    let user = platform::user_name().ok_or(io::ErrorKind::NotFound)?;
+    let target = Path::new("/tmp").join(format!("hsperfdata_{user}"));
+    fs::create_dir_all(&target)?;
+    platform::bind_mount(&private_dir, &target)
+}

@@ -1,0 +1,54 @@
+//! Choice of the range and scale of a chart axis.
+
+use std::ops::Range;
+
+/// Magnitudes outside this range are ignored, because computing ticks for them would overflow.
+const PLOTTABLE: Range<f64> = 1e-100..1e100;
+
+/// The range and scale of an axis.
+#[derive(Clone, Debug)]
+pub(crate) struct Axis {
+    pub range: Range<f64>,
+    pub logarithmic: bool,
+}
+
+impl Axis {
+    /// Fits an axis to `values`.
+    ///
+    /// The axis is logarithmic if the values differ by a large factor. A linear axis starts at zero
+    /// unless all values are far from zero.
+    pub(super) fn fit(values: impl Iterator<Item = f64>) -> Axis {
+        let (min, max) = values
+            .filter(|value| *value == 0.0 || PLOTTABLE.contains(&value.abs()))
+            .fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), value| {
+                (min.min(value), max.max(value))
+            });
+        let logarithmic = min > 0.0 && max / min >= 50.0;
+        let range = if min > max {
+            0.0..1.0
+        } else if logarithmic {
+            min / 1.1..max * 1.1
+        } else if min >= 0.0 && min < 0.6 * max {
+            0.0..max * 1.05
+        } else {
+            let margin = ((max - min) * 0.05).max(max.abs() * 0.01).max(1e-9);
+            min - margin..max + margin
+        };
+        Axis { range, logarithmic }
+    }
+
+    /// Moves a value outside the range, such as an infinite one, to the nearest end of the axis.
+    pub(super) fn clamp(&self, value: f64) -> f64 {
+        value.max(self.range.start).min(self.range.end)
+    }
+}
+
+/// Formats a tick label without floating-point noise.
+pub(crate) fn tick_label(value: &f64) -> String {
+    let rounded: f64 = format!("{value:.6e}").parse().unwrap_or(*value);
+    if rounded == 0.0 || (1e-4..1e7).contains(&rounded.abs()) {
+        rounded.to_string()
+    } else {
+        format!("{rounded:e}")
+    }
+}

@@ -1,0 +1,226 @@
+//! Line charts with error bars, as inline SVG.
+
+use std::io;
+
+use maud::{Markup, PreEscaped, html};
+use plotters::coord::Shift;
+use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
+use plotters::prelude::*;
+
+use super::axis::{Axis, tick_label};
+
+/// The colors of measured series, which are legible on both light and dark backgrounds.
+///
+/// Everything else is drawn in black, which `style.css` replaces with the report's text color.
+pub(crate) const PALETTE: [RGBColor; 12] = [
+    RGBColor(0x1f, 0x83, 0xc4),
+    RGBColor(0xd5, 0x5e, 0x00),
+    RGBColor(0x00, 0x9e, 0x73),
+    RGBColor(0xcc, 0x79, 0xa7),
+    RGBColor(0xe6, 0x9f, 0x00),
+    RGBColor(0x56, 0xb4, 0xe9),
+    RGBColor(0x82, 0x6a, 0xd6),
+    RGBColor(0x99, 0x99, 0x33),
+    RGBColor(0xe0, 0x30, 0x5a),
+    RGBColor(0xa0, 0x6a, 0x50),
+    RGBColor(0x66, 0xc2, 0x4a),
+    RGBColor(0x88, 0x88, 0x88),
+];
+
+/// The font of all labels. The browser renders it.
+pub(crate) const FONT: (&str, u32) = ("sans-serif", 15);
+
+/// With more ticks, a logarithmic axis gets overlapping labels between the powers of ten.
+const MAX_TICKS: usize = 9;
+
+pub(crate) type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+pub(crate) type DrawResult = Result<(), DrawingAreaErrorKind<io::Error>>;
+
+/// Returns an `<svg>` element of `size` pixels with the contents that `draw` adds.
+pub(super) fn svg(size: (u32, u32), draw: impl FnOnce(&Canvas) -> DrawResult) -> Markup {
+    let mut svg = String::new();
+    {
+        let canvas = SVGBackend::with_string(&mut svg, size).into_drawing_area();
+        draw(&canvas)
+            .and_then(|()| canvas.present())
+            .expect("drawing into a string cannot fail");
+    }
+    // The SVG backend escapes all text.
+    PreEscaped(svg)
+}
+
+/// A line chart.
+#[derive(Clone, Debug)]
+pub(crate) struct Chart {
+    title: String,
+    x_label: String,
+    y_label: String,
+    x: Axis,
+    y: Axis,
+    series: Vec<Series>,
+}
+
+/// A named sequence of points.
+#[derive(Clone, Debug)]
+pub(crate) struct Series {
+    name: String,
+    points: Vec<Point>,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// A colored line with dots and error bars.
+    Measured,
+    /// A dashed line with rings.
+    Theory,
+    /// Rings without a line.
+    Expected,
+}
+
+/// A point with a confidence interval for `y`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Point {
+    pub x: f64,
+    pub y: f64,
+    pub low: f64,
+    pub high: f64,
+}
+
+impl Point {
+    /// Creates a point without an interval.
+    pub(super) fn new(x: f64, y: f64) -> Point {
+        let (low, high) = (y, y);
+        Point { x, y, low, high }
+    }
+}
+
+impl Series {
+    pub(super) fn measured(name: &str, points: Vec<Point>) -> Series {
+        let name = if name.is_empty() { "measured" } else { name };
+        Series {
+            name: name.to_owned(),
+            points,
+            kind: Kind::Measured,
+        }
+    }
+
+    pub(super) fn theory(points: Vec<Point>) -> Series {
+        Series {
+            kind: Kind::Theory,
+            ..Series::measured("theory", points)
+        }
+    }
+
+    pub(super) fn expected(points: Vec<Point>) -> Series {
+        Series {
+            kind: Kind::Expected,
+            ..Series::measured("expected", points)
+        }
+    }
+}
+
+impl Chart {
+    pub(super) fn new(
+        title: String,
+        [x_label, y_label]: [&str; 2],
+        mut series: Vec<Series>,
+    ) -> Chart {
+        series.retain(|series| !series.points.is_empty());
+        let points = || series.iter().flat_map(|series| &series.points);
+        Chart {
+            title,
+            x_label: x_label.to_owned(),
+            y_label: y_label.to_owned(),
+            x: Axis::fit(points().map(|point| point.x)),
+            y: Axis::fit(points().map(|point| point.y)),
+            series,
+        }
+    }
+
+    /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
+    pub(super) fn render(&self) -> Markup {
+        let (x, y) = (self.x.range.clone(), self.y.range.clone());
+        let svg = svg((720, 360), |canvas| {
+            match (self.x.logarithmic, self.y.logarithmic) {
+                (false, false) => self.draw(canvas, x, y),
+                (false, true) => self.draw(canvas, x, y.log_scale()),
+                (true, false) => self.draw(canvas, x.log_scale(), y),
+                (true, true) => self.draw(canvas, x.log_scale(), y.log_scale()),
+            }
+        });
+        html! {
+            figure {
+                figcaption { (self.title) }
+                div role="img" aria-label=(self.title) { (svg) }
+                ul {
+                    @for (series, RGBColor(r, g, b)) in self.colored_series() {
+                        @if series.kind == Kind::Measured {
+                            li style={ "--color:rgb(" (r) " " (g) " " (b) ")" } { (series.name) }
+                        } @else {
+                            li.reference { (series.name) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn colored_series(&self) -> impl Iterator<Item = (&Series, RGBColor)> {
+        self.series.iter().zip(PALETTE.into_iter().cycle())
+    }
+
+    fn draw<X, Y>(&self, canvas: &Canvas, x: X, y: Y) -> DrawResult
+    where
+        X: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
+        Y: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
+    {
+        let mut chart = ChartBuilder::on(canvas)
+            .margin(10)
+            .margin_right(20)
+            .x_label_area_size(40)
+            .y_label_area_size(70)
+            .build_cartesian_2d(x, y)?;
+        chart
+            .configure_mesh()
+            .x_desc(&self.x_label)
+            .y_desc(&self.y_label)
+            .x_labels(MAX_TICKS)
+            .y_labels(MAX_TICKS)
+            .x_label_formatter(&tick_label)
+            .y_label_formatter(&tick_label)
+            .label_style(FONT)
+            .bold_line_style(BLACK.mix(0.15))
+            .light_line_style(TRANSPARENT)
+            .draw()?;
+        for (series, color) in self.colored_series() {
+            let points = series.points.iter();
+            let positions = points.map(|point| (self.x.clamp(point.x), self.y.clamp(point.y)));
+            let marker = match series.kind {
+                Kind::Measured => {
+                    chart.draw_series(LineSeries::new(positions.clone(), color.stroke_width(2)))?;
+                    chart.draw_series(series.points.iter().map(|point| {
+                        let [low, y, high] =
+                            [point.low, point.y, point.high].map(|y| self.y.clamp(y));
+                        ErrorBar::new_vertical(self.x.clamp(point.x), low, y, high, color, 6)
+                    }))?;
+                    color.filled()
+                }
+                Kind::Theory => {
+                    chart.draw_series(DashedLineSeries::new(
+                        positions.clone(),
+                        3,
+                        4,
+                        BLACK.into(),
+                    ))?;
+                    BLACK.into()
+                }
+                Kind::Expected => BLACK.into(),
+            };
+            // A ring is larger than a dot, so that both are visible where they coincide.
+            let radius = if marker.filled { 3 } else { 5 };
+            chart.draw_series(positions.map(|position| Circle::new(position, radius, marker)))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,72 @@
+//! Histograms of the percentage of nodes that a trial reached, as inline SVG.
+//!
+//! Gossip tends to reach either almost all nodes or almost none, which a mean does not show.
+
+use maud::{Markup, html};
+use plotters::prelude::*;
+
+use super::chart::{Canvas, DrawResult, FONT, PALETTE, svg};
+use crate::result::CellResult;
+
+/// The width of a bin, in percent of the nodes.
+const BIN_WIDTH: u8 = 5;
+const BINS: usize = (100 / BIN_WIDTH) as usize;
+
+/// The minimum height of a bar, in percent of the trials, which keeps rare outcomes visible.
+const MIN_HEIGHT: f64 = 2.0;
+
+/// Renders the histogram of a cell as a `<figure>`.
+pub(super) fn histogram(cell: &CellResult) -> Markup {
+    let name = labels(cell);
+    html! {
+        figure {
+            figcaption { (name) }
+            div role="img" aria-label={ "Trials by nodes reached: " (name) } {
+                (svg((260, 130), |canvas| draw(canvas, cell)))
+            }
+        }
+    }
+}
+
+/// Counts the trials in each bin. The last bin includes 100%.
+pub(super) fn bins(cell: &CellResult) -> [u64; BINS] {
+    let mut bins = [0; BINS];
+    for (&percent, &trials) in &cell.measurements.reached {
+        bins[usize::from(percent / BIN_WIDTH).min(BINS - 1)] += trials;
+    }
+    bins
+}
+
+fn draw(canvas: &Canvas, cell: &CellResult) -> DrawResult {
+    let mut chart = ChartBuilder::on(canvas)
+        .margin_top(8)
+        .margin_right(20)
+        .x_label_area_size(24)
+        .y_label_area_size(46)
+        .build_cartesian_2d(0.0..100.0, 0.0..100.0)?;
+    let percent = |value: &f64| format!("{value:.0}%");
+    chart
+        .configure_mesh()
+        .disable_mesh()
+        .x_labels(3)
+        .y_labels(3)
+        .x_label_formatter(&percent)
+        .y_label_formatter(&percent)
+        .label_style(FONT)
+        .draw()?;
+    let width = f64::from(BIN_WIDTH);
+    let bins = (0u8..).zip(bins(cell)).filter(|&(_, trials)| trials > 0);
+    chart.draw_series(bins.map(|(bin, trials)| {
+        let left = f64::from(bin) * width;
+        let height = (100.0 * trials as f64 / cell.trials() as f64).max(MIN_HEIGHT);
+        Rectangle::new([(left, 0.0), (left + width, height)], PALETTE[0].filled())
+    }))?;
+    Ok(())
+}
+
+/// Formats the labels of a cell on one line.
+pub(super) fn labels(cell: &CellResult) -> String {
+    let labels = cell.labels.iter();
+    let labels = labels.map(|(name, value)| format!("{name} {value}"));
+    labels.collect::<Vec<_>>().join(", ")
+}

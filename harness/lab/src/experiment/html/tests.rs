@@ -1,0 +1,143 @@
+use std::sync::atomic::AtomicBool;
+
+use crate::runner::{self, Control};
+use roxmltree::{Document, ParsingOptions};
+
+use super::*;
+use proptest::prelude::*;
+
+/// Sampling with fanouts 1 to 3, and flooding, each at two cluster sizes and two loss rates.
+const MIXED: &str = r#"
+    title = "Mixed"
+    trials = 16
+    [defaults]
+    nodes = [8, 16]
+    loss = ["0%", "10%"]
+    [[cells]]
+    strategy = "sample:fanout={f}"
+    vary = { f = [1, 2, 3] }
+    expect = { coverage = ".5" }
+    [[cells]]
+    strategy = "flood"
+"#;
+
+fn run_experiment() -> (Experiment, Vec<CellResult>) {
+    let experiment = Experiment::parse("test", MIXED).expect("the experiment is valid");
+    let control = Control {
+        jobs: 2,
+        stop: &AtomicBool::new(false),
+        progress: &|_| {},
+    };
+    let run_cell = |cell| {
+        runner::run_cell(cell, experiment.seed, experiment.trials, control).expect("the cell runs")
+    };
+    let results = experiment.cells.iter().filter_map(run_cell).collect();
+    (experiment, results)
+}
+
+/// Parses the `<main>` element as XML. The `<head>` has void elements, so it is not valid XML.
+fn body(html: &str) -> Document<'_> {
+    let start = html.find("<main>").expect("`<main>` is present");
+    let end = html.find("</main>").expect("`<main>` is closed") + "</main>".len();
+    let body = &html[start..end];
+    Document::parse_with_options(body, ParsingOptions::default())
+        .unwrap_or_else(|error| panic!("{error} in {body}"))
+}
+
+#[test]
+fn report_contains_charts_and_tables() {
+    let (experiment, results) = run_experiment();
+    let html = render(&experiment, &results, &[]);
+    let body = body(&html);
+    let texts = |tag: &str| -> Vec<&str> {
+        let nodes = body.descendants().filter(|node| node.has_tag_name(tag));
+        nodes
+            .filter_map(|node| node.text())
+            .map(str::trim)
+            .collect()
+    };
+    let charts = texts("figcaption");
+    let (charts, histograms) = charts.split_at(charts.len() - results.len());
+    assert_eq!(
+        charts,
+        [
+            "reached-all",
+            "rounds-100",
+            "messages-per-node",
+            "coverage",
+            "Coverage over time"
+        ]
+    );
+    assert!(texts("text").contains(&"fanout"));
+    assert!(histograms[0].contains("loss 0%") && histograms[0].contains("nodes 8"));
+    for result in &results {
+        assert_eq!(histogram::bins(result).iter().sum::<u64>(), 16);
+    }
+    let svgs = body.descendants().filter(|node| node.has_tag_name("svg"));
+    assert_eq!(svgs.count(), charts.len() + histograms.len());
+    let cells = texts("td");
+    for result in results.iter().filter(|result| result.strategy != "flood") {
+        let estimate = result.estimate(Metric::MessagesPerNode, Confidence::P95);
+        let text = table::format_estimate(
+            Metric::MessagesPerNode,
+            &estimate.expect("the metric was measured"),
+        );
+        assert!(cells.contains(&text.as_str()), "{text} is not in the table");
+    }
+    assert!(texts("li").contains(&"expected"));
+    // The browser does not fetch a namespace.
+    let html = html.replace(r#"xmlns="http://www.w3.org/2000/svg""#, "");
+    for external in [
+        "http:", "https:", "src=", "url(", "@import", "<script", "<link",
+    ] {
+        assert!(!html.contains(external), "{external}");
+    }
+}
+
+#[test]
+fn user_text_is_escaped() {
+    const INJECTION: &str = "<script>alert(1)</script>\"'&\u{7}";
+    let (mut experiment, mut results) = run_experiment();
+    for result in &mut results {
+        result.strategy = INJECTION.to_owned();
+        let label = (
+            INJECTION.to_owned(),
+            format!("{INJECTION}{}", result.scale.nodes),
+        );
+        result.labels.push(label);
+    }
+    for text in [
+        &mut experiment.title,
+        &mut experiment.description,
+        &mut experiment.source,
+    ] {
+        INJECTION.clone_into(text);
+    }
+    let html = render(&experiment, &results, &[]);
+    assert!(!html.contains("<script"), "a label was not escaped");
+    assert!(html.contains("&lt;script&gt;alert(1)"));
+    body(&html);
+}
+
+proptest! {
+    #[test]
+    fn chart_is_well_formed_for_any_values(
+        points in prop::collection::vec((any::<f64>(), -1e3..1e3, any::<f64>()), 0..8),
+    ) {
+        for transposed in [false, true] {
+            let point = |&(a, b, high): &(f64, f64, f64)| {
+                let (x, y) = if transposed { (b, a) } else { (a, b) };
+                Point { high, ..Point::new(x, y) }
+            };
+            let series = vec![Series::measured("", points.iter().map(point).collect())];
+            let chart = Chart::new(String::new(), ["x", "y"], series).render().into_string();
+            let document = Document::parse(&chart).expect("the chart is valid XML");
+            let markers = document.descendants().filter(|node| node.has_tag_name("circle"));
+            prop_assert!(markers.clone().count() >= points.len());
+            for marker in markers {
+                let coordinate = |name| marker.attribute(name).unwrap().parse::<i32>().unwrap();
+                prop_assert!((0..720).contains(&coordinate("cx")) && (0..360).contains(&coordinate("cy")));
+            }
+        }
+    }
+}

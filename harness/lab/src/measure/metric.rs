@@ -1,0 +1,203 @@
+//! The metrics of the lab, with their names and descriptions.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use swelkie_protocol::text::unknown;
+
+use crate::COVERAGE_PERCENTS;
+
+/// A quantity that is estimated from the trials of a cell.
+///
+/// The `usize` in a variant is an index into [`COVERAGE_PERCENTS`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub enum Metric {
+    /// The fraction of trials in which every rumor ended with at least this coverage.
+    Reached(usize),
+    /// The fraction of broadcasts that no node accepted.
+    Rejected,
+    /// The fraction of nodes that had a rumor at the end.
+    Coverage,
+    /// The fraction of nodes that lacked a rumor at the end.
+    Residue,
+    /// Milliseconds until a rumor had this coverage, in the trials where it did.
+    Time(usize),
+    /// Rounds until a rumor had this coverage, in the trials where it did.
+    Rounds(usize),
+    /// Milliseconds until the last delivery.
+    LastTime,
+    /// Rounds until the last delivery.
+    LastRound,
+    /// The maximum number of hops over which a node first received a rumor.
+    Hops,
+    /// Messages sent per node and rumor.
+    MessagesPerNode,
+    /// Messages that contained a rumor, per node and rumor.
+    RumorMessagesPerNode,
+    /// Copies of rumors sent, per node and rumor.
+    CopiesPerNode,
+    /// Messages sent per rumor.
+    MessagesPerBroadcast,
+    /// Bytes of JSON sent per rumor.
+    BytesPerBroadcast,
+    /// Relative message redundancy: copies sent per first delivery, minus 1.
+    Redundancy,
+    /// The maximum number of messages that one node received in a round.
+    PeakLoad,
+}
+
+/// All metrics with their names and descriptions, in display order.
+const METRICS: [(Metric, &str, &str); 25] = [
+    (
+        Metric::Reached(3),
+        "reached-all",
+        "fraction of trials that reached all nodes",
+    ),
+    (
+        Metric::Reached(2),
+        "reached-99",
+        "fraction of trials that reached at least 99% of nodes",
+    ),
+    (
+        Metric::Reached(1),
+        "reached-90",
+        "fraction of trials that reached at least 90% of nodes",
+    ),
+    (
+        Metric::Reached(0),
+        "reached-50",
+        "fraction of trials that reached at least 50% of nodes",
+    ),
+    (
+        Metric::Rejected,
+        "rejected",
+        "fraction of broadcasts not accepted because the origin was down",
+    ),
+    (Metric::Coverage, "coverage", "fraction of nodes reached"),
+    (
+        Metric::Residue,
+        "residue",
+        "fraction of nodes never reached",
+    ),
+    (Metric::Time(0), "time-50", "ms until 50% coverage"),
+    (Metric::Time(1), "time-90", "ms until 90% coverage"),
+    (Metric::Time(2), "time-99", "ms until 99% coverage"),
+    (
+        Metric::Time(3),
+        "time-100",
+        "ms until full coverage, in trials that reached it",
+    ),
+    (Metric::Rounds(0), "rounds-50", "rounds until 50% coverage"),
+    (Metric::Rounds(1), "rounds-90", "rounds until 90% coverage"),
+    (Metric::Rounds(2), "rounds-99", "rounds until 99% coverage"),
+    (
+        Metric::Rounds(3),
+        "rounds-100",
+        "rounds until full coverage, in trials that reached it",
+    ),
+    (Metric::LastTime, "last-time", "ms until the last delivery"),
+    (
+        Metric::LastRound,
+        "last-round",
+        "rounds until the last delivery",
+    ),
+    (Metric::Hops, "hops", "last delivery hop"),
+    (
+        Metric::MessagesPerNode,
+        "messages-per-node",
+        "messages per node and broadcast",
+    ),
+    (
+        Metric::RumorMessagesPerNode,
+        "rumor-messages-per-node",
+        "messages containing a rumor, per node and broadcast",
+    ),
+    (
+        Metric::CopiesPerNode,
+        "copies-per-node",
+        "rumor copies sent per node and broadcast",
+    ),
+    (
+        Metric::MessagesPerBroadcast,
+        "messages-per-broadcast",
+        "messages per broadcast",
+    ),
+    (
+        Metric::BytesPerBroadcast,
+        "bytes-per-broadcast",
+        "bytes per broadcast, as JSON",
+    ),
+    (
+        Metric::Redundancy,
+        "redundancy",
+        "rumor copies sent per first delivery, minus 1",
+    ),
+    (
+        Metric::PeakLoad,
+        "peak-load",
+        "maximum messages received by one node in a round",
+    ),
+];
+
+impl Metric {
+    /// Iterates over all metrics in display order.
+    pub fn all() -> impl Iterator<Item = Metric> {
+        debug_assert_eq!(COVERAGE_PERCENTS, [50, 90, 99, 100]);
+        METRICS.iter().map(|entry| entry.0)
+    }
+
+    /// Returns the name used in files and tables.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        self.entry().1
+    }
+
+    /// Returns a short description.
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        self.entry().2
+    }
+
+    fn entry(self) -> &'static (Metric, &'static str, &'static str) {
+        let entry = METRICS.iter().find(|entry| entry.0 == self);
+        entry.expect("every metric is in the table")
+    }
+}
+
+impl fmt::Display for Metric {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl From<Metric> for String {
+    fn from(metric: Metric) -> String {
+        metric.name().to_owned()
+    }
+}
+
+impl TryFrom<String> for Metric {
+    type Error = UnknownMetric;
+
+    fn try_from(name: String) -> Result<Metric, UnknownMetric> {
+        name.parse()
+    }
+}
+
+/// A name that no [`Metric`] has.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", unknown("metric", .0, METRICS.iter().map(|entry| entry.1)))]
+pub struct UnknownMetric(String);
+
+impl FromStr for Metric {
+    type Err = UnknownMetric;
+
+    fn from_str(name: &str) -> Result<Metric, UnknownMetric> {
+        let found = METRICS.iter().find(|entry| entry.1 == name);
+        found
+            .map(|entry| entry.0)
+            .ok_or_else(|| UnknownMetric(name.to_owned()))
+    }
+}

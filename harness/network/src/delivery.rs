@@ -1,0 +1,146 @@
+//! Faults that apply when a message is due: holds and partitions.
+
+use rustc_hash::FxHashSet;
+
+use super::{Endpoint, FaultId, Links};
+
+/// The combined effect of all holds and partitions on a message that is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    Deliver,
+    Hold,
+    Drop(FaultId),
+}
+
+/// The properties of a message that delivery-time faults depend on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Header {
+    pub id: u64,
+    pub src: Endpoint,
+    pub dest: Endpoint,
+    /// `true` if this message has a duplicate, or is one.
+    pub duplicated: bool,
+}
+
+#[derive(Clone, Debug)]
+struct ActiveFault {
+    id: FaultId,
+    links: Links,
+    affected: u64,
+    /// Ids of duplicated messages for which one copy has been counted and the other must not be.
+    counted: FxHashSet<u64>,
+}
+
+impl ActiveFault {
+    fn covers(&self, message: Header) -> bool {
+        self.links.contains(message.src, message.dest)
+    }
+
+    fn count(&mut self, message: Header) {
+        // The second copy removes the entry of the first, so the set stays small.
+        if message.duplicated && self.counted.remove(&message.id) {
+            return;
+        }
+        self.affected += 1;
+        if message.duplicated {
+            self.counted.insert(message.id);
+        }
+    }
+}
+
+/// The active holds and partitions, in the order they started.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DeliveryFaults {
+    holds: Vec<ActiveFault>,
+    partitions: Vec<ActiveFault>,
+}
+
+impl DeliveryFaults {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.holds.is_empty() && self.partitions.is_empty()
+    }
+
+    /// Clears the message counts of the active holds and partitions.
+    pub(crate) fn reset(&mut self) {
+        for fault in self.holds.iter_mut().chain(&mut self.partitions) {
+            fault.affected = 0;
+            fault.counted.clear();
+        }
+    }
+
+    pub(crate) fn start_partition(&mut self, id: FaultId, links: Links) {
+        self.partitions.push(new_fault(id, links));
+    }
+
+    /// Starts a hold. Messages that are already held count as affected if it covers them too.
+    pub(crate) fn start_hold(
+        &mut self,
+        id: FaultId,
+        links: Links,
+        held: impl Iterator<Item = Header>,
+    ) {
+        let mut hold = new_fault(id, links);
+        for message in held {
+            if hold.covers(message) {
+                hold.count(message);
+            }
+        }
+        self.holds.push(hold);
+    }
+
+    /// Ends a fault. Returns the number of messages it affected, or `None` if it is not active.
+    pub(crate) fn end(&mut self, id: FaultId) -> Option<u64> {
+        for faults in [&mut self.holds, &mut self.partitions] {
+            if let Some(index) = faults.iter().position(|fault| fault.id == id) {
+                return Some(faults.remove(index).affected);
+            }
+        }
+        None
+    }
+
+    pub(crate) fn affected(&self, id: FaultId) -> Option<u64> {
+        let mut faults = self.holds.iter().chain(&self.partitions);
+        faults
+            .find(|fault| fault.id == id)
+            .map(|fault| fault.affected)
+    }
+
+    /// Returns `true` if a hold covers the message.
+    pub(crate) fn is_held(&self, message: Header) -> bool {
+        self.holds.iter().any(|hold| hold.covers(message))
+    }
+
+    /// Applies all active faults to a message that is due.
+    ///
+    /// A hold takes precedence over a partition, which is checked again when the message is
+    /// released.
+    pub(crate) fn apply(&mut self, message: Header) -> Delivery {
+        let mut held = false;
+        for hold in self.holds.iter_mut().filter(|hold| hold.covers(message)) {
+            hold.count(message);
+            held = true;
+        }
+        if held {
+            return Delivery::Hold;
+        }
+        let mut dropped_by = None;
+        for fault in self
+            .partitions
+            .iter_mut()
+            .filter(|partition| partition.covers(message))
+        {
+            fault.count(message);
+            dropped_by.get_or_insert(fault.id);
+        }
+        dropped_by.map_or(Delivery::Deliver, Delivery::Drop)
+    }
+}
+
+fn new_fault(id: FaultId, links: Links) -> ActiveFault {
+    ActiveFault {
+        id,
+        links,
+        affected: 0,
+        counted: FxHashSet::default(),
+    }
+}

@@ -1,0 +1,179 @@
+//! Resolves the selector of a fault to a set of links.
+
+use swelkie_protocol::Rng;
+use swelkie_protocol::diagnostic::Diagnostic;
+
+use super::Participants;
+use super::choice::{choose_side, majorities_ring};
+use super::file::{Keyword, Selection};
+use super::format::{NameList, SendersByReceiver, Sides, Spanned};
+use super::kinds::FaultKind;
+use super::resolve::Resolver;
+use crate::{Endpoint, EndpointSet, Links};
+
+/// Returns the set of all links between nodes.
+pub(super) fn between_nodes(cluster: &Participants) -> Links {
+    let nodes = EndpointSet::nodes(cluster.layout());
+    Links::Between {
+        from: nodes.clone(),
+        to: nodes,
+    }
+}
+
+impl Resolver<'_> {
+    /// Resolves `selection` for a fault of the given kind, or for `[[network.link]]` if `None`.
+    pub(super) fn resolve_links(
+        &mut self,
+        kind: Option<FaultKind>,
+        selection: &Selection,
+        rng: &mut Rng,
+    ) -> Result<Links, Diagnostic> {
+        let nodes = EndpointSet::nodes(self.cluster.layout());
+        match selection {
+            Selection::AllLinks => Ok(between_nodes(self.cluster)),
+            Selection::Targets(names) if kind.is_some_and(FaultKind::is_partitioning) => {
+                let is_valid =
+                    |keyword: Keyword| kind.is_some_and(|kind| keyword.is_valid_for(kind));
+                if let Some(keyword) = self.keyword(names, is_valid)? {
+                    return Ok(self.random_partition(keyword, rng));
+                }
+                let targets = self.resolve_set(kind, names, rng)?;
+                Ok(self.isolate(targets))
+            }
+            Selection::Targets(names) => {
+                Ok(Links::Both(self.resolve_set(kind, names, rng)?, nodes))
+            }
+            Selection::Between(a, b) => Ok(Links::Both(
+                self.resolve_set(kind, a, rng)?,
+                self.resolve_set(kind, b, rng)?,
+            )),
+            Selection::FromTo(from, to) => {
+                let mut resolve = |names: &Option<Spanned<NameList>>| {
+                    let set = names
+                        .as_ref()
+                        .map(|names| self.resolve_set(kind, names, rng));
+                    set.transpose()
+                };
+                let (from, to) = (resolve(from)?, resolve(to)?);
+                Ok(match (from, to) {
+                    (Some(from), Some(to)) => Links::Between { from, to },
+                    (Some(from), None) => Links::Between {
+                        to: self.other_nodes(&from),
+                        from,
+                    },
+                    (None, Some(to)) => Links::Between {
+                        from: self.other_nodes(&to),
+                        to,
+                    },
+                    (None, None) => between_nodes(self.cluster),
+                })
+            }
+            Selection::Sides(sides) => self.sides(sides),
+            Selection::Grudge(grudge) => self.grudge(grudge, rng),
+        }
+    }
+
+    /// Chooses a random partition for `keyword` and returns the links that it blocks.
+    pub(super) fn random_partition(&self, keyword: Keyword, rng: &mut Rng) -> Links {
+        let n = self.cluster.nodes.len();
+        if keyword == Keyword::MajoritiesRing {
+            let mut grudge = vec![self.empty_set(); n + self.cluster.services.len()];
+            for (node, senders) in majorities_ring(n, rng).into_iter().enumerate() {
+                senders
+                    .iter()
+                    .for_each(|&sender| grudge[node].insert(Endpoint(sender as u32)));
+            }
+            return Links::Grudge(grudge);
+        }
+        self.isolate(self.node_set(&choose_side(keyword, n, rng)))
+    }
+
+    /// Returns the links between `targets` and all other nodes.
+    fn isolate(&self, targets: EndpointSet) -> Links {
+        let rest = self.other_nodes(&targets);
+        self.two_sides(targets, rest)
+    }
+
+    fn two_sides(&self, a: EndpointSet, b: EndpointSet) -> Links {
+        let clients = Endpoint(u32::MAX);
+        let empty = self.empty_set();
+        if a == empty || b == empty || a.contains(clients) || b.contains(clients) {
+            return Links::Both(a, b);
+        }
+        let layout = self.cluster.layout();
+        let side = |endpoint| match (a.contains(endpoint), b.contains(endpoint)) {
+            (true, _) => 0,
+            (_, true) => 1,
+            _ => Links::NO_SIDE,
+        };
+        Links::Sides(
+            (0..layout.nodes + layout.services)
+                .map(|endpoint| side(Endpoint(endpoint)))
+                .collect(),
+        )
+    }
+
+    /// Returns the nodes that are not in `targets`.
+    pub(super) fn other_nodes(&self, targets: &EndpointSet) -> EndpointSet {
+        let nodes = 0..self.cluster.nodes.len();
+        let rest: Vec<usize> = nodes
+            .filter(|&node| !targets.contains(Endpoint(node as u32)))
+            .collect();
+        self.node_set(&rest)
+    }
+
+    pub(super) fn node_set(&self, nodes: &[usize]) -> EndpointSet {
+        let mut set = self.empty_set();
+        nodes
+            .iter()
+            .for_each(|&node| set.insert(Endpoint(node as u32)));
+        set
+    }
+
+    fn sides(&mut self, sides: &Spanned<Sides>) -> Result<Links, Diagnostic> {
+        let clients = Endpoint(u32::MAX);
+        let layout = self.cluster.layout();
+        let mut side_of = vec![Links::NO_SIDE; (layout.nodes + layout.services) as usize];
+        let mut sets = Vec::new();
+        let mut client_side = None;
+        for (number, names) in sides.get_ref().iter().enumerate() {
+            let side = number as u16;
+            sets.push(self.resolve_list(names)?);
+            for name in names {
+                let members = self.resolve_list(std::slice::from_ref(name))?;
+                let mut on_two_sides =
+                    members.contains(clients) && *client_side.get_or_insert(side) != side;
+                for (endpoint, current_side) in side_of.iter_mut().enumerate() {
+                    if members.contains(Endpoint(endpoint as u32)) {
+                        on_two_sides |= *current_side != Links::NO_SIDE && *current_side != side;
+                        *current_side = side;
+                    }
+                }
+                if on_two_sides {
+                    let message = format!("`{}` is on two sides", name.get_ref());
+                    return Err(self.source.error(name.span(), message));
+                }
+            }
+        }
+        if let [a, b] = &sets[..] {
+            return Ok(self.two_sides(a.clone(), b.clone()));
+        }
+        if client_side.is_some() {
+            let message = "`clients` can be on a side only if there are exactly two sides";
+            let help = r#"partition them with a separate fault: between = ["clients", "n0"]"#;
+            return Err(self.source.error(sides.span(), message).with_help(help));
+        }
+        Ok(Links::Sides(side_of))
+    }
+
+    fn grudge(&mut self, grudge: &SendersByReceiver, rng: &mut Rng) -> Result<Links, Diagnostic> {
+        let layout = self.cluster.layout();
+        let mut senders = vec![self.empty_set(); (layout.nodes + layout.services) as usize];
+        for (receiver, names) in grudge {
+            let endpoint = self.cluster.index_of(receiver.get_ref());
+            let endpoint = endpoint.ok_or_else(|| self.unknown_name(receiver))?;
+            senders[endpoint] = self.resolve_set(None, names, rng)?;
+        }
+        Ok(Links::Grudge(senders))
+    }
+}

@@ -1,0 +1,93 @@
+//! Attachments of a test case, read from the run directory: stderr excerpts and the HTML report.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use super::{Case, Status};
+
+/// Maximum size of one node's stderr excerpt.
+const MAX_TAIL_BYTES: u64 = 8 << 10;
+/// Maximum number of nodes whose stderr is attached.
+const MAX_NODES: usize = 32;
+
+/// Data that accompanies a [`Case`] but is not part of its report.
+#[derive(Clone, Debug, Default)]
+pub struct Attachments {
+    /// Stderr excerpts of the nodes that wrote to stderr.
+    pub stderr: Vec<StderrTail>,
+    /// Files that the CI system should link from the test case.
+    pub files: Vec<PathBuf>,
+}
+
+/// The end of a node's stderr log.
+#[derive(Clone, Debug)]
+pub struct StderrTail {
+    /// The node's name, taken from the name of the log file.
+    pub node: String,
+    /// The last bytes of the log, starting at a line boundary where possible.
+    pub text: Vec<u8>,
+    /// Size of the whole log in bytes.
+    pub len: u64,
+}
+
+impl Attachments {
+    /// Reads the attachments of `case` from its run directory. Only failures and errors have
+    /// attachments. Unreadable files are skipped.
+    #[must_use]
+    pub fn for_case(case: &Case) -> Attachments {
+        let directory = case
+            .report()
+            .and_then(|report| report.run.directory.as_ref());
+        match (case.status(), directory) {
+            (Status::Failed | Status::Error, Some(directory)) => Attachments::read(directory),
+            _ => Attachments::default(),
+        }
+    }
+
+    fn read(directory: &Path) -> Attachments {
+        let report = directory.join("report.html");
+        Attachments {
+            stderr: read_tails(&directory.join("nodes")).unwrap_or_default(),
+            files: report.is_file().then_some(report).into_iter().collect(),
+        }
+    }
+}
+
+/// Reads the tails of the non-empty stderr logs in `directory`, sorted by node name.
+fn read_tails(directory: &Path) -> io::Result<Vec<StderrTail>> {
+    let mut logs = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        let name = path
+            .file_name()
+            .map(|name| name.to_string_lossy().into_owned());
+        if let Some(node) = name
+            .as_deref()
+            .and_then(|name| name.strip_suffix(".stderr.log"))
+        {
+            logs.push((node.to_owned(), path));
+        }
+    }
+    // Sort by length first, so that n2 comes before n10.
+    logs.sort_by(|a, b| (a.0.len(), &a.0).cmp(&(b.0.len(), &b.0)));
+    let tails = logs
+        .into_iter()
+        .filter_map(|(node, path)| read_tail(node, &path).ok());
+    Ok(tails.filter(|tail| tail.len > 0).take(MAX_NODES).collect())
+}
+
+fn read_tail(node: String, path: &Path) -> io::Result<StderrTail> {
+    let mut file = File::open(path)?;
+    let len = file.metadata()?.len();
+    file.seek(SeekFrom::Start(len.saturating_sub(MAX_TAIL_BYTES)))?;
+    let mut text = Vec::new();
+    file.take(MAX_TAIL_BYTES).read_to_end(&mut text)?;
+    if len > MAX_TAIL_BYTES
+        && let Some(newline) = text.iter().position(|&byte| byte == b'\n')
+        && newline + 1 < text.len()
+    {
+        text.drain(..=newline);
+    }
+    Ok(StderrTail { node, text, len })
+}

@@ -1,0 +1,270 @@
+// Decodes the embedded run into the model that all sections use. Tables are objects of typed
+// arrays, indexed by row, and all times are in nanoseconds.
+//
+//   #data-run ──── base64, inflate ──► columns ──► run
+//   #data-bodies-N ── inflated on first use ─────► message bodies
+//
+// An endpoint is a node, service or client, identified by its index in `run.endpoints`. Nodes come
+// first. `messages.outcome` is 0 for delivered, 1 for in flight and 2 for dropped.
+
+import { decodeBase64, inflate, openContainer, prefixSums } from "./columns.js";
+
+/** Returns a function that looks up the base64 text of an embedded data element by name. */
+export function embeddedReader() {
+  return (name) => document.getElementById(`data-${name}`)?.textContent ?? null;
+}
+
+/** Loads the embedded run. `read(name)` returns the base64 text of `run`, `bodies-0` and so on. */
+export async function loadRun(read = embeddedReader()) {
+  const data = read("run");
+  if (!data) throw new Error("the report contains no data");
+  const file = await openContainer(decodeBase64(data));
+  const { header } = file;
+  const index = new Map(header.endpoints.map((endpoint, number) => [endpoint.name, number]));
+  const messages = readMessages(file, header);
+  const bodies = readBodies(file, header, messages, read);
+  return {
+    report: header.report,
+    endpoints: header.endpoints,
+    endpointIndex: (name) => index.get(name) ?? -1,
+    kinds: header.kinds,
+    reasons: header.reasons,
+    faults: header.faults,
+    messages,
+    body: bodies.body,
+    hasBody: bodies.hasBody,
+    searchBodies: bodies.search,
+    operations: readOperations(file, header),
+    propagation: header.propagation && readPropagation(file, header),
+    anomalyValue: (anomaly) => header.anomaly_values[anomaly] ?? -1,
+    uptimes: header.uptimes,
+    topology: header.topology && readTopology(file, header),
+    end: header.end,
+  };
+}
+
+// The smallest array type that can hold an endpoint index.
+const endpointArrayType = (header) => (header.endpoints.length > 65535 ? Uint32Array : Uint16Array);
+
+function readMessages(file, header) {
+  const EndpointArray = endpointArrayType(header);
+  const KindArray = header.kinds.length > 65535 ? Uint32Array : Uint16Array;
+  const sent = file.numbers("message.sent", Float64Array);
+  return {
+    count: header.messages,
+    id: file.numbers("message.id", Float64Array),
+    sent,
+    endTime: decodeEndTimes(sent, file.numbers("message.duration", Float64Array)),
+    src: file.numbers("message.src", EndpointArray),
+    dest: file.numbers("message.dest", EndpointArray),
+    kind: file.numbers("message.kind", KindArray),
+    outcome: file.numbers("message.outcome", Uint8Array),
+    reason: file.numbers("message.reason", Uint8Array, -1),
+    fault: file.numbers("message.fault", Uint16Array, -1),
+    request: decodeRequestRows(file.numbers("message.request", Int32Array)),
+    size: file.numbers("message.size", Uint32Array),
+    duplicate: file.numbers("message.duplicate", Uint8Array),
+  };
+}
+
+// Converts durations to end times in place. A duration is stored plus one, with 0 for "no end".
+function decodeEndTimes(starts, durations) {
+  for (let index = 0; index < durations.length; index += 1) {
+    durations[index] = durations[index] === 0 ? NaN : starts[index] + durations[index] - 1;
+  }
+  return durations;
+}
+
+// Converts backward distances to row numbers in place. A distance of 0 means "none".
+function decodeRequestRows(rows) {
+  for (let row = 0; row < rows.length; row += 1) rows[row] = rows[row] === 0 ? -1 : row - rows[row];
+  return rows;
+}
+
+// A block is the concatenation of the bodies of its rows. The most recently used block is cached.
+function readBodies(file, header, messages, read) {
+  const included = file.numbers("message.body", Uint8Array);
+  const { blocks } = header;
+  let latest = { number: -1, bytes: null };
+  const block = (number) => {
+    if (latest.number !== number) {
+      const data = read(`bodies-${number}`);
+      const bytes = data ? inflate(decodeBase64(data)) : Promise.reject(new Error("the block is missing from the report"));
+      latest = { number, bytes };
+    }
+    return latest.bytes;
+  };
+  const lastRow = (number) => (number + 1 < blocks.length ? blocks[number + 1].row : messages.count);
+  return {
+    hasBody: (row) => included[row] === 1,
+    /** Returns the JSON text of a message body, or null if the report does not include it. */
+    async body(row) {
+      if (included[row] !== 1) return null;
+      let number = blocks.length - 1;
+      while (number > 0 && blocks[number].row > row) number -= 1;
+      let start = 0;
+      for (let earlier = blocks[number].row; earlier < row; earlier += 1) {
+        if (included[earlier] === 1) start += messages.size[earlier];
+      }
+      const bytes = await block(number);
+      return new TextDecoder().decode(bytes.subarray(start, start + messages.size[row]));
+    },
+    /**
+     * Returns the rows whose bodies contain `text`, ignoring case if `text` is ASCII. Calls
+     * `onProgress` with a fraction from 0 to 1.
+     */
+    async search(text, onProgress = () => {}, signal = null) {
+      const rows = [];
+      const needle = makeNeedle(text);
+      for (let number = 0; number < blocks.length && text !== ""; number += 1) {
+        if (signal?.aborted) throw signal.reason;
+        const bytes = await inflate(decodeBase64(read(`bodies-${number}`) ?? ""));
+        searchBlock(needle, bytes, rows, blocks[number].row, lastRow(number), included, messages.size);
+        onProgress((number + 1) / blocks.length);
+      }
+      return Uint32Array.from(rows);
+    },
+  };
+}
+
+// Decodes both the search text and the bodies with one character per byte, so that string offsets
+// equal byte offsets. Case is folded only if the search text is ASCII.
+function makeNeedle(text) {
+  const ascii = /^[\x00-\x7f]*$/.test(text);
+  const normalize = (bytes) => {
+    const characters = new TextDecoder("windows-1252").decode(bytes);
+    return ascii ? characters.toLowerCase() : characters;
+  };
+  return { normalize, text: normalize(new TextEncoder().encode(text)) };
+}
+
+function searchBlock(needle, bytes, rows, first, end, included, sizes) {
+  const haystack = needle.normalize(bytes);
+  let found = haystack.indexOf(needle.text);
+  let start = 0;
+  for (let row = first; row < end && found !== -1; row += 1) {
+    if (included[row] !== 1) continue;
+    const after = start + sizes[row];
+    if (found < start) found = haystack.indexOf(needle.text, start);
+    if (found !== -1 && found + needle.text.length <= after) rows.push(row);
+    // A match that spans two bodies belongs to neither.
+    if (found !== -1 && found < after) found = haystack.indexOf(needle.text, Math.min(after, haystack.length));
+    start = after;
+  }
+}
+
+function readOperations(file, header) {
+  const invoked = file.numbers("operation.invoked", Float64Array);
+  const error = file.strings("operation.error");
+  const EndpointArray = endpointArrayType(header);
+  return {
+    count: header.operations,
+    process: file.numbers("operation.process", Float64Array),
+    node: file.numbers("operation.node", EndpointArray),
+    client: file.numbers("operation.client", EndpointArray),
+    f: header.functions,
+    fIndex: file.numbers("operation.f", Uint8Array),
+    invoked,
+    completed: decodeEndTimes(invoked, file.numbers("operation.duration", Float64Array)),
+    outcome: file.numbers("operation.outcome", Uint8Array),
+    recovery: file.numbers("operation.recovery", Uint8Array),
+    sends: file.numbers("lag.operation", Uint32Array),
+    lags: file.numbers("lag.duration", Float64Array).map((duration) => (duration === 0 ? Infinity : duration - 1)),
+    input: file.strings("operation.input"),
+    output: file.strings("operation.output"),
+    error: (operation) => error(operation) || null,
+  };
+}
+
+function readPropagation(file, header) {
+  const { exact, carriers, drops_complete: complete, has_manifest: hasManifest, has_final_reads: hasFinalReads } = header.propagation;
+  return {
+    exact,
+    carriers,
+    ...readValues(file),
+    arrivals: readArrivals(file, endpointArrayType(header)),
+    drops: {
+      offset: prefixSums(file.numbers("drop.count", Uint32Array)),
+      row: file.numbers("drop.row", Int32Array, -1),
+      endpoint: file.numbers("drop.endpoint", endpointArrayType(header)),
+      complete,
+    },
+    manifest: hasManifest
+      ? {
+          offset: prefixSums(file.numbers("manifest.count", Uint32Array)),
+          value: file.numbers("manifest.value", Uint32Array),
+        }
+      : null,
+    finalReads: hasFinalReads ? readFinalReads(file) : null,
+  };
+}
+
+function readValues(file) {
+  const invoked = file.numbers("value.invoked", Float64Array);
+  const text = file.strings("value.text");
+  let index = null;
+  return {
+    values: {
+      count: invoked.length,
+      text,
+      invoked,
+      acked: decodeEndTimes(invoked, file.numbers("value.acked", Float64Array)),
+      failed: file.numbers("value.failed", Uint8Array),
+    },
+    /** Returns the id of the value with this JSON text, or -1. */
+    indexOf(wanted) {
+      index ??= new Map(Array.from(invoked, (_, value) => [text(value), value]));
+      return index.get(wanted) ?? -1;
+    },
+  };
+}
+
+function readArrivals(file, EndpointArray) {
+  const offset = prefixSums(file.numbers("arrival.count", Uint32Array));
+  const parent = file.numbers("arrival.parent", Int32Array);
+  for (let value = 0; value + 1 < offset.length; value += 1) {
+    const start = offset[value];
+    // A parent is stored as one plus its index among the arrivals of the same value.
+    for (let arrival = start; arrival < offset[value + 1]; arrival += 1) {
+      parent[arrival] = parent[arrival] === 0 ? -1 : start + parent[arrival] - 1;
+    }
+  }
+  return {
+    offset,
+    endpoint: file.numbers("arrival.endpoint", EndpointArray),
+    row: file.numbers("arrival.row", Int32Array, -1),
+    time: file.numbers("arrival.time", Float64Array),
+    parent,
+  };
+}
+
+// Reads the final read of each node. `status(value, node)` returns 1 if the read contains the
+// value, 0 if it does not, and 2 if the node has no final read.
+function readFinalReads(file) {
+  const counts = file.numbers("final_read.count", Uint32Array);
+  const values = file.numbers("final_read.value", Uint32Array);
+  const sets = [];
+  let position = 0;
+  for (const count of counts) {
+    const end = position + Math.max(0, count - 1);
+    sets.push(count === 0 ? null : new Set(values.subarray(position, end)));
+    position = end;
+  }
+  return {
+    node: sets.map((_, node) => node),
+    status(value, node) {
+      const set = sets[node];
+      if (set === null) return 2;
+      return set.has(value) ? 1 : 0;
+    },
+  };
+}
+
+function readTopology(file, header) {
+  const to = file.numbers("edge.to", Uint32Array);
+  const from = file.numbers("edge.from", Uint32Array);
+  return {
+    edges: Array.from(from, (node, edge) => [node, to[edge]]),
+    position: header.topology.position,
+  };
+}

@@ -1,0 +1,143 @@
+// Shows the path of a followed value, both in the diagram and as text in a panel.
+
+import { messageArrow, drawHighlighted } from "./arrows.js";
+import { canvasFont, color, drawText } from "./canvas.js";
+import { build, button } from "./dom.js";
+import { selectMessage, followValue, centerOnTime } from "./navigation.js";
+import { pluralize, formatTime, escapeText } from "./text.js";
+import { view } from "./view.js";
+import { valueText, endpointName, messageType, describeDrop } from "./labels.js";
+
+/** Maximum number of dropped messages to draw, and of items in a list. */
+const MAX_DRAWN_DROPS = 1000;
+const MAX_LIST_ITEMS = 60;
+
+/** Draws the path of a value and the selected message on top of the faded diagram. */
+export function drawPath(context, frame, layout, { value, steps, drops, unreached, missing }, selectedRow) {
+  const { run } = frame;
+  const text = valueText(run, value);
+  const dropArrows = drops.slice(0, MAX_DRAWN_DROPS).map((row) => messageArrow(frame, layout, row));
+  for (const arrow of dropArrows) drawHighlighted(context, run, arrow, { width: dropArrows.length < 12 ? 2 : 1 });
+  for (const { row } of steps) if (row >= 0) drawHighlighted(context, run, messageArrow(frame, layout, row));
+  if (selectedRow >= 0) drawHighlighted(context, run, messageArrow(frame, layout, selectedRow), { width: 4 });
+  const unreachedLabels = unreached.map((endpoint) => labelTrack(context, frame, layout, endpoint, `∅ ${text} never arrived`));
+  const missingLabels = missing.map(({ endpoint }) => labelTrack(context, frame, layout, endpoint, `∅ ${text} arrived but is missing from the final read`));
+  labelDrops(context, frame, dropArrows.filter(Boolean), [...unreachedLabels, ...missingLabels]);
+  steps.forEach((step, i) => drawStepNumber(context, frame, layout, step, i + 1));
+}
+
+/** Labels dropped messages with their drop reason, avoiding the `occupied` boxes. */
+function labelDrops(context, frame, arrows, occupied) {
+  const drawn = [];
+  context.font = canvasFont(11, "bold");
+  for (const { row, x2, y2 } of arrows) {
+    const text = describeDrop(frame.run, row);
+    if (drawn.filter((label) => label === text).length > 2) continue;
+    const width = context.measureText(text).width;
+    const isFree = ({ left, y }) =>
+      left > frame.left && left + width < frame.right && !occupied.some((box) => Math.abs(box.y - y) < 14 && box.left < left + width && left < box.right);
+    // Try to the right of the cross, then below it.
+    const position = [{ left: x2 + 12, y: y2 }, { left: x2 - width, y: y2 + 16 }].find(isFree);
+    if (!position) continue;
+    drawn.push(text);
+    occupied.push({ ...position, right: position.left + width });
+    drawText(context, text, position.left, position.y, { color: "--bad", font: canvasFont(11, "bold"), halo: true });
+  }
+}
+
+function drawStepNumber(context, frame, { tracks, trackIndex }, { endpoint, time }, number) {
+  const track = tracks[trackIndex[endpoint]];
+  if (!track) return;
+  const [x, y] = [frame.x(time), frame.top + track.middle];
+  context.fillStyle = color("--accent");
+  context.beginPath();
+  context.arc(x, y, Math.min(9, Math.max(6, track.height / 3)), 0, 2 * Math.PI);
+  context.fill();
+  drawText(context, String(number), x, y + 0.5, { color: "--bg", font: canvasFont(number > 99 ? 8 : 10.5, "bold"), align: "center" });
+}
+
+/** Draws a label above the right end of a node's track. Returns the box that it occupies. */
+function labelTrack(context, frame, { tracks, trackIndex }, endpoint, text) {
+  const { middle, height } = tracks[trackIndex[endpoint]];
+  const [right, y] = [frame.right - 8, frame.top + middle - Math.min(14, height / 3)];
+  drawText(context, text, right, y, { color: "--bad", font: canvasFont(height > 24 ? 12 : 10, "bold"), align: "right", halo: true });
+  return { left: right - context.measureText(text).width, right, y };
+}
+
+/** Builds the panel that describes the path of a value. */
+export function pathPanel(run, path) {
+  const { value, steps, drops, unreached, missing } = path;
+  const text = valueText(run, value);
+  const nodes = run.endpoints.filter((endpoint) => endpoint.role === "node").length;
+  const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
+  const stop = () => view.select({ value: -1, node: -1 });
+  return build(
+    "section",
+    { class: "path", "aria-label": `Path of value ${text}` },
+    build("h3", {}, `Path of value ${text} `, button("show whole path", () => followValue(run, value)), button("stop following", stop)),
+    run.propagation.exact ? null : build("p", { class: "inferred" }, "The values in each message are inferred, because these nodes use a custom protocol."),
+    build("p", {}, describeRequest(run, value)),
+    build("ol", {}, ...truncateList(steps.map((step) => stepLine(run, step)))),
+    drops.length > 0 ? build("h4", {}, "Dropped messages") : null,
+    build("ul", {}, ...truncateList(dropLines(run, drops))),
+    run.propagation.drops.complete ? null : build("p", { class: "inferred" }, "The list of dropped messages is incomplete."),
+    unreached.length > 0
+      ? build("p", { class: "bad" }, `∅ The value never reached ${names(unreached)}.`)
+      : build("p", { class: "good" }, `✓ The value reached all ${pluralize(nodes, "node")}.`),
+    missing.length > 0 ? build("h4", {}, "Missing from the final read of") : null,
+    build("ul", {}, ...missingLines(run, missing, names)),
+  );
+}
+
+function truncateList(lines) {
+  const more = lines.length - MAX_LIST_ITEMS;
+  return more > 0 ? [...lines.slice(0, MAX_LIST_ITEMS), build("li", {}, `and ${pluralize(more, "more line")}`)] : lines;
+}
+
+function describeRequest(run, value) {
+  const { invoked, acked, failed } = run.propagation.values;
+  const invocation = Number.isNaN(invoked[value]) ? "No known operation added the value" : `A client submitted the value at ${formatTime(invoked[value])}`;
+  if (!Number.isNaN(acked[value])) return `${invocation}. It was acknowledged at ${formatTime(acked[value])}.`;
+  return failed[value] ? `${invocation}. The operation failed.` : `${invocation}. It was never acknowledged.`;
+}
+
+function stepLine(run, { row, endpoint, time, source, isRepeat }) {
+  const from = source >= 0 ? `${endpointName(run, source)} → ` : "→ ";
+  const text = `${from}${endpointName(run, endpoint)} at ${formatTime(time)}${isRepeat ? " (again)" : ""}`;
+  return row >= 0 ? build("li", {}, messageLink(run, row, text), ` ${messageType(run, row)}`) : build("li", {}, `${text} (the message is not included in this report)`);
+}
+
+function groupBy(list, keyFor) {
+  const groups = new Map();
+  for (const item of list) groups.set(keyFor(item), [...(groups.get(keyFor(item)) ?? []), item]);
+  return [...groups];
+}
+
+/**
+ * Lists dropped messages, grouped by destination and reason, as in
+ * `× to n4, blocked by partition-1: from n1 at 1.809 s …`.
+ */
+function dropLines(run, drops) {
+  const { src, dest, endTime } = run.messages;
+  const titleFor = (row) => `× to ${endpointName(run, dest[row])}, ${describeDrop(run, row)}:`;
+  return groupBy(drops.slice(0, MAX_DRAWN_DROPS), titleFor).map(([title, rows]) => {
+    const links = rows.slice(0, 12).flatMap((row) => [" ", messageLink(run, row, `from ${endpointName(run, src[row])} at ${formatTime(endTime[row])}`)]);
+    return build("li", {}, title, ...links, rows.length > 12 ? ` and ${pluralize(rows.length - 12, "more message")}` : null);
+  });
+}
+
+/** Lists the nodes that received the value and lost it, grouped by the fault that stopped them. */
+function missingLines(run, missing, names) {
+  return groupBy(missing, ({ down }) => `${down?.from} ${down?.faultName}`).map(([, nodes]) => {
+    const [{ down }] = nodes;
+    const prefix = `∅ ${names(nodes.map((node) => node.endpoint))}: `;
+    if (!down) return build("li", { class: "bad" }, `${prefix}although the value was delivered`);
+    const link = button(`${down.label} from ${formatTime(down.from)}`, () => centerOnTime(down.from), { class: "link" });
+    return build("li", { class: "bad" }, prefix, link, `${down.faultName ? ` (${escapeText(down.faultName, 60)})` : ""} after receiving the value`);
+  });
+}
+
+/** Builds a link that selects a message. */
+export function messageLink(run, row, text) {
+  return button(text, () => selectMessage(run, row), { class: "link" });
+}

@@ -1,0 +1,83 @@
+// Computes the path of a value: where it arrived, where it was dropped, and which nodes it missed.
+//
+//   c3 ──①──► n2 ──②──► n1 ──③──► n0        arrivals, in time order
+//                         └──×  n4           a dropped message that contained the value
+
+import { faultModel } from "./faults.js";
+
+/**
+ * Returns the path of a value:
+ *
+ * - `steps`: its arrivals in time order, as `{ row, endpoint, time, source, isRepeat }`.
+ * - `drops`: the rows of the dropped messages that contained it.
+ * - `unreached`: the nodes that it never reached.
+ * - `missing`: the nodes that received it but lack it in their final read, as
+ *   `{ endpoint, since, down }`. `down` is the node's first downtime after the arrival, or null.
+ * - `from`, `to`: the time span in which it propagated.
+ */
+export function valuePath(run, value) {
+  const { arrivals, drops, finalReads } = run.propagation;
+  const order = indexRange(arrivals, value).sort((a, b) => arrivals.time[a] - arrivals.time[b] || a - b);
+  const seen = new Set();
+  const steps = order.map((i) => {
+    const [endpoint, row, parent] = [arrivals.endpoint[i], arrivals.row[i], arrivals.parent[i]];
+    const isRepeat = seen.has(endpoint);
+    seen.add(endpoint);
+    const source = row >= 0 ? run.messages.src[row] : parent >= 0 ? arrivals.endpoint[parent] : -1;
+    return { row, endpoint, time: arrivals.time[i], source, isRepeat };
+  });
+  const dropRows = indexRange(drops, value).map((i) => drops.row[i]).filter((row) => row >= 0).sort((a, b) => a - b);
+  const nodes = run.endpoints.map((_, endpoint) => endpoint).filter((endpoint) => run.endpoints[endpoint].role === "node");
+  const isMissing = (endpoint) => seen.has(endpoint) && finalReads?.status(value, endpoint) === 0;
+  return {
+    value,
+    steps,
+    drops: dropRows,
+    unreached: nodes.filter((endpoint) => !seen.has(endpoint)),
+    missing: nodes.filter(isMissing).map((endpoint) => describeLoss(run, endpoint, steps)),
+    ...propagationSpan(run, value, steps, dropRows),
+  };
+}
+
+function indexRange({ offset }, value) {
+  return Array.from({ length: offset[value + 1] - offset[value] }, (_, i) => offset[value] + i);
+}
+
+function describeLoss(run, endpoint, steps) {
+  const since = steps.findLast((step) => step.endpoint === endpoint).time;
+  const isAfter = (state) => state.endpoint === endpoint && state.kind === "down" && state.from >= since;
+  return { endpoint, since, down: faultModel(run).states.find(isAfter) ?? null };
+}
+
+/**
+ * Returns the time span up to the last arrival. Only the first drop per destination counts, because
+ * a node that retries forever would otherwise extend the span to the end of the run.
+ */
+function propagationSpan(run, value, steps, drops) {
+  const { sent, endTime, dest } = run.messages;
+  const firstDrops = drops.filter((row, i) => drops.findIndex((other) => dest[other] === dest[row]) === i);
+  const times = [run.propagation.values.invoked[value], ...steps.map((step) => step.time), ...firstDrops.flatMap((row) => [sent[row], endTime[row]])];
+  const known = times.filter(Number.isFinite);
+  return known.length > 0 ? { from: Math.min(...known), to: Math.max(...known) } : { from: 0, to: run.end };
+}
+
+/** Returns a window that shows a path, plus any nearby crashes and `extraTimes`. */
+export function pathWindow(run, path, extraTimes = []) {
+  const maxDistance = Math.max(40 * (path.to - path.from), 0.1 * run.end);
+  const near = [...extraTimes, ...path.missing.map(({ down }) => down?.from)].filter((time) => Math.abs(time - path.from) < maxDistance);
+  const [from, to] = [Math.min(path.from, ...near), Math.max(path.to, ...near)];
+  const padding = Math.max(0.18 * (to - from), 5e6);
+  return { from: from - padding, to: to + padding * 1.6 };
+}
+
+/**
+ * Returns the message that best explains the state of a value at `node`, or -1. In order of
+ * preference: the last drop to the node, the last delivery to it, the last drop to any node, and
+ * the last delivery to any node.
+ */
+export function mostRelevantRow(run, { steps, drops }, node) {
+  const { dest } = run.messages;
+  const deliveries = steps.map((step) => step.row).filter((row) => row >= 0);
+  const isToNode = (row) => dest[row] === node;
+  return drops.findLast(isToNode) ?? deliveries.findLast(isToNode) ?? drops.at(-1) ?? deliveries.at(-1) ?? -1;
+}

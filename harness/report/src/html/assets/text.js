@@ -1,0 +1,69 @@
+// Text formatting: escapes untrusted text, and formats numbers with their units.
+
+// Control characters, bidirectional marks and zero-width characters, which could disrupt the
+// display. This is a superset of the characters that `swelkie_protocol::text` escapes.
+const UNSAFE_CHARACTERS = /[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu;
+
+/** Escapes unsafe characters. Text longer than `max` is truncated, and its length is appended. */
+export function escapeText(text, max = 200) {
+  const full = String(text);
+  const prefix = full.length > max ? full.slice(0, max) : full;
+  const escaped = prefix.replace(UNSAFE_CHARACTERS, (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
+  return full.length > max ? `${escaped}… (${formatCount(full.length)} characters)` : escaped;
+}
+
+/** Formats a time in the run, such as `6.307 s`. */
+export function formatTime(ns) {
+  return Number.isFinite(ns) ? `${(ns / 1e9).toFixed(3)} s` : "never";
+}
+
+/** Formats a duration to three significant digits, such as `81.2 ms`, `1.40 s` or `2 min 5 s`. */
+export function formatDuration(ns) {
+  if (!Number.isFinite(ns)) return "–";
+  const size = Math.abs(ns);
+  if (size === 0) return "0 s";
+  if (size < 999.5) return `${threeDigits(ns)} ns`;
+  if (size < 999.5e3) return `${threeDigits(ns / 1e3)} µs`;
+  if (size < 999.5e6) return `${threeDigits(ns / 1e6)} ms`;
+  if (size < 119.5e9) return `${threeDigits(ns / 1e9)} s`;
+  const seconds = Math.round(ns / 1e9);
+  return `${Math.trunc(seconds / 60)} min ${Math.abs(seconds % 60)} s`;
+}
+
+/** Formats a count with thousands separators, or a small fraction to about three digits. */
+export function formatCount(number) {
+  if (!Number.isFinite(number)) return "–";
+  if (!Number.isInteger(number) && Math.abs(number) < 999.5) return threeDigits(number);
+  return Math.round(number).toString().replace(/\B(?=(\d{3})+$)/g, ",");
+}
+
+/** Formats a size, such as `512 B`, `1.50 KiB` or `3.20 MiB`. */
+export function formatBytes(bytes) {
+  if (!Number.isFinite(bytes)) return "–";
+  let size = bytes;
+  let unit = 0;
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  while (Math.abs(size) >= 1023.5 && unit < units.length - 1) {
+    size /= 1024;
+    unit += 1;
+  }
+  return `${unit === 0 ? formatCount(size) : threeDigits(size)} ${units[unit]}`;
+}
+
+function threeDigits(number) {
+  const size = Math.abs(number);
+  if (Number.isInteger(number) && size < 1000) return String(number);
+  if (size < 9.995) return number.toFixed(2);
+  if (size < 99.95) return number.toFixed(1);
+  return number.toFixed(0);
+}
+
+/** Formats a count with a noun, such as `1 message` or `12,345 messages`. */
+export function pluralize(n, singular, plural = `${singular}s`) {
+  return `${formatCount(n)} ${n === 1 ? singular : plural}`;
+}
+
+/** Formats a fraction as a percentage, such as `12.5 %`. */
+export function formatPercent(fraction) {
+  return `${Number((fraction * 100).toFixed(1))} %`;
+}

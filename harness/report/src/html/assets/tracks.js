@@ -1,0 +1,110 @@
+// The tracks of the diagram: one horizontal line for each node, service and client, with its state.
+
+import { canvasFont, color, fitText, hatch, strokeLine, drawText } from "./canvas.js";
+import { faultModel } from "./faults.js";
+import { escapeText } from "./text.js";
+import { visibleSpan } from "./timeline.js";
+import { endpointName } from "./labels.js";
+
+/** Up to this many clients get separate tracks by default. */
+const MAX_SEPARATE_CLIENTS = 6;
+
+/** Returns the default display of clients: `each` on its own track, or all `together` on one. */
+export function defaultClientMode(run) {
+  const clients = run.endpoints.filter((endpoint) => endpoint.role === "client").length;
+  return clients <= MAX_SEPARATE_CLIENTS && run.endpoints.length <= 16 ? "each" : "together";
+}
+
+/**
+ * Lays out the tracks: nodes, then services and unknown endpoints, then clients. Returns
+ * `{ tracks, trackIndex, height }`. A track is `{ label, role, endpoints, middle, height }`, where
+ * `middle` is in pixels from the top of the plot.
+ */
+export function layOutTracks(run, clients) {
+  const order = { node: 0, service: 1, unknown: 2, client: 3 };
+  const endpoints = run.endpoints.map((_, endpoint) => endpoint).sort((a, b) => order[run.endpoints[a].role] - order[run.endpoints[b].role] || a - b);
+  const makeTrack = (label, members) => ({ label, role: run.endpoints[members[0]].role, endpoints: members });
+  const clientEndpoints = endpoints.filter((endpoint) => run.endpoints[endpoint].role === "client");
+  const tracks = endpoints.filter((endpoint) => !clientEndpoints.includes(endpoint)).map((endpoint) => makeTrack(endpointName(run, endpoint), [endpoint]));
+  const nodes = tracks.length;
+  if (clients === "each") tracks.push(...clientEndpoints.map((endpoint) => makeTrack(endpointName(run, endpoint), [endpoint])));
+  if (clients === "together" && clientEndpoints.length > 0) tracks.push(makeTrack("clients", clientEndpoints));
+  const nodeHeight = Math.max(6000 / Math.max(300, tracks.length), Math.min(64, 420 / nodes));
+  let height = 4;
+  for (const track of tracks) {
+    track.height = track.role === "client" ? Math.min(nodeHeight, clients === "together" ? 44 : 28) : nodeHeight;
+    track.middle = height + track.height / 2;
+    height += track.height;
+  }
+  const trackIndex = new Int32Array(run.endpoints.length).fill(-1);
+  tracks.forEach((track, i) => track.endpoints.forEach((endpoint) => (trackIndex[endpoint] = i)));
+  return { tracks, trackIndex, height: height + 4 };
+}
+
+const STATE_STYLES = { down: ["rising", "--bad"], paused: ["dots", "--warn"], blocked: ["horizontal", "--bad"] };
+const SIDE_STYLES = [["falling", "--n4"], ["rising", "--n0"], ["horizontal", "--n2"], ["dots", "--n3"]];
+
+/** Draws the tracks, with partition sides behind them and down, paused or blocked states on top. */
+export function drawTracks(context, frame, { tracks, trackIndex }, selectedNode) {
+  const { run, left, right, top } = frame;
+  const { states } = faultModel(run);
+  for (const { endpoint, side, label, from, to } of states.filter((state) => state.kind === "side")) {
+    const [track, span] = [tracks[trackIndex[endpoint]], visibleSpan(frame, { from, to })];
+    if (!track || !span) continue;
+    const [y, height] = [top + track.middle - track.height / 2, track.height];
+    fillHatched(context, SIDE_STYLES[side % SIDE_STYLES.length], { x: span.x, y, width: span.width, height }, 0.26);
+    if (span.width > 16 && height > 14) drawText(context, label, Math.max(span.x, left) + 4, y + 9, { font: canvasFont(11, "bold"), halo: true });
+  }
+  for (const track of tracks) {
+    const y = Math.round(top + track.middle) + 0.5;
+    context.fillStyle = color("--selected");
+    if (track.endpoints.includes(selectedNode)) context.fillRect(left, y - track.height / 2, right - left, track.height);
+    context.strokeStyle = color(track.role === "node" ? "--fg" : "--muted");
+    context.lineWidth = 1;
+    strokeLine(context, [left, y], [right, y]);
+  }
+  for (const state of states) {
+    const [track, span] = [tracks[trackIndex[state.endpoint]], visibleSpan(frame, state)];
+    if (track && span && STATE_STYLES[state.kind]) drawState(context, frame, top + track.middle, track.height, span, state);
+  }
+}
+
+function fillHatched(context, [pattern, colorName], { x, y, width, height }, alpha) {
+  context.globalAlpha = alpha;
+  context.fillStyle = hatch(context, pattern, colorName);
+  context.fillRect(x, y, width, height);
+  context.globalAlpha = 1;
+}
+
+function drawState(context, frame, middle, trackHeight, { x, width }, { kind, label, faultName, to }) {
+  const height = Math.min(trackHeight * 0.62, 26);
+  const box = { x, y: middle - height / 2, width, height };
+  context.fillStyle = color("--bg");
+  context.fillRect(x, box.y, width, height);
+  fillHatched(context, STATE_STYLES[kind], box, 0.55);
+  context.strokeStyle = color(STATE_STYLES[kind][1]);
+  context.lineWidth = 1;
+  context.strokeRect(x, box.y, width, height);
+  const font = canvasFont(10.5, "bold");
+  context.font = font;
+  const text = fitText(context, faultName && kind !== "blocked" ? `${label}: ${escapeText(faultName, 40)}` : label, width - 10);
+  if (height > 12 && text) drawText(context, text, Math.max(x, frame.left) + 5, middle, { color: STATE_STYLES[kind][1], font, halo: true });
+  if (kind !== "down" || to >= frame.run.end) return;
+  // A green bar marks the restart.
+  context.fillStyle = color("--good");
+  context.fillRect(x + width - 1, middle - trackHeight * 0.4, 2.5, trackHeight * 0.8);
+}
+
+/** Draws the track labels. `focusedTrack` is the index of the track with keyboard focus, or -1. */
+export function drawTrackNames(context, { left, top }, { tracks }, focusedTrack) {
+  let nextFree = -Infinity;
+  tracks.forEach(({ label, role, middle }, i) => {
+    if (middle < nextFree) return;
+    nextFree = middle + 12;
+    const font = canvasFont(role === "node" ? 12.5 : 11, role === "node" ? "bold" : "");
+    context.font = font;
+    const colorName = i === focusedTrack ? "--accent" : role === "node" ? "--fg" : "--muted";
+    drawText(context, fitText(context, label, left - 14), left - 8, top + middle, { color: colorName, font, align: "right" });
+    if (i === focusedTrack) context.fillRect(0, top + middle - 8, 4, 16);
+  });
+}

@@ -1,0 +1,196 @@
+//! The binary format of the report's data: independently compressed columns of integers and
+//! strings.
+//!
+//! ```text
+//!   container  header length (4 bytes, little-endian)
+//!              header: deflated JSON, whose `columns` has the offset of each column
+//!              the deflated columns, concatenated
+//!
+//!   integers   LEB128 of each value, or of its zigzag-encoded difference from the previous value
+//!   strings    `name`: concatenated UTF-8; `name.length`: byte length of each string
+//! ```
+//!
+//! Message timestamps make up most of the data, and their differences are small. After compression,
+//! a delta-encoded column is half the size of a column of 8-byte integers.
+//!
+//! The report embeds the container as base64. That alphabet has no `<`, so node output cannot close
+//! the enclosing element.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use zlib_rs::{Deflate, DeflateFlush, Status, compress_bound};
+
+/// A fast compression level, because a run does not finish until its report is written.
+const LEVEL: i32 = 3;
+
+/// Smaller inputs are compressed on the calling thread, because a thread would cost more.
+const MIN_PARALLEL_BYTES: usize = 256 << 10;
+
+/// A set of named columns.
+#[derive(Default)]
+pub(crate) struct Columns(BTreeMap<&'static str, Column>);
+
+struct Column {
+    coding: Coding,
+    count: usize,
+    bytes: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Coding {
+    /// LEB128 of each value.
+    Plain,
+    /// LEB128 of the zigzag-encoded difference from the previous value.
+    Delta,
+    /// Raw bytes.
+    Bytes,
+}
+
+/// The header entry that locates a column in the container.
+#[derive(Serialize)]
+pub(crate) struct ColumnRange {
+    coding: Coding,
+    count: usize,
+    /// Byte offset from the end of the header.
+    offset: usize,
+    bytes: usize,
+}
+
+impl Columns {
+    /// Adds an integer column without delta encoding. Suits small or unordered values.
+    pub(crate) fn add_plain(&mut self, name: &'static str, numbers: impl IntoIterator<Item = u64>) {
+        self.add_encoded(name, Coding::Plain, numbers);
+    }
+
+    /// Adds a delta-encoded integer column. Suits values that are close to their predecessor.
+    pub(crate) fn add_deltas(
+        &mut self,
+        name: &'static str,
+        numbers: impl IntoIterator<Item = u64>,
+    ) {
+        let mut previous = 0;
+        let difference = |number: u64| {
+            let difference = number.wrapping_sub(previous) as i64;
+            previous = number;
+            zigzag(difference)
+        };
+        self.add_encoded(name, Coding::Delta, numbers.into_iter().map(difference));
+    }
+
+    /// Adds a string column `name`, and a column `lengths` with the byte length of each string.
+    pub(crate) fn add_strings<T: AsRef<str>>(
+        &mut self,
+        (name, lengths): (&'static str, &'static str),
+        strings: impl IntoIterator<Item = T>,
+    ) {
+        let (mut bytes, mut sizes) = (Vec::new(), Vec::new());
+        for text in strings {
+            bytes.extend_from_slice(text.as_ref().as_bytes());
+            sizes.push(text.as_ref().len() as u64);
+        }
+        let column = Column {
+            coding: Coding::Bytes,
+            count: bytes.len(),
+            bytes,
+        };
+        self.0.insert(name, column);
+        self.add_plain(lengths, sizes);
+    }
+
+    fn add_encoded(
+        &mut self,
+        name: &'static str,
+        coding: Coding,
+        numbers: impl IntoIterator<Item = u64>,
+    ) {
+        let mut bytes = Vec::new();
+        let mut count = 0;
+        for number in numbers {
+            push_leb128(&mut bytes, number);
+            count += 1;
+        }
+        let column = Column {
+            coding,
+            count,
+            bytes,
+        };
+        self.0.insert(name, column);
+    }
+
+    /// Serializes the container. `header` receives the column directory and returns the header
+    /// JSON.
+    pub(crate) fn pack(
+        self,
+        header: impl FnOnce(BTreeMap<&'static str, ColumnRange>) -> Vec<u8>,
+    ) -> Vec<u8> {
+        let parts: Vec<&[u8]> = self.0.values().map(|column| &column.bytes[..]).collect();
+        let packed = deflate_all(&parts);
+        let mut directory = BTreeMap::new();
+        let mut offset = 0;
+        for ((name, column), bytes) in self.0.iter().zip(&packed) {
+            let entry = ColumnRange {
+                coding: column.coding,
+                count: column.count,
+                offset,
+                bytes: bytes.len(),
+            };
+            offset += bytes.len();
+            directory.insert(*name, entry);
+        }
+        let header = deflate(&header(directory));
+        let mut container = Vec::with_capacity(4 + header.len() + offset);
+        container.extend_from_slice(&(header.len() as u32).to_le_bytes());
+        container.extend_from_slice(&header);
+        for bytes in &packed {
+            container.extend_from_slice(bytes);
+        }
+        container
+    }
+}
+
+thread_local! {
+    /// Reused across columns, because the compressor's tables are larger than most columns.
+    static COMPRESSOR: RefCell<Deflate> = RefCell::new(Deflate::new(LEVEL, false, 15));
+}
+
+/// Compresses each part independently. Large parts are compressed in parallel.
+pub(crate) fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
+    let mut packed = vec![Vec::new(); parts.len()];
+    std::thread::scope(|scope| {
+        for (part, packed) in parts.iter().zip(&mut packed) {
+            match part.len() < MIN_PARALLEL_BYTES {
+                true => *packed = deflate(part),
+                false => drop(scope.spawn(move || *packed = deflate(part))),
+            }
+        }
+    });
+    packed
+}
+
+/// Compresses to raw DEFLATE, which browsers read with `DecompressionStream("deflate-raw")`.
+fn deflate(bytes: &[u8]) -> Vec<u8> {
+    COMPRESSOR.with_borrow_mut(|compressor| {
+        compressor.reset();
+        let mut out = vec![0; compress_bound(bytes.len())];
+        let status = compressor.compress(bytes, &mut out, DeflateFlush::Finish);
+        assert_eq!(status, Ok(Status::StreamEnd), "the buffer is large enough");
+        out[..compressor.total_out() as usize].to_vec()
+    })
+}
+
+/// Zigzag-encodes a signed integer: 0, -1, 1, -2 become 0, 1, 2, 3.
+fn zigzag(number: i64) -> u64 {
+    ((number << 1) ^ (number >> 63)) as u64
+}
+
+/// Appends `number` as unsigned LEB128.
+fn push_leb128(bytes: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        bytes.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+}

@@ -1,0 +1,100 @@
+//! The HTML report: a single `report.html` file that opens from disk in any browser.
+//!
+//! ```text
+//!   results.json ───┐
+//!   history.jsonl ──┼─► ReportData ─┬─► template  static HTML, readable without JavaScript
+//!   messages.jsonl ─┘  (one or two  ├─► data      compressed columns, as base64
+//!                       passes)     ├─► bodies    compressed blocks, as base64
+//!                                   └─► script    the bundled assets
+//! ```
+//!
+//! The report cannot use the network: its Content-Security-Policy allows only the one script whose
+//! hash it names. Node output is either escaped or base64-encoded, so it is never parsed as markup.
+//! `columns.rs` documents the data format, and `assets/model.js` reads it.
+//!
+//! [`HtmlOptions`] limits the size of a report. The report lists whatever was omitted.
+
+mod assets;
+mod bodies;
+mod columns;
+mod data;
+mod messages;
+mod metrics;
+mod operations;
+mod propagation;
+mod template;
+mod topology;
+mod uptime;
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use swelkie_store::archive::{Archive, Window};
+
+use data::ReportData;
+
+/// Size limits for an HTML report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HtmlOptions {
+    /// The messages to include. Defaults to the first 1,500,000.
+    pub window: Window,
+    /// Maximum total size of the compressed message bodies, in bytes. Defaults to 24 MiB.
+    pub body_bytes: usize,
+    /// Size budget for the inputs and outputs of operations, in bytes. Once it is used up, they are
+    /// truncated to a short prefix. Defaults to 16 MiB.
+    pub value_bytes: usize,
+    /// Maximum size of a journal that is analyzed for value propagation, in bytes. Defaults to 1
+    /// GiB.
+    pub journal_bytes: u64,
+}
+
+impl Default for HtmlOptions {
+    fn default() -> HtmlOptions {
+        HtmlOptions {
+            window: Window::first(1_500_000),
+            body_bytes: 24 << 20,
+            value_bytes: 16 << 20,
+            journal_bytes: swelkie_store::propagation::DEFAULT_LIMIT,
+        }
+    }
+}
+
+/// A rendered HTML report.
+#[derive(Clone, Debug)]
+pub struct HtmlReport {
+    /// The complete HTML document.
+    pub html: String,
+    /// Number of messages in the report.
+    pub messages: usize,
+    /// One sentence for each kind of data that was omitted, with how to get it where possible.
+    pub omissions: Vec<String>,
+}
+
+/// Renders the HTML report of a run. Missing or unreadable files are not an error: they are listed
+/// in [`HtmlReport::omissions`].
+#[must_use]
+pub fn render(archive: &Archive, options: &HtmlOptions) -> HtmlReport {
+    let data = ReportData::read(archive, options);
+    let html = template::render(&archive.report, &data);
+    HtmlReport {
+        html,
+        messages: data.messages,
+        omissions: data.omissions,
+    }
+}
+
+/// Writes `report` to `path` atomically, so a reader sees either the old file or the new one.
+///
+/// # Errors
+/// Returns an error that names `path` if the file cannot be written or renamed.
+pub fn write(report: &HtmlReport, path: &Path) -> io::Result<()> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let temp_path = path.with_file_name(format!(".{name}.{}", std::process::id()));
+    let written = fs::write(&temp_path, &report.html).and_then(|()| fs::rename(&temp_path, path));
+    written.map_err(|error| {
+        let _ = fs::remove_file(&temp_path);
+        let text = format!("cannot write {}: {error}", path.display());
+        io::Error::new(error.kind(), text)
+    })
+}

@@ -1,0 +1,219 @@
+//! Follows one value through a run, for `swelkie show --follow-value`: the request that added it,
+//! its path between nodes, where it was lost, and which final reads contain it.
+//!
+//! ```text
+//!   c3 → n0           1.210 s            message 12      a client sent the value to n0
+//!   ├─ n0 → n1        1.310 s  +100 ms   message 15      n1 received it from n0
+//!   │  └─ n1 → n4     …
+//!   └─ n0 → n2        …
+//! ```
+
+mod missing;
+mod text;
+mod tree;
+
+use std::io;
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use swelkie_checkers::{History, Nanos, ValueId, ValueTable};
+use swelkie_engine::FaultRecord;
+use swelkie_protocol::NodeId;
+use swelkie_protocol::text::excerpt;
+use swelkie_store::archive::{Archive, Completion, Operations};
+use swelkie_store::propagation::{Path, Selection};
+
+use super::value;
+
+pub use text::render;
+
+/// Everything that a run recorded about one value.
+#[derive(Clone, Debug, Serialize)]
+pub struct ValueTrace {
+    /// The value, as JSON text.
+    pub value: String,
+    /// The client requests that added the value.
+    pub requests: Vec<AddRequest>,
+    /// The propagation path, or `None` if it cannot be derived from the recorded messages.
+    pub path: Option<Path>,
+    /// The nodes that must receive the value.
+    pub audience: Vec<String>,
+    /// The last successful read of each node that has one.
+    pub last_reads: Vec<LastRead>,
+    /// The node that the output is restricted to, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// The nodes that could have sent the value to `node`, each with the time at which it first
+    /// received the value.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub neighbors: Vec<(NodeId, Option<Nanos>)>,
+    /// The faults of the run, which drops and restarts refer to.
+    pub faults: Vec<FaultRecord>,
+    /// Caveats about the analysis.
+    pub notes: Vec<String>,
+}
+
+/// A client request to add the value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct AddRequest {
+    /// The index of the operation in the history.
+    pub op: usize,
+    /// The client that sent the request.
+    pub client: String,
+    /// The node that the request was sent to.
+    pub node: String,
+    /// The invocation time.
+    pub invoked_ns: Nanos,
+    /// The completion time, or `None` if the operation is pending.
+    pub completed_ns: Option<Nanos>,
+    /// `ok`, `fail`, `info` or `pending`.
+    pub outcome: &'static str,
+    /// The error kind and description, if the operation did not succeed.
+    pub error: Option<(String, String)>,
+}
+
+/// The last successful read of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LastRead {
+    /// The node that was read.
+    pub node: String,
+    /// The completion time of the read.
+    pub at_ns: Nanos,
+    /// `true` if the read returned the value, or `None` if its result was not recorded.
+    pub contains_value: Option<bool>,
+}
+
+/// An error from [`ValueTrace::read`]. Values and names are already escaped.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The run's clients added no values.
+    #[error("the run has no values to follow; expected a broadcast or g-set run")]
+    NoValues,
+    /// No client added the requested value.
+    #[error("value {value} is not among the {count} values of this run; the nearest: {}", .nearest.join(", "))]
+    UnknownValue {
+        /// The requested value.
+        value: String,
+        /// The number of values in the run.
+        count: usize,
+        /// The most similar values, nearest first.
+        nearest: Vec<String>,
+    },
+    /// The requested node is not part of the run.
+    #[error("there is no node {node}; the run's nodes are {}", .nodes.join(", "))]
+    UnknownNode {
+        /// The requested node.
+        node: String,
+        /// The run's nodes.
+        nodes: Vec<String>,
+    },
+    /// The run's files cannot be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl ValueTrace {
+    /// Follows the value that `text` names, either as JSON or as a bare string. If `node` is given,
+    /// the output is restricted to that node.
+    ///
+    /// # Errors
+    /// Returns an error if the run has no such value or node, or if its files cannot be read.
+    pub fn read(archive: &Archive, text: &str, node: Option<&str>) -> Result<ValueTrace, Error> {
+        let operations = archive.operations()?;
+        let history = archive.history(&operations);
+        let nodes = &archive.report.plan.nodes;
+        let value_id = value::find(text, &history)?;
+        let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
+        let json = history.values.text(value_id).to_owned();
+        let mut trace = ValueTrace {
+            requests: add_requests(&operations, &history, value_id),
+            path: None,
+            audience: value::audience(&json, nodes)
+                .into_iter()
+                .map(|node| nodes[node].clone())
+                .collect(),
+            last_reads: last_reads(&operations, nodes, &json),
+            node: node.map(str::to_owned),
+            neighbors: Vec::new(),
+            faults: archive.report.faults.clone(),
+            notes: Vec::new(),
+            value: json,
+        };
+        let journal = archive.directory.join("messages.jsonl");
+        if !journal.metadata().is_ok_and(|file| file.len() > 0) {
+            let note = "the propagation path is unknown: the run recorded no messages";
+            trace.notes.push(note.to_owned());
+            return Ok(trace);
+        }
+        let texts = [trace.value.as_str()];
+        let propagation = archive.propagation(&operations, Selection::Values(&texts), u64::MAX)?;
+        trace.path = propagation.path(value_id);
+        let path = trace.path.as_ref().zip(node_index);
+        trace.neighbors = path.map_or_else(Vec::new, |(path, node)| {
+            propagation.upstream_peers(path, node)
+        });
+        trace.notes.extend_from_slice(propagation.warnings());
+        Ok(trace)
+    }
+
+    /// Returns the last successful read of `node`.
+    fn last_read(&self, node: &str) -> Option<&LastRead> {
+        self.last_reads.iter().find(|read| read.node == node)
+    }
+}
+
+fn find_node(node: &str, nodes: &[String]) -> Result<usize, Error> {
+    let index = nodes.iter().position(|name| name == node);
+    index.ok_or_else(|| Error::UnknownNode {
+        node: excerpt(node, 64),
+        nodes: nodes.iter().map(|name| excerpt(name, 64)).collect(),
+    })
+}
+
+fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -> Vec<AddRequest> {
+    let mut values = history.values.clone();
+    let mut found = Vec::new();
+    for operation in &operations.all {
+        if !matches!(&*operation.f, "broadcast" | "add")
+            || values.intern(operations.input(operation)).ok() != Some(value_id)
+        {
+            continue;
+        }
+        found.push(AddRequest {
+            op: operation.op,
+            client: operation.client.clone(),
+            node: operation.node.clone(),
+            invoked_ns: operation.invoked,
+            completed_ns: operation.completed,
+            outcome: operation.completion.as_str(),
+            error: operation.error.clone(),
+        });
+    }
+    found
+}
+
+fn last_reads(operations: &Operations, nodes: &[String], value: &str) -> Vec<LastRead> {
+    let last = |node: &String| {
+        let mut reads = operations.all.iter().rev();
+        let read = reads.find(|operation| {
+            operation.f == "read"
+                && operation.completion == Completion::Ok
+                && operation.node == *node
+        })?;
+        Some(LastRead {
+            node: node.clone(),
+            at_ns: read.completed.unwrap_or(read.invoked),
+            contains_value: contains(operations.output(read), value),
+        })
+    };
+    nodes.iter().filter_map(last).collect()
+}
+
+/// Returns `true` if the JSON array `list` contains `value`, or `None` if `list` is not an array.
+fn contains(list: &str, value: &str) -> Option<bool> {
+    let values: Vec<&RawValue> = serde_json::from_str(list).ok()?;
+    let mut table = ValueTable::default();
+    let wanted = table.intern(value).ok()?;
+    let mut items = values.into_iter();
+    Some(items.any(|item| table.intern(item.get()).ok() == Some(wanted)))
+}

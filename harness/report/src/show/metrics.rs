@@ -1,0 +1,71 @@
+//! Lists the metrics of a run, optionally filtered by name.
+
+use swelkie_checkers::Metrics;
+
+use super::Terminal;
+use crate::summary::{SummaryWriter, format_metric, safe};
+
+/// Returns the metrics whose names match `pattern`. A pattern with `*` is a glob that must match
+/// the whole name. Any other pattern matches as a substring.
+#[must_use]
+pub fn filter(metrics: &Metrics, pattern: &str) -> Metrics {
+    let is_match = |name: &str| match pattern.contains('*') {
+        true => glob_matches(pattern, name),
+        false => name.contains(pattern),
+    };
+    let matching = metrics.0.iter().filter(|(name, _)| is_match(name));
+    Metrics(
+        matching
+            .map(|(name, metric)| (name.clone(), *metric))
+            .collect(),
+    )
+}
+
+/// Returns `true` if `name` matches `pattern`, in which `*` matches any sequence of characters.
+fn glob_matches(pattern: &str, name: &str) -> bool {
+    let Some((head, rest)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    let Some(name) = name.strip_prefix(head) else {
+        return false;
+    };
+    (0..=name.len())
+        .filter(|&skipped| name.is_char_boundary(skipped))
+        .any(|skipped| glob_matches(rest, &name[skipped..]))
+}
+
+/// Renders one line per metric, with its name and value.
+#[must_use]
+pub fn render(metrics: &Metrics, terminal: &Terminal) -> String {
+    let mut out = SummaryWriter::new(terminal.color);
+    let width = metrics.0.keys().map(|name| name.chars().count()).max();
+    let width = width.unwrap_or(0) + 2;
+    for (name, &metric) in &metrics.0 {
+        out.line(&format!("{:<width$}{}", safe(name), format_metric(metric)));
+    }
+    terminal.finish(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_match_as_glob_or_substring() {
+        for (pattern, name, expected) in [
+            ("*", "ops.count", true),
+            ("broadcast.*", "broadcast.propagation.hops.max", true),
+            ("broadcast.*", "ops.broadcast.count", false),
+            ("*.p99", "ops.latency.p99", true),
+            ("ops.*.p99", "ops.latency.p99.x", false),
+            ("ops.*a*.p99", "ops.latency.p99", true),
+        ] {
+            assert_eq!(glob_matches(pattern, name), expected, "{pattern} {name}");
+        }
+        let mut metrics = Metrics::default();
+        metrics.count("ops.count", 1);
+        metrics.count("net.all.msgs", 2);
+        assert_eq!(filter(&metrics, "count").0.len(), 1);
+        assert_eq!(filter(&metrics, "*").0.len(), 2);
+    }
+}

@@ -1,0 +1,93 @@
+// Opens reports from disk in Chromium and records anything that must not happen: console errors,
+// uncaught exceptions, dialogs, popups and network requests.
+//
+//     const report = await open(path);              // { page, problems, close }
+//     await report.page.click("#anomalies .jump");
+//     await report.close();                         // throws if there were problems
+//
+// One browser is launched per test file. It is $CHROMIUM if set, and otherwise Debian's Chromium.
+
+import { after } from "node:test";
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { chromium } from "playwright-core";
+
+const FLAGS = [
+  "--no-sandbox",
+  "--disable-gpu",
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-sync",
+];
+
+// The headless shell is the same engine, but opens pages faster.
+const SHELL = "/usr/bin/chromium-headless-shell";
+const CHROMIUM = process.env.CHROMIUM ?? (existsSync(SHELL) ? SHELL : "/usr/bin/chromium");
+
+let browser = null;
+
+/** Returns the shared browser, which is closed after the last test of the file. */
+export async function launch() {
+  browser ??= chromium.launch({ executablePath: CHROMIUM, args: FLAGS });
+  return browser;
+}
+
+// Register the hook at the top level. In `launch`, it would run at the end of the calling test.
+after(async () => (await browser)?.close());
+
+/**
+ * Opens a file. Options other than `allow` and `hash` are passed to the Playwright context.
+ * `allow` is a pattern that matches the problems that the test expects.
+ */
+export async function open(path, { allow = null, hash = "", ...options } = {}) {
+  const url = pathToFileURL(path).href;
+  const context = await (await launch()).newContext({ viewport: { width: 1280, height: 900 }, ...options });
+  const page = await context.newPage();
+  const problems = [];
+  const record = (text) => allow?.test(text) || problems.push(text);
+  page.on("console", (line) => line.type() === "error" && record(`console: ${line.text()}`));
+  page.on("pageerror", (error) => record(`exception: ${error.stack ?? error}`));
+  page.on("dialog", (dialog) => (record(`dialog: ${dialog.message()}`), dialog.dismiss()));
+  page.on("popup", (popup) => record(`popup: ${popup.url()}`));
+  page.on("request", (request) => isLocal(request.url(), url) || record(`request: ${request.url()}`));
+  await page.goto(url + hash);
+  const close = async () => {
+    await context.close();
+    if (problems.length > 0) throw new Error(`${path}: ${problems.length} problems\n  ${problems.join("\n  ")}`);
+  };
+  return { page, problems, close };
+}
+
+function isLocal(requested, url) {
+  return requested.split("#")[0] === url || /^(data|blob):/.test(requested);
+}
+
+/** Opens a file and calls `action` with its page. Throws if there were problems. */
+export async function withPage(path, options, action) {
+  const { page, close } = await open(path, options);
+  try {
+    await action(page);
+  } catch (error) {
+    await saveScreenshot(page, "failed").catch(() => {});
+    throw error;
+  } finally {
+    await close();
+  }
+}
+
+/** Saves a screenshot in the directory $SHOTS, if that variable is set. */
+export async function saveScreenshot(target, name) {
+  if (!process.env.SHOTS) return;
+  mkdirSync(process.env.SHOTS, { recursive: true });
+  await target.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
+}
+
+/** Waits until the report has mounted all sections. */
+export const ready = (page) => page.waitForSelector("body[data-ready]", { state: "attached" });
+
+/** Waits until pending view changes have been drawn. */
+export const settled = (page) => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done, 50)))));
+
+/** Returns the trimmed text of the first element that matches `selector`. */
+export const textOf = async (page, selector) => (await page.locator(selector).first().textContent()).trim();

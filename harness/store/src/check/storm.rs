@@ -1,0 +1,114 @@
+//! Describes message storms.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use serde_json::value::RawValue;
+use swelkie_checkers::{Anomaly, History, Value};
+use swelkie_engine::FinishedRun;
+use swelkie_engine::storm::StormEvidence;
+use swelkie_protocol::Body;
+use swelkie_protocol::text::{excerpt, grouped};
+use swelkie_protocol::units::short_duration;
+
+use super::StormStats;
+
+/// Describes a storm: the repeated message, its growth, the busiest sender and the likely fix.
+pub(super) fn describe(
+    run: &FinishedRun,
+    evidence: &StormEvidence,
+    stats: Option<&StormStats>,
+) -> String {
+    let (src, dest) = (
+        run.directory.name(evidence.src),
+        run.directory.name(evidence.dest),
+    );
+    let mut text = format!(
+        "{} copies of `{}` were in flight from {src} to {dest} at {}",
+        grouped(evidence.copies),
+        excerpt(evidence.body.as_bytes(), 120),
+        evidence.time,
+    );
+    if let Some(since) = evidence.waiting_since {
+        let _ = write!(
+            text,
+            ", and a client request had been queued behind them since {since}"
+        );
+    }
+    if let Some(stats) = stats {
+        describe_growth(&mut text, stats);
+    }
+    text.push_str(
+        ". A node that forwards values must remember which it has forwarded, or gossip never stops",
+    );
+    text
+}
+
+fn describe_growth(text: &mut String, stats: &StormStats) {
+    let after = |time| short_duration(time - stats.first);
+    let _ = write!(
+        text,
+        "; it was sent {} times between nodes within {}",
+        grouped(stats.total),
+        after(stats.last)
+    );
+    let steps = stats.powers_of_ten.iter();
+    let steps: Vec<String> = steps
+        .map(|&(count, time)| format!("{} after {}", grouped(count), after(time)))
+        .collect();
+    if !steps.is_empty() {
+        let _ = write!(text, " ({})", steps.join(", "));
+    }
+    let doubling = stats.last - stats.half;
+    if doubling > Duration::ZERO {
+        let _ = write!(text, ", doubling in the last {}", short_duration(doubling));
+    }
+    if let Some((name, count)) = stats.busiest() {
+        let _ = write!(text, "; {name} alone sent {} of them", grouped(count));
+    }
+}
+
+/// Returns a warning if lost values may be due to an undetected storm.
+///
+/// If nodes reply to clients immediately and forward values later, a storm looks like ordinary
+/// gossip. But new values queue behind the copies for as long as the storm has lasted, however
+/// fast the nodes are, so the last values are lost.
+pub(super) fn hidden_storm_warning(
+    run: &FinishedRun,
+    anomalies: &[Anomaly],
+) -> Option<&'static str> {
+    let milestones = &run.milestones;
+    let (zero, settled) = (milestones.zero?, milestones.settled?);
+    let lost = anomalies.iter().any(|anomaly| anomaly.kind == "lost");
+    if !lost || !run.faults.is_empty() {
+        return None;
+    }
+    let before = run.traffic.at_settled.messages;
+    let after = run.traffic.servers.messages - before;
+    let rate = |messages: u64, span: Duration| messages as f64 / span.as_secs_f64();
+    let busy = rate(after, milestones.end.since(settled)) > rate(before, settled.since(zero)) / 2.0;
+    busy.then_some(
+        "the nodes kept sending messages at a similar rate after client requests stopped; if they \
+         forward the same values repeatedly, new values queue behind a growing number of copies",
+    )
+}
+
+/// Returns the added value that `body` contains as a top-level field, if there is exactly one.
+pub(super) fn repeated_value(body: &Body, history: &History) -> Option<String> {
+    let fields: BTreeMap<String, &RawValue> = body.parse().ok()?;
+    let values: Vec<&str> = fields.values().map(|value| value.get()).collect();
+    let added = history.operations.iter().filter_map(|operation| {
+        let Value::Interned(value_id) = operation.input else {
+            return None;
+        };
+        let text = history.values.text(value_id);
+        values.contains(&text).then_some(text)
+    });
+    let mut added: Vec<&str> = added.collect();
+    added.dedup();
+    match added[..] {
+        [only] => Some(only.to_owned()),
+        _ => None,
+    }
+}

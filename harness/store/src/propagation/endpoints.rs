@@ -1,0 +1,78 @@
+//! The nodes and services of a run, with their incarnations and links.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+use serde_json::value::RawValue;
+use swelkie_checkers::{History, Nanos};
+use swelkie_protocol::NodeId;
+
+/// The endpoints of a run. Nodes have the lowest indices, followed by services.
+pub(super) struct Endpoints {
+    pub names: Vec<NodeId>,
+    /// The number of nodes.
+    pub nodes: usize,
+    /// For each endpoint, the start time of each incarnation that appears in the journal.
+    pub incarnations: Vec<Vec<Nanos>>,
+    index: FxHashMap<NodeId, u32>,
+    /// For each endpoint, its neighbors in the topology and the senders of messages to it.
+    upstream: Vec<BTreeSet<u32>>,
+    has_topology: bool,
+}
+
+impl Endpoints {
+    pub(super) fn new(history: &History, services: &[&str]) -> Endpoints {
+        let nodes = history.nodes.iter().map(|node| node.name.as_str());
+        let names: Vec<NodeId> = nodes
+            .chain(services.iter().copied())
+            .map(NodeId::from)
+            .collect();
+        Endpoints {
+            nodes: history.nodes.len(),
+            incarnations: vec![Vec::new(); names.len()],
+            index: names.iter().cloned().zip(0..).collect(),
+            upstream: vec![BTreeSet::new(); names.len()],
+            names,
+            has_topology: false,
+        }
+    }
+
+    /// Returns the index of a node or service, or `None` for clients and unknown names.
+    pub(super) fn index_of(&self, name: &str) -> Option<u32> {
+        self.index.get(name).copied()
+    }
+
+    pub(super) fn is_service(&self, endpoint: u32) -> bool {
+        endpoint as usize >= self.nodes
+    }
+
+    /// Records the first topology. Later ones are ignored, because all nodes receive the same one.
+    pub(crate) fn record_topology(&mut self, topology: &RawValue) {
+        if self.has_topology {
+            return;
+        }
+        self.has_topology = true;
+        let topology: BTreeMap<String, Option<Vec<String>>> =
+            serde_json::from_str(topology.get()).unwrap_or_default();
+        for (node, neighbors) in &topology {
+            for neighbor in neighbors.iter().flatten() {
+                if let (Some(a), Some(b)) = (self.index_of(node), self.index_of(neighbor)) {
+                    self.upstream[a as usize].insert(b);
+                    self.upstream[b as usize].insert(a);
+                }
+            }
+        }
+    }
+
+    /// Records that a message was sent from one endpoint to another.
+    pub(crate) fn record_link(&mut self, from: u32, to: u32) {
+        if from != to {
+            self.upstream[to as usize].insert(from);
+        }
+    }
+
+    /// Returns the endpoint's neighbors in the topology and the senders of messages to it.
+    pub(crate) fn upstream(&self, endpoint: u32) -> impl Iterator<Item = u32> {
+        self.upstream[endpoint as usize].iter().copied()
+    }
+}

@@ -1,0 +1,163 @@
+//! Terminal output: colors, errors, warnings and spinners.
+
+use std::fmt::Display;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use anstream::{AutoStream, ColorChoice};
+use anstyle::{AnsiColor, Style};
+use anyhow::{Context as _, Result};
+use indicatif::{ProgressBar, ProgressStyle};
+use swelkie_report::summary::SummaryWriter;
+
+use super::Color;
+
+/// Sets the color mode for all later output.
+pub fn set_color(color: Color) {
+    match color {
+        // anstream checks the terminal, NO_COLOR, CLICOLOR and CLICOLOR_FORCE.
+        Color::Auto => {}
+        Color::Always => ColorChoice::Always.write_global(),
+        Color::Never => ColorChoice::Never.write_global(),
+    }
+}
+
+/// Returns `true` if stdout should be colored.
+pub fn color_on_stdout() -> bool {
+    AutoStream::choice(&std::io::stdout()) != ColorChoice::Never
+}
+
+/// Returns `true` if stderr is a terminal and the process is not running in CI.
+pub fn is_stderr_interactive() -> bool {
+    use std::io::IsTerminal as _;
+    let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty() && value != "false");
+    std::io::stderr().is_terminal() && !in_ci
+}
+
+/// Prints an error to stderr, in the style of clap.
+pub fn print_error(message: &str) {
+    let bold_red = AnsiColor::Red.on_default().bold();
+    // A rendered diagnostic already starts with the prefix.
+    let message = message.strip_prefix("error: ").unwrap_or(message);
+    anstream::eprintln!("{} {message}", paint("error:", bold_red));
+}
+
+/// Prints a warning to stderr.
+pub fn warn(text: &str) {
+    let text = swelkie_protocol::text::printable(text);
+    let yellow = AnsiColor::Yellow.on_default();
+    anstream::eprintln!("{} {text}", paint("warning:", yellow));
+}
+
+/// Prints warnings that may contain text from nodes to stderr.
+pub fn warn_all(warnings: &[String]) {
+    for warning in warnings {
+        warn(&swelkie_report::summary::safe(warning));
+    }
+}
+
+fn paint(text: impl Display, style: Style) -> String {
+    format!("{style}{text}{style:#}")
+}
+
+/// Escapes and truncates an untrusted name for display.
+pub fn display_name(text: &str) -> String {
+    swelkie_protocol::text::excerpt(text.as_bytes(), 64)
+}
+
+/// Opens a file in a browser, without waiting for the browser to exit.
+pub fn open_in_browser(file: &Path) -> Result<()> {
+    let mut browser = Command::new("xdg-open");
+    browser.arg(file).stdin(Stdio::null());
+    browser.stdout(Stdio::null()).stderr(Stdio::null());
+    let mut child = browser
+        .spawn()
+        .context("cannot open a browser with xdg-open")?;
+    thread::spawn(move || child.wait());
+    Ok(())
+}
+
+/// Returns the width of stdout: `COLUMNS` if set, else the terminal's, or `None` for a pipe.
+pub fn stdout_width() -> Option<usize> {
+    let configured = std::env::var("COLUMNS")
+        .ok()
+        .and_then(|columns| columns.parse().ok());
+    configured.filter(|&columns| columns > 0).or_else(|| {
+        let (width, _) = terminal_size::terminal_size_of(std::io::stdout())?;
+        Some(usize::from(width.0)).filter(|&columns| columns > 0)
+    })
+}
+
+/// Creates a summary writer that wraps at the width of stdout.
+pub fn summary_writer(color: bool) -> SummaryWriter {
+    SummaryWriter::new(color).with_width(stdout_width().unwrap_or(usize::MAX))
+}
+
+/// Returns `true` if the locale is UTF-8 or unset.
+pub fn supports_unicode() -> bool {
+    let locales =
+        ["LC_ALL", "LC_CTYPE", "LANG"].map(|name| std::env::var(name).unwrap_or_default());
+    is_unicode(locales.iter().map(String::as_str))
+}
+
+/// Returns `true` if the first non-empty locale is UTF-8, or if all are empty.
+fn is_unicode<'a>(mut locales: impl Iterator<Item = &'a str>) -> bool {
+    locales
+        .find(|locale| !locale.is_empty())
+        .is_none_or(|locale| {
+            let locale = locale.to_ascii_lowercase();
+            locale.contains("utf-8") || locale.contains("utf8")
+        })
+}
+
+/// The time after which a slow task shows a spinner.
+const SPINNER_DELAY: Duration = Duration::from_secs(1);
+
+/// Runs `work`. If it takes over a second, shows `label` with a spinner, or once in a log.
+pub fn with_spinner<T>(label: &str, work: impl FnOnce() -> T) -> T {
+    let (done, waiting) = mpsc::channel::<()>();
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            if waiting.recv_timeout(SPINNER_DELAY) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+            if !is_stderr_interactive() {
+                let _ = writeln!(std::io::stderr(), "{label} …");
+                return;
+            }
+            let style = ProgressStyle::with_template("{spinner} {msg} {elapsed}");
+            let bar = ProgressBar::new_spinner()
+                .with_style(style.expect("the template is valid"))
+                .with_elapsed(SPINNER_DELAY);
+            bar.set_message(label.to_owned());
+            bar.enable_steady_tick(Duration::from_millis(120));
+            let _ = waiting.recv();
+            bar.finish_and_clear();
+        });
+        let result = work();
+        drop(done);
+        result
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_unicode;
+
+    #[test]
+    fn first_set_locale_decides_unicode_support() {
+        for (locales, expected) in [
+            (["", "", ""], true),
+            (["", "", "en_GB.UTF-8"], true),
+            (["C", "", "en_GB.UTF-8"], false),
+            (["C.utf8", "", "POSIX"], true),
+            (["", "de_DE.ISO-8859-1", "C.UTF-8"], false),
+        ] {
+            assert_eq!(is_unicode(locales.into_iter()), expected, "{locales:?}");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Reductions of a failing run. Each returns candidate setups, smallest first.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use swelkie_checkers::coverage::NEVER_SUCCEEDED;
+use swelkie_engine::Rate;
+use swelkie_network::Latency;
+use swelkie_network::faults::{Fault, Participants, Schedule};
+
+use super::{FailingRun, Setup, expected_operations};
+use crate::options::Options;
+
+type Reduction = fn(&FailingRun) -> Vec<Setup>;
+
+/// Returns the reductions for the cause `reason`. The most effective come first, because they
+/// speed up all later attempts.
+pub fn reductions(reason: &str) -> Vec<Reduction> {
+    let mut reductions: Vec<Reduction> = vec![
+        remove_faults,
+        remove_nodes,
+        shorten_run,
+        lower_rate,
+        shorten_faults,
+        remove_latency,
+    ];
+    if reason == NEVER_SUCCEEDED {
+        // A short enough run trivially has no successful operation, so do not shorten the run.
+        reductions.remove(2);
+    }
+    reductions
+}
+
+/// Tries no faults, then only the faults that the causes blame, then subsets of the faults.
+fn remove_faults(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
+    let all = &setup.faults.schedule.faults;
+    let blamed: BTreeSet<&String> = report
+        .causes
+        .iter()
+        .flat_map(|cause| &cause.faults)
+        .collect();
+    let blamed = all.iter().filter(|fault| blamed.contains(&fault.name));
+    let guesses = [Vec::new(), blamed.cloned().collect()];
+    let is_smaller = |faults: &Vec<Fault>| faults.len() < all.len();
+    let with_faults = |faults| {
+        let mut setup = setup.clone();
+        setup.faults.schedule = Schedule { faults };
+        setup
+    };
+    let candidates = guesses.into_iter().filter(is_smaller).chain(subsets(all));
+    candidates.map(with_faults).collect()
+}
+
+/// Tries subsets of the nodes.
+fn remove_nodes(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let with_nodes = |nodes: Vec<String>| {
+        let mut options = setup.options.clone();
+        options.nodes = nodes;
+        with_options(setup, options)
+    };
+    subsets(&setup.options.nodes)
+        .into_iter()
+        .map(with_nodes)
+        .collect()
+}
+
+/// Shortens the run, first by compressing the fault schedule along with the time limit, then by
+/// truncating it.
+fn shorten_run(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    /// The shortest time limit worth trying.
+    const MIN_TIME_LIMIT: Duration = Duration::from_millis(100);
+    let limit = setup.options.time_limit;
+    let with_time_limit = |setup: &Setup, time_limit: Duration| {
+        let options = setup.options.clone();
+        let candidate = with_options(
+            setup,
+            Options {
+                time_limit,
+                ..options
+            },
+        );
+        (MIN_TIME_LIMIT..limit)
+            .contains(&time_limit)
+            .then_some(candidate)
+    };
+    let compressed = [16, 8, 4, 2].map(|divisor| {
+        let mut compressed = setup.clone();
+        for fault in &mut compressed.faults.schedule.faults {
+            fault.at = round_up(fault.at / divisor);
+            fault.duration = fault.duration.map(|duration| round_up(duration / divisor));
+        }
+        with_time_limit(&compressed, round_up(limit / divisor))
+    });
+    let truncated = [4, 2].map(|divisor| with_time_limit(setup, round_up(limit / divisor)));
+    compressed.into_iter().chain(truncated).flatten().collect()
+}
+
+fn lower_rate(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let Rate::PerSecond(rate) = setup.options.rate else {
+        return Vec::new();
+    };
+    let slower = [16.0, 8.0, 4.0, 2.0].map(|divisor| {
+        let mut slower = setup.clone();
+        slower.options.rate = Rate::PerSecond(round_to_two_digits(rate / divisor));
+        slower
+    });
+    let has_operations = |setup: &Setup| expected_operations(&setup.options) >= 1.0;
+    slower.into_iter().filter(has_operations).collect()
+}
+
+/// Shortens all faults.
+fn shorten_faults(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let total_duration = |setup: &Setup| {
+        let faults = setup.faults.schedule.faults.iter();
+        faults.filter_map(|fault| fault.duration).sum::<Duration>()
+    };
+    let before = total_duration(setup);
+    let shorter = [16, 4, 2].map(|divisor| {
+        let mut setup = setup.clone();
+        for fault in &mut setup.faults.schedule.faults {
+            fault.duration = fault.duration.map(|duration| round_up(duration / divisor));
+        }
+        setup
+    });
+    let is_shorter = |setup: &Setup| total_duration(setup) < before;
+    shorter.into_iter().filter(is_shorter).collect()
+}
+
+/// Removes all latency.
+fn remove_latency(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let instant = Latency::constant(Duration::ZERO);
+    let mut candidate = setup.clone();
+    let network = &mut candidate.faults.network;
+    for latency in [&mut network.latency, &mut network.client_latency] {
+        *latency = Some(instant);
+    }
+    let before = &setup.faults.network;
+    let is_instant =
+        |latency: &Option<Latency>| latency.is_none_or(|latency| latency.mean.is_zero());
+    match is_instant(&before.latency) && is_instant(&before.client_latency) {
+        true => Vec::new(),
+        false => vec![candidate],
+    }
+}
+
+/// Applies `options` with other nodes or a shorter time limit, and adapts the faults to them.
+fn with_options(setup: &Setup, options: Options) -> Setup {
+    let cluster = Participants {
+        nodes: options
+            .nodes
+            .iter()
+            .map(|name| name.as_str().into())
+            .collect(),
+        services: setup.cluster.services.clone(),
+        time_limit: options.time_limit,
+    };
+    Setup {
+        faults: setup.faults.restrict(&setup.cluster, &cluster),
+        options,
+        cluster,
+    }
+}
+
+/// Returns proper, non-empty subsets of `all`, as in delta debugging (Zeller and Hildebrandt,
+/// 2002): each chunk alone with growing chunks, then each complement with shrinking chunks.
+fn subsets<T: Clone>(all: &[T]) -> Vec<Vec<T>> {
+    /// The maximum number of chunks.
+    const MAX_CHUNKS: usize = 16;
+    let min_size = all.len().div_ceil(MAX_CHUNKS).max(1);
+    let sizes = || std::iter::successors(Some(min_size), |size| Some(size * 2));
+    let sizes: Vec<usize> = sizes().take_while(|size| size * 2 <= all.len()).collect();
+    let chunks = sizes
+        .iter()
+        .flat_map(|&size| all.chunks(size).map(<[T]>::to_vec));
+    let complements = sizes.iter().rev().flat_map(|&size| {
+        (0..all.len()).step_by(size).map(move |from| {
+            let to = (from + size).min(all.len());
+            [&all[..from], &all[to..]].concat()
+        })
+    });
+    chunks.chain(complements).collect()
+}
+
+/// Rounds up to a multiple of 10 ms, to keep schedules readable.
+fn round_up(time: Duration) -> Duration {
+    let units = time.as_nanos().div_ceil(10_000_000);
+    Duration::from_millis(10).saturating_mul(u32::try_from(units).unwrap_or(u32::MAX))
+}
+
+/// Rounds to two significant digits.
+fn round_to_two_digits(rate: f64) -> f64 {
+    let digit = 10f64.powf(rate.log10().floor() - 1.0);
+    (rate / digit).round() * digit
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn subsets_are_ordered_smallest_first() {
+        let tried = subsets(&['a', 'b', 'c', 'd']);
+        let tried: Vec<String> = tried.iter().map(|subset| subset.iter().collect()).collect();
+        assert_eq!(tried.join(" "), "a b c d ab cd cd ab bcd acd abd abc");
+        assert!(subsets(&['a']).is_empty());
+    }
+}

@@ -1,0 +1,174 @@
+//! The result of one run of a test.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use swelkie_checkers::{Metric, Validity};
+use swelkie_report::warnings::Warnings;
+use swelkie_store::report::{Report, ViolationReport};
+
+use super::TestCase;
+use super::worst::tracked_metrics;
+
+/// The result of one run of a test, which may have been skipped.
+#[derive(Clone, Debug)]
+pub struct RunResult {
+    /// The index of the test in the suite.
+    pub test: usize,
+    /// The seed of the run.
+    pub seed: u64,
+    /// The position among the runs with this seed, starting at 1.
+    pub repetition: u32,
+    /// The command that reproduces the run.
+    pub command: String,
+    /// The outcome of the run.
+    pub outcome: RunOutcome,
+}
+
+/// The outcome of a run in a suite.
+#[derive(Clone, Debug)]
+pub enum RunOutcome {
+    /// The run completed with a verdict.
+    Completed(Box<RunSummary>),
+    /// The run could not be executed.
+    Error {
+        /// The error message.
+        reason: String,
+        /// 254 for a usage error, 255 for a failure of the harness.
+        exit_status: u8,
+    },
+    /// The run was skipped or canceled, for the given reason.
+    Skipped(String),
+}
+
+/// A summary of a completed run, small enough to keep for a million runs.
+#[derive(Clone, Debug)]
+pub struct RunSummary {
+    /// The verdict.
+    pub validity: Validity,
+    /// The run's exit status.
+    pub exit_status: u8,
+    /// The verdict in one sentence.
+    pub headline: String,
+    /// A description of the unmet expectation, or `None` if the run passed.
+    pub mismatch: Option<String>,
+    /// The number of anomalies of each kind.
+    pub anomalies: BTreeMap<String, u64>,
+    /// The run's warnings.
+    pub warnings: Warnings,
+    /// The kinds of protocol violations in this run that Maelstrom would reject.
+    pub maelstrom_rejections: Vec<String>,
+    /// The metrics shown in the results table, by name.
+    pub metrics: BTreeMap<String, Metric>,
+    /// The number of successful operations, and the total number of operations.
+    pub operations: (u64, u64),
+    /// The wall time in seconds.
+    pub wall_s: f64,
+    /// The run's directory, or `None` if the run was not stored.
+    pub directory: Option<PathBuf>,
+    /// The full report. Kept for a limited number of failed runs, or for all runs on request.
+    pub report: Option<Report>,
+}
+
+impl RunResult {
+    /// Returns `true` if the run completed as expected.
+    #[must_use]
+    pub fn passed(&self) -> bool {
+        matches!(&self.outcome, RunOutcome::Completed(summary) if summary.mismatch.is_none())
+    }
+
+    /// Returns `true` if the run did not meet its expectation or could not be executed.
+    #[must_use]
+    pub fn failed(&self) -> bool {
+        match &self.outcome {
+            RunOutcome::Completed(summary) => summary.mismatch.is_some(),
+            RunOutcome::Error { .. } => true,
+            RunOutcome::Skipped(_) => false,
+        }
+    }
+
+    /// Returns `passed`, `failed` or `skipped`.
+    #[must_use]
+    pub fn status(&self) -> &'static str {
+        match (self.passed(), self.failed()) {
+            (true, _) => "passed",
+            (_, true) => "failed",
+            _ => "skipped",
+        }
+    }
+
+    /// Returns the summary of the run, if it completed.
+    #[must_use]
+    pub fn summary(&self) -> Option<&RunSummary> {
+        match &self.outcome {
+            RunOutcome::Completed(summary) => Some(summary),
+            _ => None,
+        }
+    }
+
+    /// Returns a one-sentence description of the outcome.
+    #[must_use]
+    pub fn description(&self) -> &str {
+        match &self.outcome {
+            RunOutcome::Completed(summary) => {
+                summary.mismatch.as_ref().unwrap_or(&summary.headline)
+            }
+            RunOutcome::Error { reason, .. } | RunOutcome::Skipped(reason) => reason,
+        }
+    }
+
+    /// Returns the name of the run within its test, such as `seed 7` or `seed 7, run 2`.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match self.repetition {
+            1 => format!("seed {}", self.seed),
+            repetition => format!("seed {}, run {repetition}", self.seed),
+        }
+    }
+}
+
+impl RunSummary {
+    /// Summarizes `report`. Keeps the full report if the run failed or `keep_report` is set.
+    #[must_use]
+    pub fn new(mut report: Report, test: &TestCase, keep_report: bool) -> RunSummary {
+        let mismatch = test.expect.mismatch(&report);
+        if mismatch.is_none() {
+            // Drop per-link details of passed runs to save memory, because there may be many.
+            report.links = Vec::new();
+            report
+                .faults
+                .iter_mut()
+                .for_each(|fault| fault.affected_nodes.clear());
+        }
+        let mut anomalies = BTreeMap::new();
+        for anomaly in &report.anomalies {
+            *anomalies.entry(anomaly.kind.to_string()).or_insert(0) += anomaly.count();
+        }
+        let metric = |name: String| {
+            let metric = report.metrics.get(&name)?;
+            Some((name, metric))
+        };
+        let tracked = tracked_metrics(&test.options);
+        let count = |name| report.metrics.get(name).map_or(0.0, |value| value.as_f64()) as u64;
+        RunSummary {
+            validity: report.validity,
+            exit_status: report.exit_status,
+            headline: report.headline.clone(),
+            anomalies,
+            warnings: Warnings::from_report(&report),
+            maelstrom_rejections: ViolationReport::rejected_by_maelstrom(&report.violations)
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+            metrics: tracked
+                .into_iter()
+                .filter_map(|(name, _)| metric(name))
+                .collect(),
+            operations: (count("ops.ok"), count("ops.count")),
+            wall_s: report.run.wall_s,
+            directory: report.run.directory.clone(),
+            report: (keep_report || mismatch.is_some()).then_some(report),
+            mismatch,
+        }
+    }
+}

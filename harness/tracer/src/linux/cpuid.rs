@@ -1,0 +1,77 @@
+//! Emulates `cpuid`, so that programs see the same CPU on every host.
+//!
+//! Runtimes select code paths by the CPU's features, and libraries use RDRAND if it is available.
+//! The emulated CPU is an x86-64-v3 with AES-NI, but without RDRAND and RDSEED. It is only used if
+//! the host has all of these features and supports CPUID faulting.
+
+use std::sync::LazyLock;
+
+use crate::system::sys;
+
+/// The inputs `(eax, ecx)` of `cpuid`, and its outputs `[eax, ebx, ecx, edx]`.
+type Leaf = ((u32, u32), [u32; 4]);
+
+/// The feature bits of the emulated CPU. The host must support each of them.
+const FEATURES: [Leaf; 4] = [
+    // SSE to 4.2, PCLMUL, FMA, CX16, MOVBE, POPCNT, AES, XSAVE, AVX, F16C; not RDRAND.
+    ((1, 0), [0, 0, 0x3ed8_3203, HWCAP]),
+    // BMI 1 and 2, AVX2; not RDSEED, nor RDPID.
+    ((7, 0), [0, 0x128, 0, 0]),
+    // XSAVEOPT, XSAVEC
+    ((0xd, 1), [3, 0, 0, 0]),
+    // LAHF, LZCNT; SYSCALL, NX, RDTSCP, 64 bits.
+    ((0x8000_0001, 0), [0, 0, 0x21, 0x2810_0800]),
+];
+/// The feature bits in `edx` of leaf 1, which the kernel also passes as `AT_HWCAP`.
+pub(crate) const HWCAP: u32 = 0x078b_fbff;
+/// The value of `AT_MINSIGSTKSZ`: the size of a signal frame with the largest existing register
+/// set.
+pub(crate) const MIN_SIGNAL_STACK_SIZE: u64 = 11_952;
+
+const DESCRIPTION: [Leaf; 17] = [
+    // The highest basic leaf, and "GenuineIntel".
+    ((0, 0), [0xd, 0x756e_6547, 0x6c65_746e, 0x4965_6e69]),
+    // Haswell, with 64-byte cache lines.
+    ((1, 0), [0x306c3, 0x1_0800, 0, 0]),
+    // Cache descriptors and parameters: 32 KiB L1d, 32 KiB L1i, 256 KiB L2 and 8 MiB L3.
+    ((2, 0), [0x2130_2c01, 0xe4, 0, 0]),
+    ((4, 0), [0x121, 0x1c0_003f, 63, 0]),
+    ((4, 1), [0x122, 0x1c0_003f, 63, 0]),
+    ((4, 2), [0x143, 0x1c0_003f, 511, 0]),
+    ((4, 3), [0x163, 0x3c0_003f, 8_191, 0]),
+    // XSAVE area sizes. The host saves all of its registers, so report the largest existing layout.
+    ((0xd, 0), [7, 11_008, 11_008, 0]),
+    ((0xd, 2), [256, 576, 0, 0]),
+    ((0xd, 3), [64, 960, 0, 0]),
+    ((0xd, 5), [64, 1_088, 0, 0]),
+    ((0xd, 6), [512, 1_152, 0, 0]),
+    ((0xd, 7), [1_024, 1_664, 0, 0]),
+    ((0xd, 19), [128, 960, 0, 0]),
+    // The highest extended leaf, the L2 cache and the address widths.
+    ((0x8000_0000, 0), [0x8000_0008, 0, 0, 0]),
+    ((0x8000_0006, 0), [0, 0, 0x100_6040, 0]),
+    ((0x8000_0008, 0), [0x3027, 0, 0, 0]),
+];
+
+/// Returns the output of `cpuid` for a leaf and subleaf.
+pub(crate) fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
+    let has_subleaves = [4, 7, 0xd].contains(&leaf);
+    let input = (leaf, if has_subleaves { subleaf } else { 0 });
+    let leaves = FEATURES.iter().chain(&DESCRIPTION);
+    let matching = leaves.filter(|(key, _)| *key == input);
+    matching.fold([0; 4], |merged, (_, outputs)| {
+        std::array::from_fn(|index| merged[index] | outputs[index])
+    })
+}
+
+/// Returns `true` if the host has all emulated features and supports CPUID faulting.
+pub(crate) fn is_supported() -> bool {
+    static SUPPORTED: LazyLock<bool> = LazyLock::new(|| {
+        let host_supports = |&((leaf, subleaf), required): &Leaf| {
+            let host = sys::cpuid(leaf, subleaf);
+            (0..4).all(|index| host[index] & required[index] == required[index])
+        };
+        FEATURES.iter().all(host_supports) && sys::allow_cpuid(false) && sys::allow_cpuid(true)
+    });
+    *SUPPORTED
+}

@@ -1,0 +1,87 @@
+//! A stub for platforms other than x86-64 Linux, on which the tracer is not supported.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::process::Command;
+
+use crate::{Exit, Halt, Tracee};
+
+/// Does nothing on this platform.
+pub fn wait_for_tracer(
+    _: &mut Command,
+    _: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
+) {
+}
+
+/// An uninhabited stand-in for the tracer. [`Tracer::new`] always returns `Unsupported`.
+pub struct Tracer(Infallible);
+
+#[allow(
+    missing_docs,
+    reason = "the methods are documented in the Linux implementation"
+)]
+impl Tracer {
+    pub fn new() -> io::Result<Tracer> {
+        let message = "simulating programs is only supported on x86-64 Linux";
+        Err(io::Error::new(io::ErrorKind::Unsupported, message))
+    }
+    pub fn attach(&mut self, _: Tracee) -> io::Result<usize> {
+        match self.0 {}
+    }
+    pub fn write_stdin(&mut self, _: usize, _: &[u8]) {
+        match self.0 {}
+    }
+    pub fn record_request(&mut self, _: usize) {
+        match self.0 {}
+    }
+    pub fn close_stdin(&mut self, _: usize) {
+        match self.0 {}
+    }
+    pub fn take_stdout(&mut self, _: usize) -> Vec<u8> {
+        match self.0 {}
+    }
+    pub fn take_stderr(&mut self, _: usize) -> Vec<u8> {
+        match self.0 {}
+    }
+    pub fn take_syscall_log(&mut self, _: usize) -> Vec<String> {
+        match self.0 {}
+    }
+    pub fn closed_streams(&self, _: usize) -> (bool, bool) {
+        match self.0 {}
+    }
+    pub fn is_throttled(&self, _: usize) -> bool {
+        match self.0 {}
+    }
+    pub fn exit_status(&self, _: usize) -> Option<Exit> {
+        match self.0 {}
+    }
+    pub fn terminate(&mut self, _: usize) {
+        match self.0 {}
+    }
+    pub fn kill(&mut self, _: usize) {
+        match self.0 {}
+    }
+    pub fn continue_stopped(&mut self, _: usize) -> bool {
+        match self.0 {}
+    }
+    pub fn restore_synced(&mut self, _: usize) -> io::Result<()> {
+        match self.0 {}
+    }
+    pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> (Halt, u64) {
+        match self.0 {}
+    }
+    pub fn next_wakeup(&self, _: usize) -> Option<u64> {
+        match self.0 {}
+    }
+    pub fn set_clock(&mut self, _: usize, _: u64, _: u64, _: i64) {
+        match self.0 {}
+    }
+    pub fn emulates_cpuid(&self) -> bool {
+        match self.0 {}
+    }
+    pub fn nondeterminism(&self) -> &BTreeMap<String, u64> {
+        match self.0 {}
+    }
+}

@@ -1,0 +1,61 @@
+//! The forwarding parameters that `hop-limit` and `visited` share.
+
+use crate::parameters::{Kind, Parameter, Settings};
+use crate::strategy::{Context, Neighbors, Rumor, Strategy};
+
+pub(super) const FANOUT: Parameter = Parameter {
+    name: "fanout",
+    kind: Kind::Number,
+    default: "0",
+    summary: "number of random peers to forward to; 0 for all",
+};
+pub(super) const AMONG: Parameter = Parameter {
+    name: "among",
+    kind: Kind::Choice(&["neighbours", "others"]),
+    default: "neighbours",
+    summary: "peers to forward to: the topology's neighbors, or all other nodes",
+};
+pub(super) const MEMORY: Parameter = Parameter {
+    name: "memory",
+    kind: Kind::Choice(&["yes", "no"]),
+    default: "yes",
+    summary: "whether a node suppresses duplicates instead of forwarding every copy",
+};
+
+/// The values of the `fanout`, `among` and `memory` parameters.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Forwarding {
+    /// The maximum number of peers to forward to.
+    pub fanout: u32,
+    /// `true` if rumors are forwarded only to the topology's neighbors.
+    neighbors_only: bool,
+    /// `true` if only the first copy of a rumor is forwarded.
+    suppress_duplicates: bool,
+}
+
+impl Forwarding {
+    pub(crate) fn from_settings(settings: &Settings) -> Forwarding {
+        let fanout = match settings.number(FANOUT.name) {
+            0 => u32::MAX,
+            fanout => u32::try_from(fanout).unwrap_or(u32::MAX),
+        };
+        Forwarding {
+            fanout,
+            neighbors_only: settings.choice(AMONG.name) == "neighbours",
+            suppress_duplicates: settings.choice(MEMORY.name) == "yes",
+        }
+    }
+
+    pub(super) fn among<'a, S: Strategy>(&self, cx: &Context<'a, S>) -> Neighbors<'a> {
+        if self.neighbors_only {
+            cx.neighbors()
+        } else {
+            cx.others()
+        }
+    }
+
+    /// Delivers `rumor`. Returns `true` if it should be forwarded.
+    pub(super) fn deliver<S: Strategy>(&self, rumor: Rumor, cx: &mut Context<S>) -> bool {
+        cx.deliver(rumor) || !self.suppress_duplicates
+    }
+}

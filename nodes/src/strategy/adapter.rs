@@ -1,0 +1,333 @@
+//! An adapter that runs any [`Strategy`] as a protocol [`Node`].
+//!
+//! ```text
+//!   client: broadcast, read, topology │ add, read         peer: messages of S
+//!        │                                                   │
+//!        └─► values become rumors ─► S, typed ◄── JSON ──────┘
+//!                                    │
+//!            stored lines ◄──────────┼──► messages as JSON ──► peers
+//! ```
+//!
+//! The node serves the `broadcast` and `g-set` workloads, which differ only in their field names.
+//! A node that has received a `topology` replies to a read with `messages`, and any other node
+//! with `value`. The node stores the strategy's own records and, if the strategy is durable, a line
+//! `{"rumor":VALUE}` for each delivered value.
+//!
+//! The `topology` message sets the neighbors. If another client request arrives first, the node
+//! assumes that the workload has no topology, and treats all other members as neighbors. The node
+//! stores its neighbors in both cases, because it may never receive another client request after a
+//! kill, and not every harness resends the topology.
+
+mod handlers;
+mod rumor_table;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use swelkie_protocol::{Body, Message, NodeId};
+
+use super::{Effects, KnownRumors, Names, Peer, Scratch, Strategy, Tag};
+use crate::node::{Context, Node, Timer};
+use crate::{requests, values::Values};
+use handlers::{Handlers, StrategyInput, TypedHandlers};
+use rumor_table::RumorTable;
+
+/// A protocol node that runs the strategy `S` for the `broadcast` and `g-set` workloads.
+pub struct StrategyNode<S: Strategy> {
+    state: NodeState,
+    strategy: TypedHandlers<S>,
+}
+
+/// The part of a node's state that does not depend on the strategy's type.
+struct NodeState {
+    table: RumorTable,
+    known: KnownRumors,
+    me: Peer,
+    topology: Topology,
+    timers: FxHashMap<Timer, Tag>,
+    effects: Effects,
+    /// Encoded records that are waiting to be stored.
+    records: Vec<Vec<u8>>,
+    /// Encoded messages that are waiting to be sent, each with its number of destinations.
+    messages: Vec<(Vec<u8>, u32)>,
+    scratch: Scratch,
+    /// `true` if delivered rumors are stored.
+    durable: bool,
+}
+
+/// The node's row in its [`KnownRumors`] matrix, which has no other rows.
+const ROW: Peer = Peer(0);
+
+/// A node's knowledge of the topology.
+#[derive(Debug, PartialEq, Eq)]
+enum Topology {
+    Unknown,
+    Absent,
+    Listed(Vec<Peer>),
+}
+
+/// A stored line other than the strategy's own records.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum StoredLine<'a> {
+    /// A delivered value.
+    Rumor(#[serde(borrow)] &'a RawValue),
+    #[serde(rename = "neighbours")]
+    Neighbors(StoredNeighbors),
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum StoredNeighbors {
+    /// The workload has no topology.
+    All,
+    #[serde(untagged)]
+    Listed(Vec<NodeId>),
+}
+
+impl<S: Strategy> fmt::Debug for StrategyNode<S> {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_struct("StrategyNode")
+            .field("strategy", &S::INFO.name)
+            .field("config", &self.strategy.config)
+            .finish_non_exhaustive()
+    }
+}
+
+impl<S: Strategy<Config: Default>> Default for StrategyNode<S> {
+    fn default() -> Self {
+        StrategyNode::new(S::Config::default())
+    }
+}
+
+impl<S: Strategy> StrategyNode<S> {
+    /// Creates a node with the given parameters.
+    #[must_use]
+    pub fn new(config: S::Config) -> StrategyNode<S> {
+        let state = NodeState {
+            table: RumorTable::default(),
+            known: KnownRumors::new(1, 64),
+            me: Peer(0),
+            topology: Topology::Unknown,
+            timers: FxHashMap::default(),
+            effects: Effects::default(),
+            records: Vec::new(),
+            messages: Vec::new(),
+            scratch: Scratch::default(),
+            durable: S::DURABLE,
+        };
+        let strategy = TypedHandlers::new(config);
+        StrategyNode { state, strategy }
+    }
+
+    /// Returns all values that this node has seen, whether or not they were delivered.
+    pub(crate) fn values(&self) -> &Values {
+        self.state.table.values()
+    }
+
+    /// Returns the name of the field that holds the values in a `read_ok` reply.
+    pub(crate) fn read_field(&self) -> &'static str {
+        self.state.topology.read_field()
+    }
+}
+
+impl<S: Strategy> Node for StrategyNode<S> {
+    fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
+        self.state.init(&mut self.strategy, cx);
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        self.state.receive(&mut self.strategy, message, cx);
+    }
+
+    fn timeout(&mut self, timer: Timer, cx: &mut Context) {
+        self.state.timeout(&mut self.strategy, timer, cx);
+    }
+}
+
+impl Topology {
+    fn read_field(&self) -> &'static str {
+        match self {
+            Topology::Listed(_) => "messages",
+            Topology::Unknown | Topology::Absent => "value",
+        }
+    }
+}
+
+impl NodeState {
+    /// Calls a handler and applies its effects, except for messages and timers.
+    fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: StrategyInput) {
+        let now = cx.now();
+        strategy.handle(self, now, cx.rng(), event);
+        let effects = &self.effects;
+        if effects.delivered.is_empty() && effects.withdrawn.is_empty() && self.records.is_empty() {
+            return;
+        }
+        for rumor in self.effects.delivered.drain(..) {
+            self.table.show(rumor);
+            if self.durable {
+                let value = serde_json::from_str(self.table.text(rumor))
+                    .expect("interned values are valid JSON");
+                cx.store(&StoredLine::Rumor(value));
+            }
+        }
+        if !self.effects.withdrawn.is_empty() {
+            self.table.hide(&self.effects.withdrawn);
+            self.effects.withdrawn.clear();
+        }
+        for line in self.records.drain(..) {
+            cx.store_line(line);
+        }
+    }
+
+    /// Sends the queued messages and sets the queued timers.
+    fn send(&mut self, cx: &mut Context) {
+        if self.messages.is_empty() && self.effects.timers.is_empty() {
+            return;
+        }
+        let mut dests = self.effects.dests.drain(..);
+        for (text, count) in self.messages.drain(..) {
+            let body = Body::from_json(text.into());
+            for dest in dests.by_ref().take(count as usize) {
+                cx.send_body(self.table.name(dest), body.clone());
+            }
+        }
+        drop(dests);
+        for (after, tag) in self.effects.timers.drain(..) {
+            let timer = cx.set_timer(Duration::from_nanos(after));
+            self.timers.insert(timer, tag);
+        }
+    }
+
+    /// Grows `known` to cover all interned rumors.
+    fn reserve_rumors(&mut self) {
+        self.known.reserve(self.table.len());
+    }
+
+    /// Handles a value that a client has broadcast or added.
+    fn broadcast(&mut self, strategy: &mut dyn Handlers, value: &RawValue, cx: &mut Context) {
+        let rumor = self.table.intern_rumor(value.get());
+        self.reserve_rumors();
+        if !self.known.insert(ROW, rumor) {
+            return;
+        }
+        self.effects.delivered.push(rumor);
+        self.call(strategy, cx, StrategyInput::Broadcast(rumor));
+    }
+
+    fn on_client_request(
+        &mut self,
+        strategy: &mut dyn Handlers,
+        message: &Message,
+        cx: &mut Context,
+    ) {
+        let Ok(request) = requests::Request::parse(&message.body) else {
+            return requests::malformed(cx, message, requests::INVALID_TOPOLOGY);
+        };
+        let msg_id = request.msg_id;
+        let kind = &*request.kind;
+        if kind == "topology" {
+            if let Some(neighbors) = requests::reply_topology(cx, message, msg_id, request.topology)
+                && self.set_neighbors(&neighbors)
+            {
+                cx.store(&StoredLine::Neighbors(StoredNeighbors::Listed(neighbors)));
+                self.notify_neighbors(strategy, cx);
+            }
+            return;
+        }
+        if matches!(self.topology, Topology::Unknown) {
+            self.topology = Topology::Absent;
+            cx.store(&StoredLine::Neighbors(StoredNeighbors::All));
+            self.notify_neighbors(strategy, cx);
+        }
+        match (kind, request.message, request.element) {
+            ("broadcast", Some(value), _) => {
+                self.broadcast(strategy, value, cx);
+                requests::ok(cx, message, msg_id, "broadcast_ok");
+                self.send(cx);
+            }
+            ("add", _, Some(value)) => {
+                self.broadcast(strategy, value, cx);
+                requests::ok(cx, message, msg_id, "add_ok");
+                self.send(cx);
+            }
+            ("read", _, _) => {
+                let visible = self.table.visible_json();
+                requests::reply_list(cx, message, msg_id, self.topology.read_field(), visible);
+            }
+            ("broadcast", None, _) => {
+                requests::malformed(cx, message, "missing field `message`");
+            }
+            ("add", _, None) => requests::malformed(cx, message, "missing field `element`"),
+            _ => requests::unknown(cx, message),
+        }
+    }
+
+    /// Sets the node's neighbors. Returns `true` if they changed.
+    fn set_neighbors(&mut self, neighbors: &[NodeId]) -> bool {
+        let peers = neighbors.iter().filter_map(|id| self.table.peer(id));
+        let topology = Topology::Listed(peers.filter(|&peer| peer != self.me).collect());
+        std::mem::replace(&mut self.topology, topology) != self.topology
+    }
+
+    fn notify_neighbors(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
+        self.call(strategy, cx, StrategyInput::Neighbors);
+        self.send(cx);
+    }
+
+    /// Restores the state that earlier incarnations stored.
+    fn restore(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
+        let lines: Vec<Vec<u8>> = cx.stored().map(<[u8]>::to_vec).collect();
+        for line in lines {
+            let Ok(line) = std::str::from_utf8(&line) else {
+                continue;
+            };
+            match serde_json::from_str(line) {
+                Ok(StoredLine::Rumor(value)) => {
+                    let rumor = self.table.intern_rumor(value.get());
+                    self.reserve_rumors();
+                    if self.known.insert(ROW, rumor) {
+                        self.table.show(rumor);
+                    }
+                }
+                Ok(StoredLine::Neighbors(StoredNeighbors::All)) => self.topology = Topology::Absent,
+                Ok(StoredLine::Neighbors(StoredNeighbors::Listed(neighbors))) => {
+                    self.set_neighbors(&neighbors);
+                }
+                Err(_) => self.call(strategy, cx, StrategyInput::Record(line)),
+            }
+        }
+    }
+
+    fn init(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
+        self.table.set_members(Arc::clone(&cx.members));
+        self.me = self.table.peer(cx.id()).unwrap_or_default();
+        self.restore(strategy, cx);
+        self.call(strategy, cx, StrategyInput::Start);
+        self.send(cx);
+        if self.topology != Topology::Unknown {
+            self.notify_neighbors(strategy, cx);
+        }
+    }
+
+    fn receive(&mut self, strategy: &mut dyn Handlers, message: &Message, cx: &mut Context) {
+        let Some(from) = self.table.peer(&message.src) else {
+            return self.on_client_request(strategy, message, cx);
+        };
+        if let Ok(text) = std::str::from_utf8(message.body.as_bytes()) {
+            self.call(strategy, cx, StrategyInput::Message(from, text));
+            self.send(cx);
+        }
+    }
+
+    fn timeout(&mut self, strategy: &mut dyn Handlers, timer: Timer, cx: &mut Context) {
+        if let Some(tag) = self.timers.remove(&timer) {
+            self.call(strategy, cx, StrategyInput::Timer(tag));
+            self.send(cx);
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The shared implementation of `broadcast` and `g-set`.
+//!
+//! Clients add the values 0, 1, 2, … at random nodes, and read the set that each node holds:
+//!
+//! ```text
+//!   n0  |--add 0--|ok     |--read--|ok [0]
+//!   n1       |--add 1--|ok            |--read--|ok [0,1]   (0 has propagated to n1)
+//! ```
+//!
+//! With [labels](crate::labels), each value is an object that may be restricted to some nodes.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use rand::RngExt;
+use swelkie_checkers::catalog::MetricCatalog;
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
+use swelkie_checkers::{History, Operation, ReadTracker, Value, ValueTable, Verdict, stats};
+use swelkie_protocol::Body;
+
+use crate::labels::Labels;
+use crate::recorded::Schema;
+use crate::registry::Options;
+use crate::reply::ReplyFormat;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+
+/// The names and reply formats in which the two set workloads differ.
+pub(crate) struct SetProtocol {
+    /// The workload's name.
+    pub name: &'static str,
+    /// `true` if nodes receive a `topology` request.
+    pub uses_topology: bool,
+    /// The field of an add request that holds the value.
+    pub value_field: &'static str,
+    /// The reply to an add.
+    pub add_reply: ReplyFormat,
+    /// The reply to a read.
+    pub read_reply: ReplyFormat,
+}
+
+/// A workload that adds values to a grow-only set and reads the set.
+pub(crate) struct SetWorkload {
+    protocol: &'static SetProtocol,
+    rules: Rules,
+    labels: Option<Labels>,
+    audiences: Audiences,
+    next_id: u64,
+    reads: ReadTracker,
+}
+
+impl SetWorkload {
+    pub(crate) fn new(
+        protocol: &'static SetProtocol,
+        rules: Rules,
+        options: &Options,
+    ) -> SetWorkload {
+        SetWorkload {
+            protocol,
+            rules: rules.with_duplicates(options.duplicates),
+            labels: options.labels.clone(),
+            audiences: Audiences::default(),
+            next_id: 0,
+            reads: ReadTracker::default(),
+        }
+    }
+
+    fn read(&self) -> Invocation {
+        Invocation {
+            f: self.rules.read,
+            input: Value::Nothing,
+        }
+    }
+}
+
+impl Workload for SetWorkload {
+    fn name(&self) -> &'static str {
+        self.protocol.name
+    }
+
+    fn uses_topology(&self) -> bool {
+        self.protocol.uses_topology
+    }
+
+    fn propagates(&self) -> bool {
+        true
+    }
+
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        if cx.rng.random_bool(0.5) {
+            return Some(self.read());
+        }
+        let value = match &self.labels {
+            None => cx.values.intern_int(self.next_id),
+            Some(labels) => labels.generate_value(self.next_id, cx, &mut self.audiences),
+        };
+        self.next_id += 1;
+        Some(Invocation {
+            f: self.rules.add,
+            input: Value::Interned(value),
+        })
+    }
+
+    fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
+        (step == 0).then(|| self.read())
+    }
+
+    fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {
+        let text = if invocation.f == self.rules.read {
+            format!(r#"{{"type":"{}"}}"#, self.rules.read)
+        } else {
+            let value = invocation.json(values);
+            format!(
+                r#"{{"type":"{}","{}":{value}}}"#,
+                self.rules.add, self.protocol.value_field
+            )
+        };
+        Some(Body::from_json(Bytes::from(text)))
+    }
+
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        if reply.invocation.f != self.rules.read {
+            return self.protocol.add_reply.acknowledgment(reply.body);
+        }
+        let text = self.protocol.read_reply.field(reply.body)?;
+        let list = self.protocol.read_reply.list(text, reply.values)?;
+        Ok(ReplyValue {
+            value: Value::ReadDiff(self.reads.observe(reply.node, &list)),
+            json: Cow::Borrowed(text.get()),
+        })
+    }
+
+    fn result_field(&self, f: &str) -> Option<&'static str> {
+        self.protocol
+            .read_reply
+            .field
+            .filter(|_| f == self.rules.read)
+    }
+
+    fn is_read_only(&self, invocation: &Invocation) -> bool {
+        invocation.f == self.rules.read
+    }
+
+    fn recovered(&self, history: &History) -> bool {
+        set::has_converged_with_audiences(history, &self.rules, &self.audiences)
+    }
+
+    fn may_diverge_after_recovery(&self) -> bool {
+        self.rules.duplicates == Duplicates::Forbid
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        match operation.f == self.rules.read {
+            true => Role::Read,
+            false => Role::Write,
+        }
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::Set(self.rules)
+    }
+
+    fn check(&self, history: &History) -> Verdict {
+        set::check_with_audiences(history, &self.rules, &self.audiences)
+    }
+
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &[self.rules.add, self.rules.read]);
+        set::register_metrics(catalog, &self.rules);
+        if let Some(labels) = &self.labels {
+            set::register_audience_metrics(catalog, &self.rules, &labels.classes());
+        }
+    }
+}
