@@ -70,7 +70,7 @@ pub mod linearizable;
 pub mod liveness;
 pub mod logs;
 pub mod set;
-pub(crate) mod set_full;
+pub mod set_full;
 pub mod stats;
 #[cfg(test)]
 mod testing;
@@ -78,7 +78,7 @@ pub mod transactions;
 pub mod unique_ids;
 mod value_table;
 mod verdict;
-pub(crate) mod visibility;
+pub mod visibility;
 
 pub use canonical::{canonical, canonicalize};
 pub use history::{

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos};
-use crate::set::{Audiences, Ledger, NONE, Reads, Rules};
+use crate::set::{Ledger, NONE, Reads, Rules};
 use crate::verdict::Metrics;
 
 /// The number of nodes on which a value is visible so far, and the latest of those times.
@@ -38,7 +38,7 @@ fn write_metrics(history: &History, rules: &Rules, metrics: &mut Metrics) {
     measure(
         history,
         rules,
-        &Ledger::new(history, rules, &Audiences::default()),
+        &Ledger::new(history, rules, &crate::set::Audiences::default()),
         &Reads::new(history, rules),
         metrics,
     );
@@ -127,7 +127,7 @@ const TO_ALL: &str = "time-to-all";
 
 const NAMES: [&str; 4] = ["time-to-node", TO_ALL, "acked-to-node", "acked-to-all"];
 
-/// Registers the metrics that [`write_metrics`] sets.
+/// Registers the metrics that [`measure`] sets.
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     catalog.add(
         MetricKind::Count,

@@ -7,7 +7,7 @@ use super::Model;
 /// The value of a register, as an id that the caller assigns.
 pub type Value = u32;
 
-/// An operation on a [`Register`], including its result.
+/// An operation on a register, including its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Access {
     /// A read that returned this value.

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_network::faults::{Action, FaultEdge, ProcessFault, Schedule, Scope};
 use swelkie_network::{Endpoint, FaultId, LinkFault, Links, Network};
 use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
 
 use crate::lifecycle::NodeStatus;
 use crate::{Engine, Output, Payload, Stage};
@@ -46,6 +47,17 @@ pub struct FaultRecord {
     pub on_links: bool,
     /// Explanations for targets on which the fault had no effect.
     pub notes: Vec<String>,
+}
+
+impl FaultRecord {
+    /// Returns [`affected`](Self::affected) with its unit, such as `40 messages` or `1 node`.
+    #[must_use]
+    pub fn describe_affected(&self) -> String {
+        match self.on_links {
+            true => counted(self.affected, "message", "messages"),
+            false => counted(self.affected, "node", "nodes"),
+        }
+    }
 }
 
 /// The fault schedule and its progress.

@@ -179,7 +179,7 @@ impl Moments {
     /// Records the value of one trial.
     ///
     /// # Panics
-    /// Panics if the magnitude of `value` exceeds [`Moments::MAX_VALUE`].
+    /// Panics if the magnitude of `value` exceeds 2⁴⁸.
     pub fn record(&mut self, value: i64) {
         let magnitude = value.unsigned_abs();
         assert!(

@@ -130,7 +130,7 @@ pub enum Links {
     /// The links between endpoints on different sides, in both directions.
     ///
     /// Holds the side of each endpoint, by index. Endpoints past the end of the vector and those on
-    /// side [`Links::NO_SIDE`] are unaffected.
+    /// side `u16::MAX` are unaffected.
     Sides(Vec<u16>),
     /// For each recipient, by index, the links from a set of senders. Jepsen calls this a grudge.
     /// It can express asymmetric partitions such as the majorities ring.

@@ -90,7 +90,7 @@ impl Source {
     /// Deserializes the file as TOML.
     ///
     /// # Errors
-    /// Returns the first error, as converted by [`Source::toml_error`].
+    /// Returns the first error, with its location in the source.
     pub fn parse_toml<'de, T: Deserialize<'de>>(&'de self) -> Result<T, Diagnostic> {
         toml::from_str(&self.text).map_err(|error| self.toml_error(&error))
     }

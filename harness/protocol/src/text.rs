@@ -15,6 +15,12 @@ use std::fmt::{Display, Write as _};
 #[must_use]
 pub fn excerpt(text: impl AsRef<[u8]>, max: usize) -> String {
     let bytes = text.as_ref();
+    excerpt_of_prefix(bytes, bytes.len() as u64, max)
+}
+
+/// Returns the [`excerpt`] of a text of `len` bytes, of which only the first `bytes` were kept.
+#[must_use]
+pub fn excerpt_of_prefix(bytes: &[u8], len: u64, max: usize) -> String {
     let window = &bytes[..bytes.len().min(max * 4)];
     let text = String::from_utf8_lossy(window);
     let shown = text
@@ -23,8 +29,8 @@ pub fn excerpt(text: impl AsRef<[u8]>, max: usize) -> String {
         .map_or(text.len(), |(end, _)| end);
     let mut out = String::new();
     push_line(&mut out, &text[..shown]);
-    if shown < text.len() || window.len() < bytes.len() {
-        let _ = write!(out, "… ({} bytes)", bytes.len());
+    if shown < text.len() || (window.len() as u64) < len {
+        let _ = write!(out, "… ({len} bytes)");
     }
     out
 }

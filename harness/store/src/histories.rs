@@ -15,6 +15,7 @@ mod initial;
 mod source;
 mod verdict;
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 
 use rustc_hash::FxHashMap;
@@ -102,7 +103,7 @@ struct Reader<'a> {
     /// Node indices by name.
     nodes: FxHashMap<String, usize>,
     /// The placeholder node of each process whose events name no node.
-    placeholders: FxHashMap<u64, usize>,
+    placeholders: BTreeMap<u64, usize>,
     /// The pending operation of each process.
     pending: FxHashMap<u64, usize>,
     /// The operations marked `recovery`.
@@ -132,7 +133,7 @@ impl<'a> Reader<'a> {
             decoder: Decoder::new(workload.schema(), initial.map(|value| &*value.0)),
             history: History::default(),
             nodes: FxHashMap::default(),
-            placeholders: FxHashMap::default(),
+            placeholders: BTreeMap::new(),
             pending: FxHashMap::default(),
             recovery: Vec::new(),
             incarnations: Vec::new(),

@@ -107,7 +107,7 @@ impl Store {
         Ok(Store::new(Files::Streams(Streams::create(path)?)))
     }
 
-    /// Creates a store that buffers up to [`BUFFER_LIMIT`] bytes in memory until [`Store::finish`].
+    /// Creates a store that buffers up to 64 MiB in memory until [`Store::finish`].
     #[must_use]
     pub fn buffered(path: RunPath) -> Store {
         Store::new(Files::Buffered(Buffered {

@@ -32,15 +32,15 @@ struct Bug {
 }
 
 const BUGS: [Bug; 12] = [
-    Bug::program("broadcast", "planted/broadcast.py", "no-retry"),
-    Bug::program("broadcast", "planted/broadcast.py", "dropped-batch"),
-    Bug::program("broadcast", "planted/broadcast.py", "ack-before-store"),
-    Bug::program("broadcast", "planted/broadcast.py", "ack-before-fsync"),
+    Bug::program("broadcast", "buggy/broadcast.py", "no-retry"),
+    Bug::program("broadcast", "buggy/broadcast.py", "dropped-batch"),
+    Bug::program("broadcast", "buggy/broadcast.py", "ack-before-store"),
+    Bug::program("broadcast", "buggy/broadcast.py", "ack-before-fsync"),
     Bug::program("broadcast", "beginner.py", "waits"),
-    Bug::program("unique-ids", "planted/ids.py", "duplicate-id"),
-    Bug::program("unique-ids", "planted/ids.py", "trusted-clock"),
-    Bug::program("g-counter", "planted/counter.py", "wrong-merge"),
-    Bug::program("lin-kv", "planted/cache.py", "stale-cache"),
+    Bug::program("unique-ids", "buggy/ids.py", "duplicate-id"),
+    Bug::program("unique-ids", "buggy/ids.py", "trusted-clock"),
+    Bug::program("g-counter", "buggy/counter.py", "wrong-merge"),
+    Bug::program("lin-kv", "buggy/cache.py", "stale-cache"),
     Bug::builtin("lin-kv", "broken-raft-stale-reads"),
     Bug::builtin("txn-list-append", "broken-lost-update"),
     Bug::program("broadcast", "racing/race.c", "race"),

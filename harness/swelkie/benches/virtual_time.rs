@@ -84,7 +84,7 @@ fn runtime(bencher: Bencher, name: &str) {
 /// Measures a node that first makes system calls that the tracer intercepts.
 #[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
 fn intercepted_calls(bencher: Bencher, count: u32) {
-    let (_stops_directory, stops) = build("stops.c").expect("a C compiler");
+    let (_stops_directory, stops) = build("ptrace_stops.c").expect("a C compiler");
     let (_node_directory, node) = build("ticking/node.c").expect("a C compiler");
     let program = [stops, vec![count.to_string()], node].concat();
     let mut command = test("--sim --node-count 1 --time-limit 1", &program);
@@ -94,7 +94,7 @@ fn intercepted_calls(bencher: Bencher, count: u32) {
 /// Measures the baseline for [`intercepted_calls`]: ptrace stops at which the tracer does nothing.
 #[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
 fn plain_ptrace_stops(bencher: Bencher, count: u32) {
-    let (_directory, stops) = build("stops.c").expect("a C compiler");
+    let (_directory, stops) = build("ptrace_stops.c").expect("a C compiler");
     bencher.bench_local(|| run(Command::new(&stops[0]).arg(count.to_string())));
 }
 

@@ -61,7 +61,7 @@ pub enum UsageError {
     InvalidRate,
     /// A simulation was requested with an unlimited rate.
     #[error(
-        "--rate max cannot be used with --sim: virtual time does not advance while a client is idle\n\
+        "--rate max cannot be used with --sim: operations take no virtual time, so the run would never end\n\
          help: pass a number, such as --rate 10000"
     )]
     MaxRateInSimulation,

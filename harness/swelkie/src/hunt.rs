@@ -56,7 +56,7 @@ pub struct Hunt {
     pub runs: u64,
     /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
-    /// The number of runs that showed a new [order of events](Orders).
+    /// The number of runs that showed a new [order of events](EventOrderings).
     pub novel: u64,
     /// The warnings of all runs.
     pub warnings: Warnings,

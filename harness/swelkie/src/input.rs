@@ -85,7 +85,7 @@ pub(crate) struct StoredInput<'a> {
 
 impl StoredInput<'_> {
     /// Writes the copy unless it is already intact. Concurrent runs never see a partial file.
-    pub fn save(&self) -> io::Result<()> {
+    pub(crate) fn save(&self) -> io::Result<()> {
         if fs::read_to_string(&self.path).is_ok_and(|stored| stored == self.text) {
             return Ok(());
         }

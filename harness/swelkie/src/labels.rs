@@ -67,7 +67,7 @@ impl LabelChoice {
 
 /// Formats labels for a summary, such as
 /// `priority bulk, urgent; sensitivity team, everyone (3 nodes per team, 3 teams per department)`.
-pub struct DisplayLabels<'a>(pub &'a Labels);
+pub(crate) struct DisplayLabels<'a>(pub &'a Labels);
 
 impl fmt::Display for DisplayLabels<'_> {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {

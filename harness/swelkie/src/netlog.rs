@@ -10,7 +10,7 @@ use swelkie_store::journal::{Event, InFlight, Lines, SentMessage};
 const MAX_LENGTH: usize = 1000;
 
 /// A log of the messages that are sent and received.
-pub struct NetLog {
+pub(crate) struct NetLog {
     send: bool,
     recv: bool,
     /// The formatted text of each message in flight.
@@ -20,7 +20,7 @@ pub struct NetLog {
 impl NetLog {
     /// Creates a log of sends, receipts, both or neither.
     #[must_use]
-    pub fn new(send: bool, recv: bool) -> NetLog {
+    pub(crate) fn new(send: bool, recv: bool) -> NetLog {
         NetLog {
             send,
             recv,
@@ -30,12 +30,12 @@ impl NetLog {
 
     /// Returns `true` if sends or receipts are logged.
     #[must_use]
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.send || self.recv
     }
 
     /// Reads complete journal lines, and calls `emit` with the time and text of each log line.
-    pub fn read(&mut self, journal: &[u8], emit: &mut dyn FnMut(Time, &str)) {
+    pub(crate) fn read(&mut self, journal: &[u8], emit: &mut dyn FnMut(Time, &str)) {
         let mut lines = Lines::new(journal);
         while let Some(line) = lines.read().expect("reading from memory cannot fail") {
             let record = line

@@ -484,8 +484,7 @@ fn describe(fault: &FaultRecord) -> Option<String> {
     let Some(start) = fault.start else {
         return Some("not started: the run ended first".to_owned());
     };
-    let unit = if fault.on_links { "messages" } else { "nodes" };
-    let mut text = format!("started at {start}, affected {} {unit}", fault.affected);
+    let mut text = format!("started at {start}, affected {}", fault.describe_affected());
     for note in &fault.notes {
         text.push_str("; ");
         text.push_str(note);

@@ -33,7 +33,7 @@ impl Timeouts {
     ///
     /// # Errors
     /// Returns an error if clients would time out before any reply can arrive.
-    pub fn new(
+    pub(crate) fn new(
         options: &Options,
         workload: &dyn Workload,
         network: &NetworkPlan,

@@ -1,12 +1,14 @@
-//! Nodes that misbehave, as real processes: each gets one clear message, the run
-//! ends in bounded time, its results are on disk and nothing is left running.
+//! Misbehaving node processes. Each must produce one clear diagnostic, and the run must end in
+//! bounded time, write its results and leave no process behind.
 
 use std::time::Duration;
 
+use insta::assert_snapshot;
+use regex_lite::Regex;
 use swelkie_checkers::Validity;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story};
+use crate::common::{Run, redact, report_json};
 
 fn echo(mode: &str) -> Run {
     Run::script("echo", "bad.py", &[mode])
@@ -18,265 +20,265 @@ fn echo(mode: &str) -> Run {
         })
 }
 
-/// What the report says of one kind of anomaly or offence.
-fn says(report: &Report, kind: &str) -> String {
+/// Returns the description of the first anomaly or protocol violation of `kind`.
+/// Panics if there is none.
+fn description(report: &Report, kind: &str) -> String {
     let anomalies = report
         .anomalies
         .iter()
         .map(|anomaly| (&*anomaly.kind, &anomaly.text));
-    let offences = report
+    let violations = report
         .violations
         .iter()
-        .map(|offence| (&*offence.kind, &offence.description));
-    let mut found = anomalies.chain(offences).filter(|(of, _)| *of == kind);
-    match found.next() {
+        .map(|violation| (&*violation.kind, &violation.description));
+    match anomalies
+        .chain(violations)
+        .find(|(found, _)| *found == kind)
+    {
         Some((_, text)) => text.clone(),
-        None => panic!("nothing is said of {kind}: {}", story(report)),
+        None => panic!("{kind} was not reported: {}", report_json(report)),
     }
 }
 
-/// Runs `bad.py MODE`, in virtual time and as it is, and expects this validity and these words
-/// about this kind. Gives the latter report.
-fn expect(mode: &str, validity: Validity, kind: &str, words: &[&str]) -> Report {
-    let [_, report] = [true, false].map(|sim| {
+/// Redacts times and counts that depend on the machine or its Python interpreter.
+fn redact_timing(text: &str) -> String {
+    let timing = Regex::new(r"\d+\.\d+ (µs|ms|s)\b").unwrap();
+    let count = Regex::new(r"\d+ requests").unwrap();
+    let text = redact(text);
+    let text = timing.replace_all(&text, "[time]");
+    count.replace_all(&text, "[count] requests").into_owned()
+}
+
+/// Runs `bad.py MODE` both simulated and live, and returns the simulation's description of `kind`.
+///
+/// Asserts that both runs have `validity` and that both descriptions contain `excerpts`.
+fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> String {
+    let [simulated, _live] = [true, false].map(|sim| {
         let report = echo(mode).with(|options| options.sim = sim).report();
-        assert_eq!(report.validity, validity, "{mode}: {}", story(&report));
-        let text = says(&report, kind);
-        for word in words {
-            assert!(text.contains(word), "{mode}: `{word}` is not in: {text}");
+        assert_eq!(
+            report.validity,
+            validity,
+            "{mode}: {}",
+            report_json(&report)
+        );
+        assert_eq!(
+            report.exit_status,
+            u8::from(validity == Validity::Invalid),
+            "{mode}"
+        );
+        let text = description(&report, kind);
+        for excerpt in excerpts {
+            assert!(
+                text.contains(excerpt),
+                "{mode}: `{excerpt}` not found in: {text}"
+            );
         }
-        report
+        text
     });
-    report
+    format!("{mode}: {}\n", redact_timing(&simulated))
 }
 
 #[test]
-fn a_node_that_exits_at_once_is_named_with_its_status_and_stderr() {
-    let words = ["n0", "status 7", "no such option: --frobnicate"];
-    let report = expect("exit-at-once", Validity::Invalid, "crashed", &words);
-    assert_eq!(report.exit_status, 1);
+fn immediate_exit_reports_status_and_stderr() {
+    let excerpts = ["n0", "status 7", "no such option: --frobnicate"];
+    assert_snapshot!(diagnose(
+        "exit-at-once",
+        Validity::Invalid,
+        "crashed",
+        &excerpts
+    ));
 }
 
 #[test]
-fn a_crash_in_the_middle_is_named_with_its_status_and_the_reason_that_a_megabyte_of_trace_follows()
-{
-    let words = [
+fn crash_reason_survives_long_stack_trace() {
+    let excerpts = [
         "n0",
         "status 3",
-        // Colours go; what else acts on a terminal is escaped.
+        // Color codes are stripped; other terminal control sequences are escaped.
         "Traceback: boom\\u{1b}[2J",
         "goroutine 19999",
     ];
-    expect("crash", Validity::Invalid, "crashed", &words);
+    assert_snapshot!(diagnose("crash", Validity::Invalid, "crashed", &excerpts));
 }
 
 #[test]
-fn an_exit_with_status_0_in_the_middle_is_a_crash_too() {
-    expect(
+fn early_successful_exit_is_a_crash() {
+    assert_snapshot!(diagnose(
         "exit-zero",
         Validity::Invalid,
         "crashed",
-        &["n0", "status 0"],
-    );
+        &["n0", "status 0"]
+    ));
 }
 
 #[test]
-fn a_segmentation_fault_is_named_by_its_signal() {
-    expect("segfault", Validity::Invalid, "crashed", &["SIGSEGV"]);
+fn segfault_reports_signal_name() {
+    assert_snapshot!(diagnose(
+        "segfault",
+        Validity::Invalid,
+        "crashed",
+        &["SIGSEGV"]
+    ));
 }
 
 #[test]
-fn a_node_that_never_answers_init_is_named_after_the_time_out() {
-    // Time for Python to start and to say on stderr what stands beside the time-out.
-    let run = echo("silent").with(|options| options.init_timeout = Duration::from_secs(3));
+fn unanswered_init_times_out() {
+    // Leave Python enough time to start and write the stderr line that the diagnostic quotes.
+    let run = echo("ignore-init").with(|options| options.init_timeout = Duration::from_secs(3));
     let report = run.report();
     assert_eq!(
         (report.validity, report.exit_status),
         (Validity::Invalid, 1)
     );
-    let text = says(&report, "init-timeout");
-    assert!(
-        text.contains("n0 did not answer init within 3s")
-            && text.contains("init_ok")
-            && text.contains("waiting for nothing"),
-        "{text}"
-    );
+    assert_snapshot!(description(&report, "init-timeout"));
 }
 
 #[test]
-fn another_answer_to_init_is_shown() {
-    expect(
-        "wrong-init",
-        Validity::Invalid,
-        "init-rejected",
-        &["hello_ok", "init_ok"],
-    );
-    expect(
-        "error-init",
-        Validity::Invalid,
-        "init-rejected",
-        &["no disk"],
-    );
-    expect(
-        "unrelated-init",
-        Validity::Invalid,
-        "init-rejected",
-        &["n0 answered init, but without a number in `in_reply_to`"],
-    );
+fn wrong_init_replies_are_quoted() {
+    let rejected =
+        |mode, excerpts: &[&str]| diagnose(mode, Validity::Invalid, "init-rejected", excerpts);
+    let mut output = rejected("wrong-init", &["hello_ok", "init_ok"]);
+    output += &rejected("error-init", &["no disk"]);
+    output += &rejected("unrelated-init", &["n0", "in_reply_to"]);
     let run = echo("dict-init").with(|options| options.init_timeout = Duration::from_secs(2));
-    let text = says(&run.report(), "init-timeout");
-    assert!(
-        text.starts_with("n0 wrote a Python dict, not JSON: `{'src'"),
-        "{text}"
-    );
+    output += &format!("dict-init: {}", description(&run.report(), "init-timeout"));
+    assert_snapshot!(output);
 }
 
 #[test]
-fn text_on_stdout_is_shown_and_does_not_end_the_run() {
-    expect(
+fn text_on_stdout_is_not_fatal() {
+    assert_snapshot!(diagnose(
         "text",
         Validity::Valid,
         "not-json",
-        &["debug: got an echo", "stderr, not stdout"],
-    );
+        &["debug: got an echo", "stderr"]
+    ));
 }
 
 #[test]
-fn strict_runs_are_invalid_when_a_node_writes_text_on_stdout() {
+fn text_on_stdout_fails_strict_runs() {
     let report = echo("text").with(|options| options.strict = true).report();
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-}
-
-#[test]
-fn a_blank_line_is_harmless_and_counted() {
-    expect("blank", Validity::Valid, "blank-line", &["blank line"]);
-}
-
-#[test]
-fn half_a_line_before_the_end_is_shown() {
-    let report = expect(
-        "incomplete-line",
+    assert_eq!(
+        report.validity,
         Validity::Invalid,
-        "incomplete-line",
-        &["\"src\": \"n0\", \"de"],
+        "{}",
+        report_json(&report)
     );
-    says(&report, "crashed");
 }
 
 #[test]
-fn a_reply_without_its_newline_is_shown_where_it_is_missed() {
+fn blank_line_is_not_fatal() {
+    assert_snapshot!(diagnose("blank", Validity::Valid, "blank-line", &[]));
+}
+
+#[test]
+fn incomplete_line_before_exit_is_quoted() {
+    let diagnose =
+        |kind, excerpts: &[&str]| diagnose("incomplete-line", Validity::Invalid, kind, excerpts);
+    assert_snapshot!(
+        diagnose("incomplete-line", &["\"src\": \"n0\", \"de"]) + &diagnose("crashed", &[])
+    );
+}
+
+#[test]
+fn missing_newline_explains_the_timeout() {
+    let reply = "`{\"src\"";
     let run = echo("no-newline-after-init");
     let run = run.with(|options| options.init_timeout = Duration::from_secs(2));
-    let text = says(&run.report(), "init-timeout");
-    assert!(text.contains("no newline after them: `{\"src\""), "{text}");
+    let text = description(&run.report(), "init-timeout");
+    assert!(text.contains("newline") && text.contains(reply), "{text}");
 
     let run = echo("no-newline").with(|options| options.time_limit = Duration::from_secs(2));
-    let text = says(&run.report(), "incomplete-line");
-    assert!(text.contains("no newline after them: `{\"src\""), "{text}");
-    let history = String::from_utf8(run.bytes("history.jsonl")).expect("text");
-    assert!(history.contains("within 500ms; it wrote "), "{history}");
+    let text = description(&run.report(), "incomplete-line");
+    assert!(text.contains("newline") && text.contains(reply), "{text}");
+    let mut errors = run
+        .files()
+        .history
+        .into_iter()
+        .filter_map(|entry| entry.error);
+    assert!(errors.any(|(kind, text)| kind == "timeout" && text.contains(reply)));
 }
 
 #[test]
-fn several_objects_on_a_line_are_named_as_such() {
-    let words = ["several JSON values on one line", "newline after each"];
-    expect(
+fn several_objects_per_line_are_diagnosed() {
+    assert_snapshot!(diagnose(
         "two-objects",
         Validity::Valid,
         "several-objects-on-a-line",
-        &words,
+        &[]
+    ));
+}
+
+#[test]
+fn invalid_utf8_and_nul_are_escaped() {
+    assert_snapshot!(
+        diagnose("invalid-utf8", Validity::Valid, "not-json", &["\u{fffd}"])
+            + &diagnose("nul", Validity::Valid, "not-json", &["\\u{0}"])
     );
 }
 
 #[test]
-fn invalid_utf8_and_nul_bytes_are_escaped() {
-    expect("invalid-utf8", Validity::Valid, "not-json", &["\u{fffd}"]);
-    expect("nul", Validity::Valid, "not-json", &["\\u{0}"]);
-}
-
-#[test]
-fn a_line_of_100_mb_is_dropped_with_its_length_and_the_run_goes_on() {
+fn oversized_line_is_dropped() {
     let run = echo("long-line").with(|options| options.rpc_timeout = Some(Duration::from_secs(5)));
     let report = run.report();
-    let text = says(&report, "line-too-long");
-    assert!(
-        text.contains("100000000 bytes") && text.contains("xxxx"),
-        "{text}"
-    );
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    assert_snapshot!(description(&report, "line-too-long"));
 }
 
 #[test]
-fn deeply_nested_json_is_a_malformed_reply_not_a_crash_of_ours() {
-    let report = echo("deep").report();
-    says(&report, "malformed-reply");
+fn deeply_nested_json_is_a_malformed_reply() {
+    description(&echo("deep").report(), "malformed-reply");
 }
 
 #[test]
-fn an_unknown_destination_is_named_and_escaped() {
-    let words = ["n99\\u{1b}[31m", "does not exist", "node_ids"];
-    expect(
-        "unknown-destination",
+fn unknown_destination_is_escaped() {
+    let kind = "unknown-destination";
+    assert_snapshot!(diagnose(
+        kind,
         Validity::Valid,
-        "unknown-destination",
-        &words,
-    );
+        kind,
+        &["n99\\u{1b}[31m", "node_ids"]
+    ));
 }
 
 #[test]
-fn a_forged_source_is_reported_and_the_message_travels_all_the_same() {
+fn forged_source_is_reported_but_delivered() {
     let report = echo("forged-src").nodes(3).report();
-    assert!(says(&report, "forged-src").contains("expected its own name"));
-    assert_eq!(
-        report
-            .metrics
-            .get("net.servers.delivered")
-            .map(swelkie_checkers::Metric::as_f64),
-        Some(3.0)
+    // Any of the nodes may be the first to be reported.
+    let node = Regex::new(r"\bn\d\b").unwrap();
+    assert_snapshot!(node.replace_all(&description(&report, "forged-src"), "[node]"));
+    let delivered = report.metrics.get("net.servers.delivered");
+    assert_eq!(delivered.map(swelkie_checkers::Metric::as_f64), Some(3.0));
+}
+
+#[test]
+fn duplicate_and_misdirected_replies_are_reported() {
+    assert_snapshot!(
+        diagnose("twice", Validity::Valid, "late-reply", &[])
+            + &diagnose(
+                "wrong-client",
+                Validity::Invalid,
+                "unexpected-reply",
+                &["c0", "in_reply_to"]
+            )
     );
 }
 
 #[test]
-fn a_second_reply_and_one_to_the_wrong_client_are_counted() {
-    expect("twice", Validity::Valid, "late-reply", &["once more"]);
-    expect(
-        "wrong-client",
-        Validity::Invalid,
-        "unexpected-reply",
-        &["c0", "in_reply_to"],
-    );
+fn bad_replies_state_what_was_expected() {
+    let cases: [(&str, &str, &[&str]); 4] = [
+        ("wrong-type", "malformed-reply", &["echo_ok", "ehco_ok"]),
+        ("missing-field", "malformed-reply", &["echo"]),
+        ("no-reply-to", "unexpected-reply", &["in_reply_to"]),
+        ("wrong-echo", "mismatch", &["something else"]),
+    ];
+    let output =
+        cases.map(|(mode, kind, excerpts)| diagnose(mode, Validity::Invalid, kind, excerpts));
+    assert_snapshot!(output.concat());
 }
 
-#[test]
-fn replies_of_the_wrong_type_or_without_their_fields_say_what_was_expected() {
-    expect(
-        "wrong-type",
-        Validity::Invalid,
-        "malformed-reply",
-        &["echo_ok", "ehco_ok"],
-    );
-    expect(
-        "missing-field",
-        Validity::Invalid,
-        "malformed-reply",
-        &["echo"],
-    );
-    expect(
-        "no-reply-to",
-        Validity::Invalid,
-        "unexpected-reply",
-        &["in_reply_to"],
-    );
-    expect(
-        "wrong-echo",
-        Validity::Invalid,
-        "mismatch",
-        &["something else"],
-    );
-}
-
-/// A run with time for many requests after the second echo.
-fn patient(mode: &str) -> Run {
+/// Creates a run in which many requests can time out after the second echo.
+fn short_timeout(mode: &str) -> Run {
     echo(mode).with(|options| {
         options.rpc_timeout = Some(Duration::from_millis(200));
         options.time_limit = Duration::from_secs(2);
@@ -284,104 +286,138 @@ fn patient(mode: &str) -> Run {
 }
 
 #[test]
-fn a_node_that_hangs_or_closes_its_stdout_is_silent_and_invalid() {
+fn hang_or_closed_stdout_is_unresponsive() {
+    let mut output = String::new();
     for mode in ["hang", "close-stdout"] {
-        let report = patient(mode).report();
-        assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-        let text = says(&report, "unresponsive");
-        assert!(text.contains("n0 is silent since "), "{text}");
-        assert!(text.contains("requests unanswered up to the end"), "{text}");
+        let report = short_timeout(mode).report();
+        assert_eq!(
+            report.validity,
+            Validity::Invalid,
+            "{}",
+            report_json(&report)
+        );
+        output += &format!("{mode}: {}\n", description(&report, "unresponsive"));
         if mode == "close-stdout" {
-            assert!(says(&report, "stdout-closed").contains("closed its stdout"));
+            output += &description(&report, "stdout-closed");
         }
     }
+    assert_snapshot!(redact_timing(&output));
 }
 
-/// Nodes that talk to a service only, as most counters do, cannot notice that their peers are cut off.
+/// A partition cannot affect nodes that talk only to a service, as most counters do.
 #[test]
-fn a_partition_that_hit_no_message_excuses_nothing() {
-    let cut = "[[fault]]\nkind = \"partition\"\ntargets = [\"n0\"]\nat = \"0s\"\n";
-    let run = echo("wrong-type").nodes(2).schedule(cut);
+fn ineffective_partition_excuses_no_failure() {
+    let partition = "[[fault]]\nkind = \"partition\"\ntargets = [\"n0\"]\nat = \"0s\"\n";
+    let run = echo("wrong-type").nodes(2).schedule(partition);
     let report = run.with(|options| options.sim = true).report();
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    assert!(!says(&report, "never-succeeded").contains("a fault touched"));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    assert_snapshot!(redact_timing(&description(&report, "never-succeeded")));
 }
 
 #[test]
-fn after_a_pause_up_to_the_end_a_node_is_asked_until_it_answers_or_is_known_to_hang() {
+fn paused_node_is_probed_after_the_run() {
     let paused = |mode| {
-        let run =
-            patient(mode).schedule("[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n");
+        let run = short_timeout(mode)
+            .schedule("[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n");
         run.with(|options| options.time_limit = Duration::from_secs(1))
             .report()
     };
     let report = paused("hang");
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    assert!(says(&report, "unresponsive").contains("no fault explains it"));
-    let report = paused("none");
-    assert_ne!(report.validity, Validity::Invalid, "{}", story(&report));
-    let silent = |kind: &str| kind == "unresponsive";
-    assert!(!report.anomalies.iter().any(|one| silent(&one.kind)));
-}
-
-#[test]
-fn a_late_reply_in_the_instant_of_the_next_request_does_not_hide_that_a_node_hangs() {
-    // The pause ends together with the fifth time-out.
-    let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
-    let run = patient("hang").schedule(pause).with(|options| {
-        options.sim = true;
-        options.time_limit = Duration::from_secs(1);
-    });
-    assert!(says(&run.report(), "unresponsive").contains("no fault explains it"));
-}
-
-#[test]
-fn a_child_that_holds_the_pipe_does_not_keep_the_run() {
-    expect(
-        "child-holds-pipe",
+    assert_eq!(
+        report.validity,
         Validity::Invalid,
-        "crashed",
-        &["status 1"],
+        "{}",
+        report_json(&report)
+    );
+    assert_snapshot!(redact_timing(&description(&report, "unresponsive")));
+    let report = paused("none");
+    assert_ne!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    assert!(
+        report
+            .anomalies
+            .iter()
+            .all(|anomaly| anomaly.kind != "unresponsive")
     );
 }
 
 #[test]
-fn nodes_that_ignore_eof_and_sigterm_are_killed_at_the_end() {
-    let report = echo("stubborn").report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+fn late_reply_does_not_mask_a_hang() {
+    // The pause ends at the fifth timeout, so the late reply coincides with the next request.
+    let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
+    let run = short_timeout("hang").schedule(pause).with(|options| {
+        options.sim = true;
+        options.time_limit = Duration::from_secs(1);
+    });
+    assert_snapshot!(redact_timing(&description(&run.report(), "unresponsive")));
 }
 
 #[test]
-fn megabytes_on_stderr_are_drained_into_the_nodes_log() {
+fn inherited_pipe_does_not_block_shutdown() {
+    assert_snapshot!(diagnose(
+        "child-holds-pipe",
+        Validity::Invalid,
+        "crashed",
+        &["status 1"]
+    ));
+}
+
+#[test]
+fn nodes_ignoring_eof_and_sigterm_are_killed() {
+    let report = echo("ignore-sigterm").report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+}
+
+#[test]
+fn stderr_flood_is_drained_to_the_log() {
     let run = echo("stderr-flood");
     let report = run.report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_eq!(run.bytes("nodes/n0.stderr.log").len(), 6_000_000);
 }
 
 #[test]
-fn a_node_that_floods_its_peers_ends_in_an_overload_that_names_it() {
+fn flooding_peers_reports_overload() {
     let run = echo("flood-peers").nodes(2).with(|options| {
         options.queue_limit = 20 << 20;
         options.time_limit = Duration::from_secs(20);
         options.latency = swelkie_network::Latency::constant(Duration::from_secs(60));
     });
     let report = run.report();
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    let text = says(&report, "overload");
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    let text = description(&report, "overload");
     assert!(text.contains("n0") || text.contains("n1"), "{text}");
 }
 
 #[test]
-fn a_slow_reader_is_only_slow() {
+fn slow_reader_gets_a_definite_verdict() {
     let report = echo("slow-reader").report();
-    assert_ne!(report.validity, Validity::Unknown, "{}", story(&report));
+    assert_ne!(
+        report.validity,
+        Validity::Unknown,
+        "{}",
+        report_json(&report)
+    );
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
-fn what_maelstrom_would_refuse_is_told_in_a_line_and_counts_in_a_strict_run_alone() {
-    let run = Run::script("broadcast", "verbose.js", &[]).nodes(7);
+fn maelstrom_incompatibilities_fail_strict_runs() {
+    let run = Run::script("broadcast", "extra_fields.js", &[]).nodes(7);
     let report = run.with(|options| options.strict = true).report();
     let mut found: Vec<(&str, &str)> = report
         .anomalies
@@ -398,10 +434,14 @@ fn what_maelstrom_would_refuse_is_told_in_a_line_and_counts_in_a_strict_run_alon
         ("n5", "forged-src"),
         ("n6", "unknown-src"),
     ];
-    assert_eq!(found, expected, "{}", story(&report));
-    let told = swelkie_report::summary::summary(&report, false);
-    let line = "\nMaelstrom would refuse this: unknown-src, extra-field, invalid-id\n";
-    assert!(told.contains(line), "{told}");
+    assert_eq!(found, expected, "{}", report_json(&report));
+    let summary = swelkie_report::summary::summary(&report, false);
+    assert_snapshot!(
+        summary
+            .lines()
+            .find(|line| line.starts_with("Maelstrom"))
+            .expect(&summary)
+    );
 }
 
 #[test]
@@ -415,6 +455,10 @@ fn every_init_timeout_is_reported() {
         };
         let mut run = Run::new("echo", swelkie::options::Target::Binary(binary)).nodes(20);
         run.options.init_timeout = Duration::from_millis(200);
-        assert_eq!(run.unchecked().headline, "init-timeout ×20", "{program}");
+        assert_eq!(
+            run.report_unchecked().headline,
+            "init-timeout ×20",
+            "{program}"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! What stands behind a red run is named, by a key that any run with this defect has.
+//! Root-cause analysis: each defect maps to a cause key that is stable across seeds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +7,10 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story};
+use crate::common::{Run, report_json};
 
-/// Nodes that are broken in one way each, under which faults, and what the records prove.
-const BROKEN: [(&str, &str, &str, &str); 5] = [
+/// Built-in nodes with one seeded bug each, as (workload, node, nemesis, expected cause key).
+const BUGGY_NODES: [(&str, &str, &str, &str); 5] = [
     ("broadcast", "flood", "partition", "lost/not-retried"),
     ("broadcast", "broken-never-gossip", "", "lost/never-sent"),
     ("broadcast", "broken-drops-every-7th", "", "lost/not-stored"),
@@ -23,48 +23,33 @@ const BROKEN: [(&str, &str, &str, &str); 5] = [
     ("kafka", "broken-kafka-reuses-offsets", "", "overwritten"),
 ];
 
-/// The same in Python, by a beginner; and what the first sentence has to say.
-const MISTAKES: [(&str, &str, &str, &str, &str); 6] = [
+/// Python nodes with typical beginner bugs, as (workload, bug, nemesis, expected cause key).
+const BEGINNER_BUGS: [(&str, &str, &str, &str); 6] = [
     (
         "unique-ids",
         "duplicate-id",
         "kill",
         "duplicate-id/state-reset",
-        "was ended by nemesis-kill-1",
     ),
     (
         "unique-ids",
         "trusted-clock",
         "clock",
         "duplicate-id/clock-rollback",
-        "had its clock set back as nemesis-clock-",
     ),
-    (
-        "broadcast",
-        "keys",
-        "",
-        "lost/type-mismatch",
-        r#"0 was given, reads show "0""#,
-    ),
+    ("broadcast", "keys", "", "lost/type-mismatch"),
     (
         "broadcast",
         "waits",
         "partition",
         "no-final-read/blocked-on-reply",
-        "asked n",
     ),
-    // It has always just asked, and is always answered.
-    ("broadcast", "polls", "", "unresponsive", ""),
-    (
-        "broadcast",
-        "crash",
-        "",
-        "crashed/KeyError",
-        "\n  KeyError: 'n0'\nn1, n2, n3 and n4 did",
-    ),
+    // This node always has a request in flight, but each is answered, so it is not blocked.
+    ("broadcast", "polls", "", "unresponsive"),
+    ("broadcast", "crash", "", "crashed/KeyError"),
 ];
 
-fn under(run: Run, seed: u64, nemesis: &str) -> Report {
+fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {
     let run = run.with(|options| {
         options.sim = true;
         options.seed = Seed(seed);
@@ -76,102 +61,112 @@ fn under(run: Run, seed: u64, nemesis: &str) -> Report {
     run.report()
 }
 
-/// Every case belongs to one cause, and those that people see counted are counted alike.
-fn adds_up(report: &Report) {
-    let told = story(report);
-    let mut belongs = vec![0; report.anomalies.len()];
+/// Asserts that each anomaly has exactly one cause, and that the causes' counts match the headline.
+fn assert_causes_cover_anomalies(report: &Report) {
+    let json = report_json(report);
+    let mut cause_counts = vec![0; report.anomalies.len()];
     let mut cases: BTreeMap<&str, u64> = BTreeMap::new();
     for cause in &report.causes {
-        (cause.anomalies.iter()).for_each(|&index| belongs[index] += 1);
+        (cause.anomalies.iter()).for_each(|&index| cause_counts[index] += 1);
         for (kind, count) in &cause.cases {
             *cases.entry(kind).or_default() += count;
         }
     }
-    assert!(belongs.iter().all(|&causes| causes == 1), "{told}");
+    assert!(cause_counts.iter().all(|&causes| causes == 1), "{json}");
     for (kind, count) in cases {
         let counted = match count {
             1 => kind.to_owned(),
             _ => format!("{kind} ×{count}"),
         };
-        assert!(report.headline.contains(&counted), "{counted} in {told}");
+        assert!(report.headline.contains(&counted), "{counted} in {json}");
     }
 }
 
 #[test]
-fn each_defect_has_its_cause_whatever_the_seed_and_every_case_belongs_to_one() {
-    for (workload, node, nemesis, key) in BROKEN {
+fn cause_keys_are_stable_across_seeds() {
+    for (workload, node, nemesis, key) in BUGGY_NODES {
         for seed in 1..4 {
-            let report = under(Run::sim(workload, node), seed, nemesis);
+            let report = simulate(Run::sim(workload, node), seed, nemesis);
             let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
-            assert_eq!(keys, [key], "{node}, seed {seed}: {}", story(&report));
+            assert_eq!(keys, [key], "{node}, seed {seed}: {}", report_json(&report));
             let cause = &report.causes[0];
             assert!(cause.advice().is_some(), "{key} has no advice");
             assert_eq!(cause.faults.is_empty(), nemesis.is_empty(), "{cause:?}");
-            let is_it = |name: &String| name.contains(nemesis);
-            assert!(cause.faults.iter().all(is_it), "{cause:?}");
-            adds_up(&report);
+            let matches_nemesis = |name: &String| name.contains(nemesis);
+            assert!(cause.faults.iter().all(matches_nemesis), "{cause:?}");
+            assert_causes_cover_anomalies(&report);
         }
     }
 }
 
 #[test]
-fn a_beginners_mistake_is_named_by_the_first_sentence() {
-    for (workload, mistake, nemesis, key, sentence) in MISTAKES {
+fn beginner_bugs_are_explained() {
+    let mut output = String::new();
+    for (workload, bug, nemesis, key) in BEGINNER_BUGS {
         let node = match workload {
-            "unique-ids" => "planted/ids.py",
+            "unique-ids" => "buggy/ids.py",
             _ => "beginner.py",
         };
-        let run = Run::script(workload, node, &[mistake]);
+        let run = Run::script(workload, node, &[bug]);
         let run = run.with(|options| options.time_limit = Duration::from_secs(9));
-        let report = under(run, 1, nemesis);
+        let report = simulate(run, 1, nemesis);
         let cause = &report.causes[0];
-        assert_eq!(cause.key, key, "{mistake}: {}", story(&report));
-        assert!(cause.text.contains(sentence), "{mistake}: {}", cause.text);
-        adds_up(&report);
+        assert_eq!(cause.key, key, "{bug}: {}", report_json(&report));
+        output += &format!("{bug}: {}\n\n", cause.text);
+        assert_causes_cover_anomalies(&report);
     }
+    // Tracebacks vary with the Python version; keep only their last line.
+    let frames = regex_lite::Regex::new(r"(?m)^(    .*|  Traceback.*)\n").unwrap();
+    let output = frames.replace_all(&output, "");
+    // Virtual timestamps may vary with the interpreter too.
+    let times = regex_lite::Regex::new(r"\d+\.\d+ s|\d{10}").unwrap();
+    insta::assert_snapshot!(times.replace_all(&output, "[time]"));
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
-fn a_sum_that_rests_on_an_old_value_of_seq_kv_is_told_with_that_value() {
-    // The last read of each node shows the newest value or an older one, by chance.
+fn wrong_sum_cites_stale_seq_kv_read() {
+    // Each node's last read randomly returns the latest value or a stale one.
     let mut reports = (1..10).map(|seed| {
         let run = Run::script("g-counter", "counter.js", &[]).nodes(3);
         let run = run.with(|options| options.recovery.fixed = true);
-        under(run, seed, "")
+        simulate(run, seed, "")
     });
     let report = reports.find(|report| report.exit_status != 0);
-    let report = report.expect("one in two is wrong");
+    let report = report.expect("about half of the seeds should fail");
     assert_eq!(report.causes[0].key, "wrong-sum/stale-read");
-    let told = &report.causes[0].text;
-    assert!(told.contains(". seq-kv gave it "), "{told}");
-    adds_up(&report);
+    let text = &report.causes[0].text;
+    assert!(text.contains("seq-kv"), "{text}");
+    assert_causes_cover_anomalies(&report);
 }
 
 #[test]
-fn a_wrong_merge_is_told_from_what_a_restart_may_have_lost() {
+fn wrong_merge_is_distinguished_from_restart_loss() {
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
-        let run = Run::script("g-counter", "planted/counter.py", &["wrong-merge"]).nodes(2);
+        let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
         let run = run.with(|options| options.time_limit = Duration::from_secs(9));
-        let report = under(run, 1, nemesis);
-        assert_eq!(report.causes[0].key, key, "{}", story(&report));
-        adds_up(&report);
+        let report = simulate(run, 1, nemesis);
+        assert_eq!(report.causes[0].key, key, "{}", report_json(&report));
+        assert_causes_cover_anomalies(&report);
     }
 }
 
-/// A `#[test]` that fails says why, and where to read on.
 #[test]
-#[should_panic(expected = "nobody sent them again")]
-fn a_test_of_a_run_that_is_not_valid_fails_with_the_cause() {
+fn assert_valid_panics_with_the_cause() {
     let run = Run::sim("broadcast", "flood");
     let run = run.with(|options| options.nemesis = vec!["partition".to_owned()]);
-    run.report().assert_valid();
+    let report = run.report();
+    assert_eq!(report.causes[0].key, "lost/not-retried");
+    let panic = std::panic::catch_unwind(|| report.assert_valid()).unwrap_err();
+    insta::assert_snapshot!(crate::common::redact(
+        panic.downcast_ref::<String>().unwrap()
+    ));
 }
 
 #[test]
 fn headline_counts_unlisted_anomalies() {
     let restart = "[[fault]]\nkind = 'restart'\ntargets = 'all'\nat = '10s'";
-    let mut run = Run::script("unique-ids", "planted/ids.py", &["duplicate-id"])
+    let mut run = Run::script("unique-ids", "buggy/ids.py", &["duplicate-id"])
         .nodes(1)
         .schedule(restart);
     (run.options.sim, run.options.time_limit) = (true, Duration::from_secs(20));

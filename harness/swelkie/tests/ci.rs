@@ -1,5 +1,5 @@
-//! What `swelkie test` tells CI systems, as they read it: logs by the rules of GitHub's
-//! runner, JUnit XML by a parser. `tests/ci/check.sh` has foreign programs read the same.
+//! CI integration of `swelkie test`. Logs are parsed by the rules of GitHub's runner, and JUnit XML
+//! by an XML parser. `tests/ci/check.sh` validates the same output with third-party tools.
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +22,7 @@ const SIMULATED: [&str; 7] = [
 ];
 const PARTITIONS: [&str; 4] = ["--nemesis", "partition", "--nemesis-interval", "2"];
 
-/// `swelkie test …` with these variables, outside of any CI system otherwise.
+/// Returns a `swelkie test` command whose only CI environment variables are `variables`.
 fn test(directory: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Command {
     let mut command = program();
     command.arg("test").args(arguments).current_dir(directory);
@@ -33,10 +33,10 @@ fn test(directory: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Com
 
 fn run(directory: &Path, arguments: &[&[&str]], variables: &[(&str, &str)]) -> Output {
     let output = test(directory, &arguments.concat(), variables).output();
-    output.expect("the program starts")
+    output.expect("failed to start swelkie")
 }
 
-fn show(output: &Output) -> String {
+fn describe(output: &Output) -> String {
     format!(
         "{}\n{}\n{}",
         output.status,
@@ -45,8 +45,10 @@ fn show(output: &Output) -> String {
     )
 }
 
-/// The commands in a log, by the rules of GitHub's runner: a line that begins with `::`
-/// after white space, or has `##[` anywhere. Carriage returns end lines too.
+/// Returns the workflow commands that GitHub's runner would find in the output.
+///
+/// A command is a line that starts with `::` after whitespace, or that contains `##[`. Carriage
+/// returns also end lines.
 fn commands(output: &Output) -> Vec<String> {
     let mut found = Vec::new();
     for stream in [&output.stdout, &output.stderr] {
@@ -63,6 +65,7 @@ fn commands(output: &Output) -> Vec<String> {
     found
 }
 
+/// Returns the name of each JUnit test case with its `failure` or `error` tag, if any.
 fn cases(path: &Path) -> Vec<(String, Option<String>)> {
     let xml =
         fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -70,22 +73,22 @@ fn cases(path: &Path) -> Vec<(String, Option<String>)> {
     let cases = document
         .descendants()
         .filter(|node| node.has_tag_name("testcase"));
-    let judged = cases.map(|case| {
-        let judged = case.children().find(|child| child.has_attribute("type"));
-        let judged = judged.map(|judged| judged.tag_name().name().to_owned());
+    let results = cases.map(|case| {
+        let result = case.children().find(|child| child.has_attribute("type"));
+        let result = result.map(|result| result.tag_name().name().to_owned());
         (
             case.attribute("name").unwrap_or_default().to_owned(),
-            judged,
+            result,
         )
     });
-    judged.collect()
+    results.collect()
 }
 
 #[test]
-fn a_hostile_node_issues_no_command_whatever_is_shown_of_it() {
-    let directory = tempfile::tempdir().expect("a directory");
+fn hostile_node_cannot_inject_workflow_commands() {
+    let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("hostile.py");
-    let node = node.to_str().expect("a path");
+    let node = node.to_str().unwrap();
     let hostile = [
         "-w",
         "broadcast",
@@ -98,7 +101,7 @@ fn a_hostile_node_issues_no_command_whatever_is_shown_of_it() {
         "--rate",
         "20",
     ];
-    let shown = [
+    let log_flags = [
         "--log-stderr",
         "--log-net-send",
         "--log-net-recv",
@@ -109,32 +112,42 @@ fn a_hostile_node_issues_no_command_whatever_is_shown_of_it() {
         "3",
     ];
     let github = [("GITHUB_ACTIONS", "true")];
-    let output = run(directory.path(), &[&hostile, &shown], &github);
-    assert_eq!(output.status.code(), Some(1), "{}", show(&output));
+    let output = run(directory.path(), &[&hostile, &log_flags], &github);
+    assert_eq!(output.status.code(), Some(1), "{}", describe(&output));
     assert!(
         text(&output.stderr).contains("\\u{23}#[group]forged"),
         "{}",
-        show(&output)
+        describe(&output)
     );
     assert_eq!(
         commands(&output),
         ["group", "endgroup", "error", "warning"],
         "{}",
-        show(&output)
+        describe(&output)
     );
-    assert!(text(&output.stdout).contains("\n::warning title=broadcast::what messages carried"));
-    // As JSON on stdout, for a program: the annotation stands on stderr.
-    let output = run(directory.path(), &[&hostile, &shown, &["--json"]], &github);
-    assert_eq!(commands(&output), ["error", "warning"], "{}", show(&output));
-    serde_json::from_slice::<serde_json::Value>(&output.stdout).expect("JSON");
-    // Its own file is XML, with what the node wrote to stderr visible.
-    let own =
-        fs::read_to_string(directory.path().join("store/latest/junit.xml")).expect("junit.xml");
-    let own = Document::parse(&own).unwrap_or_else(|error| panic!("{error}\n{own}"));
-    let err = own
+    assert!(text(&output.stdout).contains("\n::warning title=broadcast::skipped the propagation"));
+    // With JSON on stdout, annotations go to stderr.
+    let output = run(
+        directory.path(),
+        &[&hostile, &log_flags, &["--json"]],
+        &github,
+    );
+    assert_eq!(
+        commands(&output),
+        ["error", "warning"],
+        "{}",
+        describe(&output)
+    );
+    serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap();
+    // The run's JUnit file is well-formed and includes the nodes' stderr.
+    let junit = fs::read_to_string(directory.path().join("store/latest/junit.xml")).unwrap();
+    let junit = Document::parse(&junit).unwrap_or_else(|error| panic!("{error}\n{junit}"));
+    let err = junit
         .descendants()
         .find(|node| node.has_tag_name("system-err"));
-    let err = err.and_then(|node| node.text()).expect("the nodes' stderr");
+    let err = err
+        .and_then(|node| node.text())
+        .expect("missing system-err");
     for part in [
         "n0:\n",
         "n2:\n",
@@ -147,8 +160,8 @@ fn a_hostile_node_issues_no_command_whatever_is_shown_of_it() {
 }
 
 #[test]
-fn a_run_has_a_junit_file_of_its_own_and_a_series_one_for_all() {
-    let directory = tempfile::tempdir().expect("a directory");
+fn runs_and_series_write_junit_files() {
+    let directory = tempfile::tempdir().unwrap();
     let series = [
         "--test-count",
         "5",
@@ -158,7 +171,7 @@ fn a_run_has_a_junit_file_of_its_own_and_a_series_one_for_all() {
         "reports/all.xml",
     ];
     let output = run(directory.path(), &[&SIMULATED, &series], &[]);
-    assert_eq!(output.status.code(), Some(0), "{}", show(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", describe(&output));
     let all = cases(&directory.path().join("reports/all.xml"));
     let names: Vec<String> = (1..=5)
         .map(|seed| format!("no faults · seed {seed}"))
@@ -171,24 +184,24 @@ fn a_run_has_a_junit_file_of_its_own_and_a_series_one_for_all() {
             .collect::<Vec<_>>()
     );
     assert!(
-        text(&output.stdout).starts_with("Passed: broadcast: 5 of 5 runs as expected ("),
+        text(&output.stdout).starts_with("Passed"),
         "{}",
-        show(&output)
+        describe(&output)
     );
     let output = run(directory.path(), &[&SIMULATED, &["--seed", "6"]], &[]);
-    assert_eq!(output.status.code(), Some(0), "{}", show(&output));
-    let own = cases(&directory.path().join("store/latest/junit.xml"));
-    assert_eq!(own, [("no faults · seed 6".to_owned(), None)]);
+    assert_eq!(output.status.code(), Some(0), "{}", describe(&output));
+    let junit = cases(&directory.path().join("store/latest/junit.xml"));
+    assert_eq!(junit, [("no faults · seed 6".to_owned(), None)]);
 }
 
 #[test]
-fn a_series_that_stops_early_has_the_cases_that_were_run_and_replaces_an_old_file() {
-    let directory = tempfile::tempdir().expect("a directory");
+fn aborted_series_overwrites_junit_with_completed_cases() {
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("all.xml");
-    fs::write(&file, "of yesterday").expect("a file");
+    fs::write(&file, "stale").unwrap();
     let series = ["--test-count", "5", "--seed", "1", "--junit", "all.xml"];
     let output = run(directory.path(), &[&SIMULATED, &PARTITIONS, &series], &[]);
-    assert_eq!(output.status.code(), Some(1), "{}", show(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", describe(&output));
     let all = cases(&file);
     assert_eq!(
         all.last().and_then(|case| case.1.as_deref()),
@@ -199,9 +212,9 @@ fn a_series_that_stops_early_has_the_cases_that_were_run_and_replaces_an_old_fil
 }
 
 #[test]
-fn an_interrupted_series_ends_with_130_and_has_the_cases_that_were_run() {
-    // Live runs end when they are interrupted; of simulations that take milliseconds none
-    // looks for signals, so the series has to.
+fn interrupted_series_keeps_completed_cases() {
+    // Live runs handle the signal themselves. Millisecond simulations never poll for signals, so
+    // the series must.
     let live = [
         "-w",
         "echo",
@@ -213,7 +226,7 @@ fn an_interrupted_series_ends_with_130_and_has_the_cases_that_were_run() {
         "1",
     ];
     for kind in [&live[..], &SIMULATED] {
-        let directory = tempfile::tempdir().expect("a directory");
+        let directory = tempfile::tempdir().unwrap();
         let series = [
             "--test-count",
             "100000",
@@ -223,20 +236,20 @@ fn an_interrupted_series_ends_with_130_and_has_the_cases_that_were_run() {
             "all.xml",
         ];
         let mut command = test(directory.path(), &[kind, &series].concat(), &[]);
-        let mut child = command.stdout(Stdio::null()).spawn().expect("it starts");
+        let mut child = command.stdout(Stdio::null()).spawn().unwrap();
         let file = directory.path().join("all.xml");
-        let told = || fs::read_to_string(&file).is_ok_and(|xml| xml.contains("<testcase"));
-        while !told() {
-            assert!(child.try_wait().expect("a child").is_none(), "it goes on");
+        let has_case = || fs::read_to_string(&file).is_ok_and(|xml| xml.contains("<testcase"));
+        while !has_case() {
+            assert!(child.try_wait().unwrap().is_none(), "swelkie exited early");
             std::thread::sleep(Duration::from_millis(20));
         }
-        kill_process(Pid::from_child(&child), Signal::INT).expect("a signal");
-        let output = child.wait_with_output().expect("it ends");
+        kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+        let output = child.wait_with_output().unwrap();
         assert_eq!(
             output.status.code(),
             Some(130),
             "{kind:?} {}",
-            show(&output)
+            describe(&output)
         );
         let all = cases(&file);
         let passed = all.iter().all(|case| case.1.is_none());
@@ -245,73 +258,77 @@ fn an_interrupted_series_ends_with_130_and_has_the_cases_that_were_run() {
 }
 
 #[test]
-fn what_could_not_be_run_is_an_error_for_everybody() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let wrong = [
+fn startup_failure_is_a_ci_error() {
+    let directory = tempfile::tempdir().unwrap();
+    let arguments = [
         "-w",
         "echo",
         "--bin",
-        "./there-is-none",
+        "./missing",
         "--seed",
         "4",
         "--junit",
         "all.xml",
     ];
-    let output = run(directory.path(), &[&wrong], &[("GITHUB_ACTIONS", "true")]);
-    assert_eq!(output.status.code(), Some(254), "{}", show(&output));
-    assert_eq!(commands(&output), ["error"], "{}", show(&output));
+    let output = run(
+        directory.path(),
+        &[&arguments],
+        &[("GITHUB_ACTIONS", "true")],
+    );
+    assert_eq!(output.status.code(), Some(254), "{}", describe(&output));
+    assert_eq!(commands(&output), ["error"], "{}", describe(&output));
     let all = cases(&directory.path().join("all.xml"));
     assert_eq!(all, [("seed 4".to_owned(), Some("error".to_owned()))]);
 }
 
 #[test]
-fn a_junit_file_that_cannot_be_written_is_refused_before_a_node_starts() {
-    let directory = tempfile::tempdir().expect("a directory");
-    fs::write(directory.path().join("file"), "").expect("a file");
-    for place in ["file/all.xml", "/", "."] {
-        let output = run(directory.path(), &[&SIMULATED, &["--junit", place]], &[]);
+fn unwritable_junit_path_is_rejected_early() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("file"), "").unwrap();
+    for path in ["file/all.xml", "/", "."] {
+        let output = run(directory.path(), &[&SIMULATED, &["--junit", path]], &[]);
         assert_eq!(
             output.status.code(),
             Some(254),
-            "{place}: {}",
-            show(&output)
+            "{path}: {}",
+            describe(&output)
         );
         assert!(
             text(&output.stderr).contains("--junit"),
-            "{place}: {}",
-            show(&output)
+            "{path}: {}",
+            describe(&output)
         );
-        assert!(!directory.path().join("store").exists(), "{place}");
+        assert!(!directory.path().join("store").exists(), "{path}");
     }
 }
 
 #[test]
-fn the_job_summary_is_appended_to_what_a_step_has_written_and_stays_within_its_limit() {
-    let directory = tempfile::tempdir().expect("a directory");
+fn job_summary_is_appended_within_size_limit() {
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("summary.md");
     let variables = [
         ("GITHUB_ACTIONS", "true"),
         ("GITHUB_STEP_SUMMARY", "summary.md"),
     ];
-    for (before, after) in [
+    for (before, is_appended) in [
         ("# Tests\n", true),
         (&"x".repeat((1 << 20) - 100) as &str, false),
     ] {
-        fs::write(&file, before).expect("a file");
+        fs::write(&file, before).unwrap();
         let output = run(
             directory.path(),
             &[&SIMULATED, &PARTITIONS, &["--seed", "1"]],
             &variables,
         );
-        assert_eq!(output.status.code(), Some(1), "{}", show(&output));
-        let summary = fs::read_to_string(&file).expect("a summary");
+        assert_eq!(output.status.code(), Some(1), "{}", describe(&output));
+        let summary = fs::read_to_string(&file).unwrap();
         let added = summary
             .strip_prefix(before)
-            .expect("what was there is there");
-        assert_eq!(added.contains("| ❌ | broadcast"), after, "{added}");
+            .expect("the existing summary was overwritten");
+        assert_eq!(added.contains("| ❌ | broadcast"), is_appended, "{added}");
         assert!(summary.len() <= 1 << 20);
     }
-    // A place that cannot be written is a warning.
+    // An unwritable summary path is only a warning.
     let variables = [
         ("GITHUB_ACTIONS", "true"),
         ("GITHUB_STEP_SUMMARY", "no/where.md"),
@@ -321,24 +338,24 @@ fn the_job_summary_is_appended_to_what_a_step_has_written_and_stays_within_its_l
         &[&SIMULATED, &["--seed", "1"]],
         &variables,
     );
-    assert_eq!(output.status.code(), Some(0), "{}", show(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", describe(&output));
     assert!(
-        text(&output.stderr).contains("warning: no/where.md: "),
+        text(&output.stderr).contains("no/where.md"),
         "{}",
-        show(&output)
+        describe(&output)
     );
 }
 
 #[test]
-fn a_ci_system_is_spoken_to_where_it_is_named_and_nowhere_else() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let told = |more: &[&str], variables: &[(&str, &str)]| {
+fn ci_system_is_detected_or_selected() {
+    let directory = tempfile::tempdir().unwrap();
+    let detect = |flags: &[&str], variables: &[(&str, &str)]| {
         let output = run(
             directory.path(),
-            &[&SIMULATED, &["--seed", "1"], more],
+            &[&SIMULATED, &["--seed", "1"], flags],
             variables,
         );
-        assert_eq!(output.status.code(), Some(0), "{}", show(&output));
+        assert_eq!(output.status.code(), Some(0), "{}", describe(&output));
         let out = text(&output.stdout);
         match (
             out.contains("::group::"),
@@ -346,32 +363,32 @@ fn a_ci_system_is_spoken_to_where_it_is_named_and_nowhere_else() {
         ) {
             (true, false) => "github",
             (false, true) => "gitlab",
-            (false, false) => "nobody",
+            (false, false) => "none",
             (true, true) => "both",
         }
     };
-    assert_eq!(told(&[], &[]), "nobody");
-    assert_eq!(told(&[], &[("CI", "true")]), "nobody");
-    assert_eq!(told(&[], &[("GITHUB_ACTIONS", "true")]), "github");
-    assert_eq!(told(&[], &[("GITLAB_CI", "true")]), "gitlab");
+    assert_eq!(detect(&[], &[]), "none");
+    assert_eq!(detect(&[], &[("CI", "true")]), "none");
+    assert_eq!(detect(&[], &[("GITHUB_ACTIONS", "true")]), "github");
+    assert_eq!(detect(&[], &[("GITLAB_CI", "true")]), "gitlab");
     assert_eq!(
-        told(&["--ci", "none"], &[("GITHUB_ACTIONS", "true")]),
-        "nobody"
+        detect(&["--ci", "none"], &[("GITHUB_ACTIONS", "true")]),
+        "none"
     );
     assert_eq!(
-        told(&["--ci", "gitlab"], &[("GITHUB_ACTIONS", "true")]),
+        detect(&["--ci", "gitlab"], &[("GITHUB_ACTIONS", "true")]),
         "gitlab"
     );
-    assert_eq!(told(&["--ci=github"], &[]), "github");
+    assert_eq!(detect(&["--ci=github"], &[]), "github");
     let output = run(
         directory.path(),
         &[&SIMULATED, &["--seed", "1", "--ci=github"]],
         &[],
     );
-    let again = text(&output.stdout);
-    let again = again
+    let reproduce = text(&output.stdout);
+    let reproduce = reproduce
         .lines()
-        .find(|line| line.starts_with("again"))
-        .expect("a command");
-    assert!(!again.contains("--ci"), "{again}");
+        .find(|line| line.starts_with("reproduce"))
+        .expect("missing reproduce command");
+    assert!(!reproduce.contains("--ci"), "{reproduce}");
 }

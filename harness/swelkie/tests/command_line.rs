@@ -1,13 +1,14 @@
-//! The program as a user meets it: exit statuses, streams, what is refused before a
-//! node starts.
+//! The command-line interface: exit statuses, output streams, and validation before nodes start.
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use crate::common::{bounded, program, swelkie, text};
+use insta::assert_snapshot;
+
+use crate::common::{program, redact, swelkie, text, with_timeout};
 
 fn status(output: &Output) -> i32 {
-    output.status.code().expect("it exits")
+    output.status.code().expect("killed by a signal")
 }
 
 const SIMULATED: [&str; 8] = [
@@ -21,28 +22,23 @@ const SIMULATED: [&str; 8] = [
     "5",
 ];
 
-/// A simulated test of flood with more flags.
-fn simulated(directory: &Path, more: &[&str]) -> Output {
-    swelkie(directory, &[&SIMULATED, more].concat())
+/// Runs a simulated test of `flood` with additional flags.
+fn simulated(directory: &Path, flags: &[&str]) -> Output {
+    swelkie(directory, &[&SIMULATED, flags].concat())
 }
 
 #[test]
-fn a_valid_run_exits_with_0_and_says_so_first() {
+fn valid_run_exits_with_0() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(directory.path(), &["--seed", "7"]);
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert_eq!(status(&output), 0, "{out}{err}");
-    assert!(out.starts_with("Valid: "), "{out}");
-    assert_eq!(
-        err,
-        "broadcast on 5 nodes of flood, 5s in virtual time, seed 7\n"
-    );
-    assert!(out.contains("--time-limit 5 --seed 7\n"), "{out}");
+    assert_snapshot!(redact(&format!("stderr:\n{err}\nstdout:\n{out}")));
     assert!(directory.path().join("store/latest/results.json").exists());
 }
 
 #[test]
-fn a_broken_promise_exits_with_1_and_json_is_the_results_file() {
+fn invalid_run_exits_with_1_and_prints_json() {
     let directory = tempfile::tempdir().unwrap();
     let broken = [
         "test",
@@ -64,7 +60,7 @@ fn a_broken_promise_exits_with_1_and_json_is_the_results_file() {
 }
 
 #[test]
-fn a_quiet_valid_run_prints_nothing_and_no_store_writes_nothing() {
+fn quiet_no_store_run_has_no_output() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(directory.path(), &["-q", "--no-store"]);
     assert_eq!(status(&output), 0);
@@ -73,21 +69,17 @@ fn a_quiet_valid_run_prints_nothing_and_no_store_writes_nothing() {
 }
 
 #[test]
-fn several_runs_go_up_in_seeds_and_stop_at_the_first_that_is_not_valid() {
+fn series_increments_seeds_and_stops_on_failure() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(
         directory.path(),
         &["--no-store", "--seed", "7", "--test-count", "3"],
     );
-    let out = text(&output.stdout);
-    assert!(
-        out.starts_with("Passed: broadcast: 3 of 3 runs as expected ("),
-        "{out}"
-    );
-    assert!(out.contains("\nbroadcast  7…9 "), "{out}");
+    assert_eq!(status(&output), 0);
+    let passed = text(&output.stdout);
 
-    let shown = ["--no-store", "--test-count", "2", "--log-net-send"];
-    let output = simulated(directory.path(), &shown);
+    let flags = ["--no-store", "--test-count", "2", "--log-net-send"];
+    let output = simulated(directory.path(), &flags);
     assert!(text(&output.stderr).contains("\"type\":\"broadcast\""));
 
     let output = simulated(
@@ -104,29 +96,22 @@ fn several_runs_go_up_in_seeds_and_stop_at_the_first_that_is_not_valid() {
     );
     let out = text(&output.stdout);
     assert_eq!(status(&output), 1, "{out}");
-    assert!(
-        out.starts_with("FAILED: broadcast: 0 of 3 runs as expected ("),
-        "{out}"
-    );
-    assert!(
-        out.contains("\nSKIPPED  broadcast: 2 runs: `broadcast`, seed 7 failed"),
-        "{out}"
-    );
+    assert_snapshot!(redact(&format!("{passed}\n{out}")));
 }
 
 #[test]
-fn without_a_seed_one_is_drawn_and_the_command_repeats_it() {
+fn reproduce_command_includes_the_random_seed() {
     let directory = tempfile::tempdir().unwrap();
     let first = text(&simulated(directory.path(), &["--nemesis", "partition,kill"]).stdout);
-    let again = first
+    let reproduce = first
         .lines()
-        .find_map(|line| line.strip_prefix("again"))
-        .expect("a command");
-    let words = shlex::split(again.trim()).unwrap();
+        .find_map(|line| line.strip_prefix("reproduce"))
+        .expect("missing reproduce command");
+    let words = shlex::split(reproduce.trim()).unwrap();
     let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
     let second = text(&swelkie(directory.path(), &words).stdout);
-    // The wall time and the directory are no part of it.
-    let same = |text: &str| {
+    // Ignore the wall time and the run directory.
+    let normalize = |text: &str| {
         let directory = text.lines().find_map(|line| line.strip_prefix("files"));
         text.replace(directory.expect(text).trim(), "")
             .lines()
@@ -134,74 +119,45 @@ fn without_a_seed_one_is_drawn_and_the_command_repeats_it() {
             .collect::<Vec<_>>()
             .join("\n")
     };
-    assert_eq!(same(&first), same(&second));
+    assert_eq!(normalize(&first), normalize(&second));
 }
 
 #[test]
-fn what_is_wrong_before_a_node_starts_exits_with_254_and_leaves_no_directory() {
+fn usage_errors_exit_with_254_without_files() {
     let directory = tempfile::tempdir().unwrap();
-    let cases: [(&[&str], &str); 14] = [
-        (
-            &["--node-count", "0"],
-            "expected a number of nodes from 1 to 100000",
-        ),
-        (
-            &["--nodes", "a,a"],
-            "--nodes names a twice; every node needs a name of its own",
-        ),
-        (
-            &["--nodes", "c0"],
-            "`c0` cannot be a node's name: c and a number names a client; n0, n1, … are usual",
-        ),
-        (
-            &["--nodes", "lin-kv"],
-            "`lin-kv` cannot be a node's name: that is the name of a service",
-        ),
-        (
-            &["--nodes", "a/b"],
-            "`a/b` cannot be a node's name: a node's name has 1 to 64 letters",
-        ),
-        (&["--nodes", "a,,b"], "cannot be a node's name"),
-        (&["-n", "2"], "for 2 nodes write --node-count 2"),
-        (&["--rate", "max"], "--rate max does not go with --sim"),
-        (
-            &["--rate", "1e10"],
-            "comes to 50000000000 operations, and a run keeps all of them in memory: 10000000 at most",
-        ),
-        (
-            &["--concurrency", "1000000n"],
-            "--concurrency comes to 5000000 clients for 5 nodes; 1000000 are the most",
-        ),
-        (&["--faults", "none.toml"], "none.toml"),
-        (&["--topology", "none.json"], "none.json"),
-        (
-            &["--assert", "ops.ok"],
-            "--assert: `ops.ok`: expected a figure",
-        ),
-        (&["--frobnicate"], "unexpected argument '--frobnicate'"),
-    ];
-    for (flags, expected) in cases {
-        let output = simulated(directory.path(), flags);
+    let mut errors = String::new();
+    let mut record = |flags: &str, output: Output| {
         let err = text(&output.stderr);
-        assert_eq!(status(&output), 254, "{flags:?}: {err}");
-        assert!(
-            err.starts_with("error: ") && err.contains(expected),
-            "{flags:?}: {err}"
-        );
-        assert_eq!(text(&output.stdout), "", "{flags:?}");
+        assert_eq!(status(&output), 254, "{flags}: {err}");
+        assert_eq!(text(&output.stdout), "", "{flags}");
+        errors += &format!("$ {flags}\n{err}\n");
+    };
+    for flags in [
+        ["--node-count", "0"],
+        ["--nodes", "a,a"],
+        ["--nodes", "c0"],
+        ["--nodes", "lin-kv"],
+        ["--nodes", "a/b"],
+        ["--nodes", "a,,b"],
+        ["-n", "2"],
+        ["--rate", "max"],
+        ["--rate", "1e10"],
+        ["--concurrency", "1000000n"],
+        ["--faults", "none.toml"],
+        ["--topology", "none.json"],
+        ["--assert", "ops.ok"],
+        ["--frobnicate", "1"],
+    ] {
+        record(&flags.join(" "), simulated(directory.path(), &flags));
     }
-    let output = swelkie(
-        directory.path(),
-        &["test", "-w", "echo", "--bin", "./missing"],
-    );
-    let err = text(&output.stderr);
-    assert_eq!(status(&output), 254, "{err}");
-    assert!(err.contains("missing"), "{err}");
+    let missing = ["test", "-w", "echo", "--bin", "./missing"];
+    record("--bin ./missing", swelkie(directory.path(), &missing));
+    assert_snapshot!(redact(&errors));
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }
 
 #[test]
-fn a_dry_run_shows_the_plan_and_runs_nothing() {
+fn dry_run_only_prints_the_plan() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(
         directory.path(),
@@ -209,22 +165,30 @@ fn a_dry_run_shows_the_plan_and_runs_nothing() {
     );
     let out = text(&output.stdout);
     assert_eq!(status(&output), 0);
-    for expected in [
-        "workload      broadcast\n",
-        "              n0: n1 n3\n",
-        "seed          7\n",
-    ] {
-        assert!(out.contains(expected), "{expected:?} in\n{out}");
-    }
+    assert_snapshot!(redact(&out));
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }
 
 #[test]
-fn help_and_lists_exit_with_0_and_name_what_there_is() {
+fn help_matches_snapshot() {
+    for (name, arguments) in [
+        ("help", &["--help"][..]),
+        ("test_help", &["test", "--help"]),
+    ] {
+        let output = program()
+            .args(arguments)
+            .env("COLUMNS", "100")
+            .output()
+            .unwrap();
+        assert_eq!(status(&output), 0, "{arguments:?}");
+        assert_snapshot!(name, text(&output.stdout));
+    }
+}
+
+#[test]
+fn list_and_generate_commands_succeed() {
     let directory = tempfile::tempdir().unwrap();
-    let cases: [(&[&str], &str); 11] = [
-        (&["--help"], "Commands:"),
-        (&["test", "--help"], "What is tested:"),
+    let cases: [(&[&str], &str); 9] = [
         (&["list", "nodes"], "flood-retry"),
         (&["list", "faults"], "partition"),
         (&["list", "workloads"], "init_ok"),
@@ -246,11 +210,11 @@ fn help_and_lists_exit_with_0_and_name_what_there_is() {
     }
     assert_eq!(status(&swelkie(directory.path(), &[])), 254);
     let output = swelkie(directory.path(), &["generate", "man", "tset"]);
-    assert!(text(&output.stderr).contains("there is no command `tset`; there are test,"));
+    assert_snapshot!("unknown_man_page", text(&output.stderr));
 }
 
 #[test]
-fn replay_hands_a_node_the_very_input_it_had() {
+fn replay_feeds_the_recorded_input() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(directory.path(), &["--seed", "7"]);
     assert_eq!(status(&output), 0);
@@ -262,38 +226,31 @@ fn replay_hands_a_node_the_very_input_it_had() {
         "{first}"
     );
 
-    // cat shows what it is fed.
+    // `cat` echoes its input.
     let fed = swelkie(directory.path(), &["replay", "--node", "n3", "--", "cat"]);
     assert_eq!(text(&fed.stdout), printed);
 
-    // The recorded command: flood answers as it did in the run.
+    // By default, replay runs the recorded node, which answers as it did in the run.
     let node = swelkie(directory.path(), &["replay", "--node", "n3"]);
     assert_eq!(status(&node), 0, "{}", text(&node.stderr));
     assert_eq!(text(&node.stdout).matches("init_ok").count(), 1);
 
-    for (arguments, expected) in [
-        (
-            &["replay", "--node", "n9"][..],
-            "nothing was handed to n9; the run's nodes are n0, n1, n2, n3, n4",
-        ),
-        (
-            &["replay", "--node", "n3", "--incarnation", "1"],
-            "n3 has no incarnation 1; the last is 0",
-        ),
-        (
-            &["replay", "nowhere", "--node", "n3"],
-            "nowhere/messages.jsonl: No such file or directory",
-        ),
+    let mut errors = String::new();
+    for line in [
+        "replay --node n9",
+        "replay --node n3 --incarnation 1",
+        "replay nowhere --node n3",
     ] {
-        let output = swelkie(directory.path(), arguments);
+        let output = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
         let err = text(&output.stderr);
         assert_eq!(status(&output), 254, "{err}");
-        assert!(err.contains(expected), "{err}");
+        errors += &format!("$ {line}\n{err}\n");
     }
+    assert_snapshot!("replay_errors", redact(&errors));
 }
 
 #[test]
-fn replay_starts_the_program_that_was_tested_with_its_arguments() {
+fn replay_reuses_the_recorded_command() {
     let directory = tempfile::tempdir().unwrap();
     let program = env!("CARGO_BIN_EXE_swelkie");
     let live = [
@@ -330,9 +287,9 @@ fn replay_starts_the_program_that_was_tested_with_its_arguments() {
     );
 }
 
-/// What `swelkie node g-counter` answers a client as node `id`, in a directory that it may
-/// share with others. It is told to add 3 and then read.
-fn counted(directory: &Path, id: &str, data: Option<&str>) -> String {
+/// Starts `swelkie node g-counter` as node `id`, sends `add 3` and `read`, and returns the last
+/// reply. `data` is the value of `SWELKIE_DATA`.
+fn add_and_read(directory: &Path, id: &str, data: Option<&str>) -> String {
     use std::io::Write as _;
     let mut command = program();
     command.args(["node", "g-counter"]).current_dir(directory);
@@ -341,7 +298,7 @@ fn counted(directory: &Path, id: &str, data: Option<&str>) -> String {
         Some(data) => command.env("SWELKIE_DATA", data),
         None => command.env_remove("SWELKIE_DATA"),
     };
-    let mut node = command.spawn().expect("the program starts");
+    let mut node = command.spawn().expect("failed to start swelkie");
     let mut stdin = node.stdin.take().unwrap();
     for body in [
         format!(r#""type":"init","node_id":"{id}","node_ids":["n0","n1"]"#),
@@ -360,24 +317,24 @@ fn counted(directory: &Path, id: &str, data: Option<&str>) -> String {
 }
 
 #[test]
-fn built_in_nodes_of_another_harness_share_a_directory_and_no_state() {
+fn standalone_nodes_do_not_share_state() {
     let directory = tempfile::tempdir().unwrap();
-    let (here, three) = (directory.path(), r#""value":3,"#);
+    let (path, three) = (directory.path(), r#""value":3,"#);
     for id in ["n0", "n1", "n0"] {
-        let read = counted(here, id, None);
+        let read = add_and_read(path, id, None);
         assert!(read.contains(three), "{id}: {read}");
     }
-    assert_eq!(std::fs::read_dir(here).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(path).unwrap().count(), 0);
 
     for (id, sum) in [("n0", three), ("n1", three), ("n0", r#""value":6,"#)] {
-        let read = counted(here, id, Some("state"));
+        let read = add_and_read(path, id, Some("state"));
         assert!(read.contains(sum), "{id}: {read}");
     }
-    assert!(here.join("state/n1/store.jsonl").exists());
+    assert!(path.join("state/n1/store.jsonl").exists());
 }
 
 #[test]
-fn a_rate_of_zero_invokes_only_the_final_reads_and_shows_nothing() {
+fn zero_rate_runs_only_final_reads() {
     let directory = tempfile::tempdir().unwrap();
     for (workload, node, reads) in [("g-counter", "g-counter", 5), ("echo", "echo", 0)] {
         let run = [
@@ -400,11 +357,11 @@ fn a_rate_of_zero_invokes_only_the_final_reads_and_shows_nothing() {
 }
 
 #[test]
-fn called_as_maelstrom_it_ends_with_the_line_that_scripts_look_for() {
+fn maelstrom_alias_prints_maelstrom_verdict_line() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom");
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), &maelstrom).unwrap();
-    for (more, code, last) in [
+    for (flags, code, last) in [
         (&["--no-ssh"][..], 0, "Everything looks good! ヽ(‘ー`)ノ"),
         (
             &["--assert", "ops.ok < 1"],
@@ -417,25 +374,25 @@ fn called_as_maelstrom_it_ends_with_the_line_that_scripts_look_for() {
             "Errors occurred during analysis, but no anomalies found. ಠ~ಠ",
         ),
     ] {
-        let output = bounded(Command::new(&maelstrom))
-            .args([&SIMULATED, more].concat())
+        let output = with_timeout(Command::new(&maelstrom))
+            .args([&SIMULATED, flags].concat())
             .current_dir(directory.path())
             .output()
             .unwrap();
         let (out, err) = (text(&output.stdout), text(&output.stderr));
         assert_eq!(status(&output), code, "{out}{err}");
         assert_eq!(out.lines().last(), Some(last));
-        let told = err.contains("warning: --no-ssh is ignored: nodes are processes");
-        assert_eq!(told, code == 0, "{err}");
+        let has_warning = err.contains("--no-ssh is ignored");
+        assert_eq!(has_warning, code == 0, "{err}");
     }
-    let own = simulated(directory.path(), &[]);
-    assert!(!text(&own.stdout).contains("Everything"));
+    let native = simulated(directory.path(), &[]);
+    assert!(!text(&native.stdout).contains("Everything"));
 
-    // A program in shell with an argument of its own, whose requests to lin-kv lack fields.
+    // A shell node that takes a positional argument and omits fields in its lin-kv requests.
     let line =
         "test -w g-counter sum --node-count 2 --time-limit 1 --rate 20 --username root --bin";
     let program = crate::common::nodes_directory().join("counter.sh");
-    let output = bounded(Command::new(&maelstrom))
+    let output = with_timeout(Command::new(&maelstrom))
         .args(line.split(' '))
         .arg(program)
         .current_dir(directory.path())
@@ -446,23 +403,23 @@ fn called_as_maelstrom_it_ends_with_the_line_that_scripts_look_for() {
         out.ends_with("Everything looks good! ヽ(‘ー`)ノ\n"),
         "{out}"
     );
-    assert!(!out.contains("Maelstrom would refuse"), "{out}");
+    assert!(!out.contains("Maelstrom would reject"), "{out}");
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn a_series_that_could_not_go_on_does_not_end_with_the_verdict_of_the_run_before() {
+fn aborted_series_prints_no_stale_verdict() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom");
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), &maelstrom).unwrap();
     let node = directory.path().join("node");
-    let program = crate::common::nodes_directory().join("above.pl");
-    let once = format!("#!/bin/sh\nrm \"$0\"\nexec '{}' none\n", program.display());
-    std::fs::write(&node, once).unwrap();
+    let program = crate::common::nodes_directory().join("signal_ancestors.pl");
+    let script = format!("#!/bin/sh\nrm \"$0\"\nexec '{}' none\n", program.display());
+    std::fs::write(&node, script).unwrap();
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&node, mode).unwrap();
     let line = "test -w echo --node-count 1 --time-limit 1 --test-count 3 --bin ./node";
-    let output = bounded(Command::new(&maelstrom))
+    let output = with_timeout(Command::new(&maelstrom))
         .args(line.split(' '))
         .current_dir(directory.path())
         .output()
@@ -470,7 +427,7 @@ fn a_series_that_could_not_go_on_does_not_end_with_the_verdict_of_the_run_before
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert_eq!(status(&output), 254, "{out}{err}");
     assert!(
-        out.starts_with("FAILED: echo: 1 of 3 runs as expected (")
+        out.starts_with("FAILED: echo: 1 of 3 runs")
             && out.contains("./node does not exist")
             && !out.contains("Everything"),
         "{out}"
@@ -478,7 +435,7 @@ fn a_series_that_could_not_go_on_does_not_end_with_the_verdict_of_the_run_before
 }
 
 #[test]
-fn a_script_is_found_where_the_user_stands_though_nodes_run_elsewhere() {
+fn relative_script_argument_is_resolved() {
     let directory = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/kafka.py");
     std::fs::copy(script, directory.path().join("my_node.py")).unwrap();
@@ -489,25 +446,28 @@ fn a_script_is_found_where_the_user_stands_though_nodes_run_elsewhere() {
     assert!(text(&output.stdout).contains("-- my_node.py none\n"));
 }
 
-/// `deno run`, `java -cp classes`
+/// An argument that names a local file may also be a subcommand or class name (`deno run`,
+/// `java -cp classes`). It is passed unchanged, with a warning if the node then fails.
 #[test]
-fn a_word_that_may_be_a_command_stays_and_a_node_that_looked_for_it_in_vain_is_explained() {
+fn ambiguous_path_argument_warns_on_failure() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("run"), "").unwrap();
     let line = "test -w echo --node-count 1 --time-limit 1 --no-store --bin ls -- run";
     let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
-    let shown = text(&output.stdout);
-    assert_eq!(status(&output), 1, "{shown}");
-    assert!(
-        shown.contains("warning: `run` is here, but nodes"),
-        "{shown}"
-    );
+    let stdout = text(&output.stdout);
+    assert_eq!(status(&output), 1, "{stdout}");
+    assert_snapshot!(redact(
+        stdout
+            .split("\n\n")
+            .find(|block| block.starts_with("warning"))
+            .expect(&stdout)
+    ));
 }
 
 #[test]
-fn an_interrupted_run_writes_its_results_and_ends_with_130() {
+fn interrupt_writes_results_and_exits_with_130() {
     let directory = tempfile::tempdir().unwrap();
-    let mut command = bounded(Command::new(env!("CARGO_BIN_EXE_swelkie")));
+    let mut command = with_timeout(Command::new(env!("CARGO_BIN_EXE_swelkie")));
     let line = "test -w echo --builtin echo --node-count 1 --time-limit 100 --no-report";
     let child = command
         .args(line.split(' '))
@@ -517,8 +477,8 @@ fn an_interrupted_run_writes_its_results_and_ends_with_130() {
         .spawn()
         .unwrap();
     let history = directory.path().join("store/latest/history.jsonl");
-    let begun = || std::fs::metadata(&history).is_ok_and(|file| file.len() > 0);
-    crate::common::eventually("operations begin", begun);
+    let has_started = || std::fs::metadata(&history).is_ok_and(|file| file.len() > 0);
+    crate::common::eventually("operations to start", has_started);
     let pid = rustix::process::Pid::from_child(&child);
     rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
     let output = child.wait_with_output().unwrap();

@@ -1,4 +1,4 @@
-//! Faults that meet each other, and runs that once did not end.
+//! Edge cases: interacting faults, timeouts, and runs that used not to terminate.
 
 use std::time::Duration;
 
@@ -8,25 +8,18 @@ use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_workloads::topology::Shape;
 
-use crate::common::{Run, story};
-
-/// A run with this schedule.
-fn with_faults(run: Run, toml: &str) -> Run {
-    let path = run.directory().join("schedule.toml");
-    std::fs::write(&path, toml).expect("written");
-    run.with(|options| options.faults = Some(swelkie::InputFile::new(path)))
-}
+use crate::common::{Run, report_json};
 
 fn flood_retry(toml: &str) -> Run {
     let run = Run::sim("broadcast", "flood-retry").with(|options| {
         options.time_limit = Duration::from_secs(8);
         options.rate = Rate::PerSecond(20.0);
     });
-    with_faults(run, toml)
+    run.schedule(toml)
 }
 
 #[test]
-fn a_fault_that_names_clients_does_not_keep_a_node_from_starting() {
+fn client_partition_does_not_block_restart() {
     let toml = r#"
         fault = [
             { kind = "partition", at = "1s", for = "4s", sides = [["n0"], ["clients"]] },
@@ -34,41 +27,41 @@ fn a_fault_that_names_clients_does_not_keep_a_node_from_starting() {
         ]
     "#;
     let report = flood_retry(toml).report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
 }
 
 #[test]
-fn as_fast_as_it_goes_ends_although_a_node_is_down() {
+fn max_rate_terminates_with_nodes_down() {
     let run = Run::script("echo", "bad.py", &["none"])
         .nodes(2)
         .with(|options| {
             options.rate = Rate::Max;
         });
     let toml = r#"fault = [{ kind = "kill", at = "100ms", targets = ["n0", "n1"] }]"#;
-    let report = with_faults(run, toml).report();
-    let failed = report.metrics.get("ops.fail").expect("counted").as_f64();
-    assert!((1.0..5000.0).contains(&failed), "{}", story(&report));
+    let report = run.schedule(toml).report();
+    let failed = report.metrics.get("ops.fail").unwrap().as_f64();
+    assert!((1.0..5000.0).contains(&failed), "{}", report_json(&report));
 }
 
 #[test]
-fn a_correct_node_has_time_to_answer_and_to_agree_however_slow_the_network_is() {
+fn timeouts_scale_with_network_latency() {
     let seconds = Duration::from_secs;
     let flood = |nodes| {
         Run::sim("broadcast", "flood")
             .nodes(nodes)
             .with(|options| options.time_limit = seconds(8))
     };
-    let far = Run::sim("echo", "echo").with(|options| {
+    let slow_clients = Run::sim("echo", "echo").with(|options| {
         options.time_limit = seconds(8);
         options.client_latency = Latency::constant(seconds(3));
     });
-    let long = || {
+    let long_line = || {
         flood(25).with(|options| {
             options.topology = TopologyChoice::Shape(Shape::Line);
             options.latency = Latency::constant(Duration::from_millis(700));
         })
     };
-    // What is on its way at the end arrives after the usual 10 s of recovery, or just before.
+    // Messages in flight at the end arrive after, or just before, the default 10 s of recovery.
     let slow = |delay| {
         format!("[[fault]]\nkind = \"slow\"\ndelay = \"{delay}\"\ntargets = \"all\"\nat = \"1s\"\n")
     };
@@ -77,52 +70,49 @@ fn a_correct_node_has_time_to_answer_and_to_agree_however_slow_the_network_is() 
         options.latency = Latency::constant(Duration::from_millis(100));
         options.rate = Rate::PerSecond(20.0);
     });
-    let read_once = long().with(|options| options.recovery.fixed = true);
-    for run in [far, long(), late, just_in_time, read_once] {
+    let read_once = long_line().with(|options| options.recovery.fixed = true);
+    for run in [slow_clients, long_line(), late, just_in_time, read_once] {
         let report = run.report();
-        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     }
 }
 
 #[test]
-fn a_time_out_that_no_reply_could_meet_is_refused_before_a_node_starts() {
+fn unsatisfiable_rpc_timeout_is_rejected() {
     let run = Run::sim("echo", "echo").with(|options| {
         options.client_latency = Latency::constant(Duration::from_secs(3));
         options.rpc_timeout = Some(Duration::from_secs(5));
     });
-    let error = run.options.plan().err().expect("refused").to_string();
-    assert!(
-        error.contains("--rpc-timeout 5s") && error.contains("take 6s"),
-        "{error}"
-    );
+    let error = run
+        .options
+        .plan()
+        .err()
+        .expect("the plan should be rejected");
+    insta::assert_snapshot!(error.to_string());
 }
 
 #[test]
-fn a_time_out_too_short_for_nodes_that_ask_others_first_is_pointed_out() {
-    let warnings = |reply| {
+fn rpc_timeout_below_peer_round_trip_warns() {
+    let warnings = |timeout| {
         let run = Run::sim("broadcast", "flood").with(|options| {
             options.latency = Latency::constant(Duration::from_secs(3));
-            options.rpc_timeout = Some(Duration::from_secs(reply));
+            options.rpc_timeout = Some(Duration::from_secs(timeout));
         });
-        run.options.plan().expect("a plan").warnings
+        run.options.plan().unwrap().warnings
     };
     let [warning] = &warnings(6)[..] else {
-        panic!("one warning");
+        panic!("expected exactly one warning");
     };
-    for part in ["--rpc-timeout 6s", "takes 6s"] {
-        assert!(warning.contains(part), "{warning}");
-    }
+    insta::assert_snapshot!(warning);
     assert_eq!(warnings(7), [""; 0]);
 }
 
-/// Most solutions of the g-counter and lin-kv exercises talk to a service only: no rate helps there.
+/// Most g-counter and lin-kv solutions talk only to a service, so a higher rate would not help.
 #[test]
-fn partitions_of_nodes_that_ask_only_a_service_are_told_from_too_few_messages() {
+fn ineffective_partition_warns_about_service_only_nodes() {
     let run = Run::sim("lin-kv", "lin-kv-proxy").with(|options| {
         options.nemesis = vec!["partition".to_owned()];
         options.nemesis_interval = Duration::from_secs(1);
     });
-    let warnings = &run.report().warnings;
-    let told = |warning: &String| warning.contains("the nodes sent each other nothing");
-    assert!(warnings.iter().any(told), "{warnings:?}");
+    insta::assert_snapshot!(run.report().warnings.join("\n"));
 }

@@ -1,4 +1,4 @@
-//! A run that exercised less than was asked for says so, in every output format.
+//! Runs that exercise less than was requested emit a warning in every output format.
 
 use std::fs;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, command, story, swelkie, text};
+use crate::common::{Run, command, report_json, swelkie, text};
 
 #[test]
 fn rejected_operations() {
@@ -20,7 +20,7 @@ fn rejected_operations() {
         let mut run = Run::script("lin-kv", "errors.py", &[request, code]).nodes(1);
         (run.options.sim, run.options.rate) = (true, Rate::PerSecond(50.0));
         let report = run.report();
-        assert_eq!(report.validity, expected, "{}", story(&report));
+        assert_eq!(report.validity, expected, "{}", report_json(&report));
     }
 }
 
@@ -33,14 +33,14 @@ fn short_runs_inject_faults_or_warn() {
                 options.time_limit = Duration::from_secs(5);
                 (options.rate, options.seed.0) = (Rate::PerSecond(rate), seed);
             });
-            let report = run.unchecked();
+            let report = run.report_unchecked();
             assert!(report.faults.iter().any(|fault| fault.affected > 0));
-            assert_eq!(report.warnings.len(), warnings, "{}", story(&report));
+            assert_eq!(report.warnings.len(), warnings, "{}", report_json(&report));
         }
     }
 }
 
-const WARNING: &str = "there is no random partition of 1 node";
+const WARNING: &str = "cannot generate a random partition with 1 node";
 const OPTIONS: &str =
     "-w echo --builtin echo --sim --node-count 1 --time-limit 1 --nemesis partition";
 
@@ -59,9 +59,9 @@ fn every_command_warns_once() {
     let formats = |line: String| ["", "-q", "--json"].map(|flag| format!("{line} {flag}"));
     for line in commands.into_iter().flat_map(formats) {
         let output = swelkie(directory.path(), &Vec::from_iter(line.split_whitespace()));
-        let shown = text(&output.stdout) + &text(&output.stderr);
-        assert_eq!(output.status.code(), Some(0), "{line}: {shown}");
-        assert_eq!(shown.matches(WARNING).count(), 1, "{line}: {shown}");
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(0), "{line}: {printed}");
+        assert_eq!(printed.matches(WARNING).count(), 1, "{line}: {printed}");
     }
 }
 
@@ -73,12 +73,7 @@ fn ci_outputs_warn() {
         .env("GITHUB_STEP_SUMMARY", "summary.md")
         .output()
         .unwrap();
-    assert_eq!(
-        text(&output.stdout),
-        format!(
-            "::warning title=echo::{WARNING}; it is left out (3 of 3 runs, first with seed 4)\n"
-        )
-    );
+    insta::assert_snapshot!(text(&output.stdout));
     for (file, count) in [("summary.md", 1), ("junit.xml", 3)] {
         let contents = fs::read_to_string(directory.path().join(file)).unwrap();
         assert_eq!(contents.matches(WARNING).count(), count, "{contents}");
@@ -103,6 +98,5 @@ fn schedule_warning_has_no_source_excerpt() {
     let run =
         Run::sim("echo", "echo").schedule("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1h'");
     let warning = &run.options.plan().unwrap().warnings[0];
-    let expected = ":4:6: `kill-1` would begin when operations have ended; the time limit is ";
-    assert!(warning.contains(expected), "{warning}");
+    insta::assert_snapshot!(crate::common::redact(warning));
 }

@@ -12,8 +12,8 @@ use crate::common::Run;
 
 const ALL: Range<u64> = 0..u64::MAX;
 
-/// A simulation in which everything happens that exports show.
-fn troubled() -> Run {
+/// Runs a simulation that produces every kind of exported event.
+fn faulty_run() -> Run {
     let run = Run::sim("broadcast", "flood-retry").with(|options| {
         options.time_limit = Duration::from_secs(20);
         options.latency = swelkie_network::Latency::constant(Duration::from_millis(20));
@@ -23,33 +23,33 @@ fn troubled() -> Run {
         options.nemesis_interval = Duration::from_secs(2);
         options.seed = swelkie_protocol::Seed(4);
     });
-    run.unchecked();
+    run.report_unchecked();
     run
 }
 
 fn archive(run: &Run) -> Archive {
-    Archive::open(&run.options.store.join("latest")).expect("a run")
+    Archive::open(&run.options.store.join("latest")).unwrap()
 }
 
 fn trace(source: &ExportSource) -> Vec<Value> {
     let mut json = Vec::new();
     perfetto::write(source, &mut json).unwrap();
-    let document: Value = serde_json::from_slice(&json).expect("one JSON document");
-    document["traceEvents"].as_array().expect("a list").clone()
+    let document: Value = serde_json::from_slice(&json).unwrap();
+    document["traceEvents"].as_array().unwrap().clone()
 }
 
-/// Nanoseconds of a trace's microseconds.
+/// Converts a trace timestamp from microseconds to nanoseconds.
 fn nanos(value: &Value) -> u64 {
-    (value.as_f64().expect("a number") * 1e3).round() as u64
+    (value.as_f64().unwrap() * 1e3).round() as u64
 }
 
-/// By thread: its slices.
+/// Returns each thread's slices as (start, end, event), sorted by start.
 fn slices(events: &[Value]) -> BTreeMap<u64, Vec<(u64, u64, &Value)>> {
     let mut threads: BTreeMap<u64, Vec<(u64, u64, &Value)>> = BTreeMap::new();
     for event in events.iter().filter(|event| event["ph"] == "X") {
-        let begin = nanos(&event["ts"]);
+        let start = nanos(&event["ts"]);
         let thread = threads.entry(event["tid"].as_u64().unwrap()).or_default();
-        thread.push((begin, begin + nanos(&event["dur"]), event));
+        thread.push((start, start + nanos(&event["dur"]), event));
     }
     for slices in threads.values_mut() {
         slices.sort_by_key(|slice| slice.0);
@@ -58,8 +58,8 @@ fn slices(events: &[Value]) -> BTreeMap<u64, Vec<(u64, u64, &Value)>> {
 }
 
 #[test]
-fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
-    let run = troubled();
+fn messages_are_flows_between_disjoint_slices() {
+    let run = faulty_run();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
     let events = trace(&source);
@@ -70,111 +70,119 @@ fn every_message_is_an_arrow_between_two_slices_and_no_slices_touch() {
         }
     }
     let slice_at = |event: &Value| {
-        let at = nanos(&event["ts"]);
+        let time = nanos(&event["ts"]);
         let slices = &threads[&event["tid"].as_u64().unwrap()];
         let found = slices
             .iter()
-            .find(|(begin, end, _)| (*begin..*end).contains(&at));
+            .find(|(start, end, _)| (*start..*end).contains(&time));
         found.unwrap_or_else(|| panic!("no slice around {event}")).2
     };
-    let ends = |ph: &str| -> BTreeMap<u64, &Value> {
-        let of = events.iter().filter(|event| event["ph"] == ph);
-        of.map(|event| (event["id"].as_u64().unwrap(), event))
+    let flow_events = |ph: &str| -> BTreeMap<u64, &Value> {
+        let matching = events.iter().filter(|event| event["ph"] == ph);
+        matching
+            .map(|event| (event["id"].as_u64().unwrap(), event))
             .collect()
     };
-    let (begins, arrows) = (ends("s"), ends("f"));
-    assert!(begins.keys().eq(arrows.keys()), "each arrow has two ends");
+    let (flow_starts, flow_ends) = (flow_events("s"), flow_events("f"));
+    assert!(
+        flow_starts.keys().eq(flow_ends.keys()),
+        "unmatched flow events"
+    );
     let rows = &source.messages.rows;
-    let ended = rows
+    let completed = rows
         .iter()
         .filter(|row| row.outcome != MessageOutcome::InFlight)
         .count();
-    assert_eq!(arrows.len(), ended);
-    for (id, end) in &arrows {
-        let (row, begin) = (&rows[*id as usize], begins[id]);
+    assert_eq!(flow_ends.len(), completed);
+    for (id, end) in &flow_ends {
+        let (row, start) = (&rows[*id as usize], flow_starts[id]);
         assert_eq!(end["bp"], "e");
-        assert!(nanos(&begin["ts"]) < nanos(&end["ts"]), "{begin} {end}");
-        let (sent, came) = (slice_at(begin), slice_at(end));
+        assert!(nanos(&start["ts"]) < nanos(&end["ts"]), "{start} {end}");
+        let (sent, arrival) = (slice_at(start), slice_at(end));
         assert_eq!(
             (&sent["cat"], &sent["args"]["id"]),
             (&"send".into(), &row.id.into())
         );
-        assert_eq!(came["args"]["id"], row.id);
-        assert_eq!(came["args"]["at_ns"], row.completed.unwrap());
+        assert_eq!(arrival["args"]["id"], row.id);
+        assert_eq!(arrival["args"]["at_ns"], row.completed.unwrap());
         let category = if row.outcome == MessageOutcome::Delivered {
             "receive"
         } else {
             "drop"
         };
-        assert_eq!(came["cat"], category);
+        assert_eq!(arrival["cat"], category);
         assert_eq!(
-            came["args"].get("reason").is_some(),
+            arrival["args"].get("reason").is_some(),
             category == "drop",
-            "{came}"
+            "{arrival}"
         );
     }
 }
 
 #[test]
-fn what_is_asked_and_answered_in_one_moment_is_drawn_in_that_order() {
-    let run = troubled();
+fn simultaneous_request_precedes_its_reply() {
+    let run = faulty_run();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
     let events = trace(&source);
-    let of = |category: &'static str| events.iter().filter(move |event| event["cat"] == category);
+    let in_category =
+        |category: &'static str| events.iter().filter(move |event| event["cat"] == category);
     let id = |event: &Value, name: &str| event["args"][name].as_u64();
-    let mut asked: BTreeMap<Option<u64>, &Value> = BTreeMap::new();
-    for event in of("receive") {
-        asked.entry(id(event, "id")).or_insert(event);
+    let mut requests: BTreeMap<Option<u64>, &Value> = BTreeMap::new();
+    for event in in_category("receive") {
+        requests.entry(id(event, "id")).or_insert(event);
     }
     let to_client = |event: &&Value| event["args"]["to"].as_str().unwrap().starts_with('c');
-    let mut moments = 0;
-    for answer in of("send").filter(to_client) {
-        let question = asked[&id(answer, "in_reply_to")];
-        assert_eq!(question["tid"], answer["tid"], "{question} {answer}");
+    let mut simultaneous = 0;
+    for reply in in_category("send").filter(to_client) {
+        let request = requests[&id(reply, "in_reply_to")];
+        assert_eq!(request["tid"], reply["tid"], "{request} {reply}");
         assert!(
-            nanos(&question["ts"]) < nanos(&answer["ts"]),
-            "{question} {answer}"
+            nanos(&request["ts"]) < nanos(&reply["ts"]),
+            "{request} {reply}"
         );
-        moments += u64::from(id(question, "at_ns") == id(answer, "at_ns"));
+        simultaneous += u64::from(id(request, "at_ns") == id(reply, "at_ns"));
     }
-    assert!(moments > 0, "simulated nodes answer at once");
+    assert!(
+        simultaneous > 0,
+        "expected replies with the timestamp of their request"
+    );
 }
 
 #[test]
-fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
-    let run = troubled();
+fn events_are_on_the_right_tracks() {
+    let run = faulty_run();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
     let events = trace(&source);
-    let name = |what: &str, of: &str, number: &Value| {
-        let mut labels = events.iter().filter(|event| event["name"] == what);
-        let label = labels.find(|event| event[of] == *number).expect("a name");
+    let name = |metadata: &str, id_field: &str, number: &Value| {
+        let mut labels = events.iter().filter(|event| event["name"] == metadata);
+        let label = labels.find(|event| event[id_field] == *number).unwrap();
         label["args"]["name"].as_str().unwrap().to_owned()
     };
-    let place = |event: &Value| {
+    let track = |event: &Value| {
         (
             name("process_name", "pid", &event["pid"]),
             name("thread_name", "tid", &event["tid"]),
         )
     };
-    let of = |category: &str| -> Vec<&Value> {
+    let in_category = |category: &str| -> Vec<&Value> {
         events
             .iter()
             .filter(|event| event["cat"] == category)
             .collect()
     };
-    let operations = of("operation");
+    let operations = in_category("operation");
     assert_eq!(operations.len(), source.operations.all.len());
-    for (event, one) in operations.iter().zip(&source.operations.all) {
-        let (process, thread) = place(event);
+    for (event, operation) in operations.iter().zip(&source.operations.all) {
+        let (process, thread) = track(event);
         assert_eq!(process, "clients");
-        assert!(thread.starts_with(&one.client), "{thread}");
-        assert_eq!(event["args"]["op"], one.op);
+        assert!(thread.starts_with(&operation.client), "{thread}");
+        assert_eq!(event["args"]["op"], operation.op);
     }
     let mut faults = BTreeSet::new();
-    for event in of("fault") {
-        let (process, _) = place(event);
+    for event in in_category("fault") {
+        let (process, _) = track(event);
         let name = event["name"].as_str().unwrap();
         let fault = archive
             .report
@@ -198,7 +206,7 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
             .filter(|fault| fault.start.is_some())
             .count()
     );
-    // A thread per life: as many as a node was started.
+    // Each incarnation of a node has its own thread.
     let mut starts: BTreeMap<String, usize> = BTreeMap::new();
     let messages = &source.messages;
     for row in &messages.rows {
@@ -209,22 +217,22 @@ fn a_trace_has_nodes_lives_operations_and_faults_where_they_belong() {
         }
     }
     assert!(
-        starts.values().any(|&lives| lives > 1),
-        "somebody was killed"
+        starts.values().any(|&incarnations| incarnations > 1),
+        "expected a node to restart"
     );
-    for (node, lives) in starts {
-        let places: BTreeSet<_> = of("receive").into_iter().map(place).collect();
-        let threads = places
+    for (node, incarnations) in starts {
+        let tracks: BTreeSet<_> = in_category("receive").into_iter().map(track).collect();
+        let threads = tracks
             .iter()
             .filter(|(process, thread)| *process == node && thread.starts_with("incarnation"));
-        assert_eq!(threads.count(), lives, "{node}");
+        assert_eq!(threads.count(), incarnations, "{node}");
     }
 }
 
 #[test]
-fn a_trace_without_messages_still_has_operations() {
+fn trace_without_messages_has_operations() {
     let run = Run::sim("broadcast", "flood").with(|options| options.journal_messages = false);
-    run.unchecked();
+    run.report_unchecked();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
     assert!(!source.has_messages());
@@ -234,13 +242,13 @@ fn a_trace_without_messages_still_has_operations() {
 }
 
 #[test]
-fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_numbers() {
-    let run = troubled();
+fn window_includes_messages_sent_within_it() {
+    let run = faulty_run();
     let archive = archive(&run);
     let second = 1_000_000_000;
     let source = ExportSource::read(&archive, 10 * second..12 * second).unwrap();
     let events = trace(&source);
-    let of = |category: &str| {
+    let count_category = |category: &str| {
         events
             .iter()
             .filter(|event| event["cat"] == category)
@@ -249,12 +257,12 @@ fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_num
     let rows: Vec<_> = source.rows().collect();
     assert!(!rows.is_empty() && rows.len() < source.messages.rows.len());
     assert_eq!(
-        of("send"),
+        count_category("send"),
         rows.iter().filter(|row| !row.is_duplicate).count()
     );
-    let begins = events.iter().filter(|event| event["ph"] == "s").count();
+    let flow_starts = events.iter().filter(|event| event["ph"] == "s").count();
     assert_eq!(
-        begins,
+        flow_starts,
         rows.iter()
             .filter(|row| row.outcome != MessageOutcome::InFlight)
             .count()
@@ -262,44 +270,47 @@ fn a_window_has_what_was_sent_in_it_with_how_that_ended_and_lives_keep_their_num
 }
 
 #[test]
-fn text_that_breaks_parsers_breaks_none_of_ours() {
-    let run = Run::script("broadcast", "ugly.py", &[]);
-    run.unchecked();
+fn hostile_messages_produce_valid_json() {
+    let run = Run::script("broadcast", "hostile_messages.py", &[]);
+    run.report_unchecked();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
-    let ugly = |text: &&String| text.contains("</script>") || text.contains('\u{202e}');
+    let is_hostile = |text: &&String| text.contains("</script>") || text.contains('\u{202e}');
     assert!(
-        source.messages.kinds.iter().filter(ugly).count() > 1,
+        source.messages.kinds.iter().filter(is_hostile).count() > 1,
         "{:?}",
         source.messages.kinds
     );
     let events = trace(&source);
     let longest = events.iter().map(|event| event.to_string().len()).max();
-    assert!(longest < Some(20_000), "bodies are bounded");
+    assert!(longest < Some(20_000), "bodies should be truncated");
 }
 
 #[test]
-fn hostile_elements_and_names_in_the_files_of_a_run_are_text_everywhere() {
+fn hostile_values_and_names_are_escaped() {
     let run = Run::sim("broadcast", "flood").with(|options| {
         options.time_limit = Duration::from_secs(3);
     });
-    run.unchecked();
-    let ugly = "</script>\"];n0 -- n9 [label=\"\\n\u{202e}<&>\u{2028}{\u{7}";
-    let element = serde_json::to_string(ugly).unwrap();
+    run.report_unchecked();
+    let payload = "</script>\"];n0 -- n9 [label=\"\\n\u{202e}<&>\u{2028}{\u{7}";
+    let encoded = serde_json::to_string(payload).unwrap();
     let history = String::from_utf8(run.bytes("history.jsonl")).unwrap();
-    let torn =
-        history.replacen("\"value\":0", &format!("\"value\":{element}"), 2) + "{\"time\":12,\"pro";
-    std::fs::write(run.file("history.jsonl"), torn).unwrap();
+    let truncated =
+        history.replacen("\"value\":0", &format!("\"value\":{encoded}"), 2) + "{\"time\":12,\"pro";
+    std::fs::write(run.file("history.jsonl"), truncated).unwrap();
     let journal = String::from_utf8(run.bytes("messages.jsonl")).unwrap();
-    let renamed = journal.replace("\"n0\"", &element);
+    let renamed = journal.replace("\"n0\"", &encoded);
     std::fs::write(run.file("messages.jsonl"), renamed).unwrap();
     let results: Value = serde_json::from_slice(&run.bytes("results.json")).unwrap();
     let mut results = results;
-    results["plan"]["nodes"][0] = ugly.into();
+    results["plan"]["nodes"][0] = payload.into();
     std::fs::write(run.file("results.json"), results.to_string()).unwrap();
     let archive = archive(&run);
     let source = ExportSource::read(&archive, ALL).unwrap();
-    assert_eq!(source.operations.malformed_lines, 1, "the torn line");
+    assert_eq!(
+        source.operations.malformed_lines, 1,
+        "the truncated line should be counted"
+    );
     let events = trace(&source);
     let process_names = events
         .iter()

@@ -1,11 +1,11 @@
-//! The challenges of Gossip Glomers, as they come with the program.
+//! The built-in suite of Gossip Glomers challenges.
 
 use std::path::Path;
 
 use crate::common::{nodes_directory, swelkie, text};
 
-/// The command lines that the challenges give, without node program, and built-in nodes that
-/// answer their workloads.
+/// The challenges, as (test name prefix, suitable built-in node, official command line without the
+/// node program).
 const CHALLENGES: [(&str, &str, &str); 15] = [
     ("1", "echo", "echo --node-count 1 --time-limit 10"),
     (
@@ -80,20 +80,20 @@ const CHALLENGES: [(&str, &str, &str); 15] = [
     ),
 ];
 
-/// What `swelkie …` prints in a directory where nothing is.
-fn printed(arguments: &str) -> String {
+/// Runs `swelkie` with `|`-separated arguments and returns its stdout and stderr.
+fn run_swelkie(arguments: &str) -> String {
     let output = swelkie(Path::new("/"), &arguments.split('|').collect::<Vec<_>>());
     text(&output.stdout) + &text(&output.stderr)
 }
 
 #[test]
-fn every_rung_is_the_command_line_of_its_challenge() {
-    for (rung, node, command) in CHALLENGES {
-        let suite = printed(&format!(
-            "suite|glomers/{rung}|--builtin|{node}|--seed|7|--dry-run"
+fn tests_match_official_challenge_commands() {
+    for (challenge, node, command) in CHALLENGES {
+        let suite = run_swelkie(&format!(
+            "suite|glomers/{challenge}|--builtin|{node}|--seed|7|--dry-run"
         ));
         let command = command.replace(' ', "|");
-        let test = printed(&format!(
+        let test = run_swelkie(&format!(
             "test|-w|{command}|--builtin|{node}|--seed|7|--dry-run"
         ));
         let (title, plan) = suite.split_once('\n').expect(&suite);
@@ -101,50 +101,41 @@ fn every_rung_is_the_command_line_of_its_challenge() {
         let plan: Vec<&str> = plan.lines().map(str::trim).collect();
         let test: Vec<&str> = test.lines().map(str::trim).collect();
         assert!(test.len() > 5, "{test:?}");
-        assert_eq!(plan[..test.len()], test[..], "{rung}");
+        assert_eq!(plan[..test.len()], test[..], "{challenge}");
     }
 }
 
 #[test]
-fn a_name_that_no_suite_has_is_answered_with_those_there_are() {
-    for (suite, expected) in [
-        (
-            "glomers/7",
-            "no test name starts with `7`; the tests are:\n  1 echo\n  2 unique ids\n",
-        ),
-        ("glomer/3d", "did you mean `glomers`?"),
-        (
-            "ci.toml",
-            "or one that comes with Swelkie: glomers, hunt, scoreboard",
-        ),
-    ] {
-        let shown = printed(&format!("suite|{suite}|--builtin|flood"));
-        assert!(shown.contains(expected), "{shown}");
-    }
+fn unknown_suite_lists_alternatives() {
+    let errors = ["glomers/7", "glomer/3d", "ci.toml"].map(|suite| {
+        let error = run_swelkie(&format!("suite|{suite}|--builtin|flood"));
+        format!("$ suite {suite}\n{error}\n")
+    });
+    insta::assert_snapshot!(errors.concat());
 }
 
 #[test]
-fn what_maelstrom_would_refuse_is_told_of_runs_that_pass() {
+fn passing_runs_report_maelstrom_incompatibilities() {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("bad.py");
     let node = node.to_str().unwrap();
-    for (mistake, refused) in [("text", true), ("none", false)] {
-        let arguments = ["suite", "glomers/1", "--sim", "--bin", node, "--", mistake];
-        let shown = text(&swelkie(directory.path(), &arguments).stdout);
-        assert!(shown.starts_with("Passed"), "{shown}");
-        let told = shown.contains("\nMaelstrom would refuse 1 echo: not-json\n");
-        assert_eq!(told, refused, "{shown}");
+    for (bug, is_rejected) in [("text", true), ("none", false)] {
+        let arguments = ["suite", "glomers/1", "--sim", "--bin", node, "--", bug];
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(stdout.starts_with("Passed"), "{stdout}");
+        let is_reported = stdout.contains("\nMaelstrom would reject 1 echo: not-json\n");
+        assert_eq!(is_reported, is_rejected, "{stdout}");
     }
 }
 
 #[test]
-fn where_races_matter_virtual_time_looks_for_them() {
+fn simulation_explores_thread_races() {
     let directory = tempfile::tempdir().unwrap();
-    // A node that fails at once shows how it was tested.
+    // The node fails immediately, and its reproduce command shows the flags that were used.
     for (mode, explored) in [("--sim", true), ("--quiet", false)] {
         let arguments = ["suite", "glomers/6c", "--no-store", mode, "--bin", "false"];
-        let shown = text(&swelkie(directory.path(), &arguments).stdout);
-        assert!(shown.contains("crashed"), "{shown}");
-        assert_eq!(shown.contains(" --explore "), explored, "{shown}");
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(stdout.contains("crashed"), "{stdout}");
+        assert_eq!(stdout.contains(" --explore "), explored, "{stdout}");
     }
 }

@@ -1,16 +1,17 @@
-//! README and guide say what the program does: their examples are run, and print what
-//! stands below them.
+//! Runs the examples in the README and the guide, and checks their documented output.
+//!
+//! Code blocks are interpreted as follows:
 //!
 //! ```text
-//!   This is `faults.toml`:    the block below is that file, for all examples after it
-//!   ... in `my_node.py`:      a `diff` below changes the file
-//!   sh                        has to succeed
-//!   console                   has to print what it shows; `…` stands for anything
-//!   json                      a request, and the reply that it gets
+//!   This is `faults.toml`:    the next block creates that file for all later examples
+//!   ... in `my_node.py`:      the next block, a `diff`, patches that file
+//!   sh                        must succeed
+//!   console                   must print the output shown; `…` matches anything
+//!   json                      a request and its reply
 //! ```
 //!
-//! Every example runs in a new directory, all at the same time; but programs in virtual time,
-//! which compute all the time, one after the other.
+//! Each example runs in a new directory. Examples run concurrently, except that simulations of
+//! external programs are CPU-bound and run one at a time.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,10 +29,9 @@ use swelkie_network::faults::FaultKind;
 use swelkie_protocol::{Body, Seed};
 use swelkie_workloads::registry::WORKLOADS;
 
-use crate::common::{bounded, program};
+use crate::common::{program, with_timeout};
 
-/// What examples are run with: a program that is built already, and that waits no longer
-/// than it has to.
+/// Shell prelude that redirects `cargo run` to the prebuilt binary and shortens waits.
 const PRELUDE: &str = r#"
 cargo() {
     if [ "$1" = run ]; then
@@ -43,24 +43,24 @@ cargo() {
 swelkie() { command swelkie "$@" $more; }
 "#;
 
-/// Ends what a command printed.
-const MARK: &str = "\u{1}";
+/// Separator between the outputs of consecutive commands.
+const SEPARATOR: &str = "\u{1}";
 
-/// README and the pages of the guide, by their paths.
+/// Returns the README and the guide's pages, by path.
 fn pages() -> BTreeMap<PathBuf, String> {
     let harness = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let guide = fs::read_dir(harness.join("guide")).unwrap();
     let files = guide.map(|file| file.unwrap().path());
-    let pages = files.filter(|path| path.extension().is_some_and(|ending| ending == "md"));
+    let pages = files.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages
         .chain([harness.join("../README.md")])
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
         .collect()
 }
 
-/// An example, and the files that its page has named before it.
+/// An example, with the files defined earlier on its page.
 struct Example {
-    /// It shows what its commands print.
+    /// `true` if the example includes the expected output.
     console: bool,
     text: String,
     files: BTreeMap<String, String>,
@@ -73,13 +73,13 @@ impl Example {
 }
 
 fn examples(page: &str) -> Vec<Example> {
-    let named = Regex::new(r"`([\w.]+)`:\s*$").unwrap();
+    let file_name = Regex::new(r"`([\w.]+)`:\s*$").unwrap();
     let (mut examples, mut files) = (Vec::new(), BTreeMap::new());
     let parts: Vec<&str> = page.split("\n```").collect();
     for pair in parts.chunks_exact(2) {
-        let (language, text) = pair[1].split_once('\n').expect("a block has lines");
+        let (language, text) = pair[1].split_once('\n').expect("empty code block");
         let text = format!("{text}\n");
-        let file = named.captures(pair[0]).map(|found| found[1].to_owned());
+        let file = file_name.captures(pair[0]).map(|found| found[1].to_owned());
         match (language, file) {
             ("sh" | "console", _) => examples.push(Example {
                 console: language == "console",
@@ -87,7 +87,7 @@ fn examples(page: &str) -> Vec<Example> {
                 files: files.clone(),
             }),
             ("diff", Some(file)) => {
-                let text = changed(&files[&file], &text);
+                let text = apply_diff(&files[&file], &text);
                 files.insert(file, text);
             }
             (_, Some(file)) => drop(files.insert(file, text)),
@@ -97,28 +97,28 @@ fn examples(page: &str) -> Vec<Example> {
     examples
 }
 
-/// A file as a diff changes it. Lines that begin otherwise than in a diff stand for others.
-fn changed(file: &str, diff: &str) -> String {
+/// Applies `diff` to `file`. Lines without a diff prefix mark omitted context.
+fn apply_diff(file: &str, diff: &str) -> String {
     let mut lines: Vec<&str> = file.lines().collect();
-    let mut at = 0;
+    let mut cursor = 0;
     for line in diff.lines() {
         if let Some(added) = line.strip_prefix('+') {
-            lines.insert(at, added);
-            at += 1;
-        } else if let Some(there) = line.strip_prefix([' ', '-']) {
-            let found = lines[at..].iter().position(|line| *line == there);
-            at += found.unwrap_or_else(|| panic!("not in the file: {there}"));
+            lines.insert(cursor, added);
+            cursor += 1;
+        } else if let Some(context) = line.strip_prefix([' ', '-']) {
+            let found = lines[cursor..].iter().position(|line| *line == context);
+            cursor += found.unwrap_or_else(|| panic!("diff line not found in the file: {context}"));
             if line.starts_with('-') {
-                lines.remove(at);
+                lines.remove(cursor);
             } else {
-                at += 1;
+                cursor += 1;
             }
         }
     }
     lines.join("\n") + "\n"
 }
 
-/// The commands of an example, each with what it shows; nothing if it only has to succeed.
+/// Returns an example's commands with their expected output, or `None` if only success is required.
 fn commands(example: &Example) -> Vec<(String, Option<&str>)> {
     if !example.console {
         return vec![(format!("(set -e\n{})", example.text), None)];
@@ -126,39 +126,39 @@ fn commands(example: &Example) -> Vec<(String, Option<&str>)> {
     let text = example
         .text
         .strip_prefix("$ ")
-        .expect("a console begins with a command");
+        .expect("a console block must start with a command");
     let commands = text.trim_end().split("\n$ ");
     let parts = commands.map(|text| text.split_once('\n').unwrap_or((text, "")));
     parts
-        .map(|(command, shown)| (command.to_owned(), Some(shown)))
+        .map(|(command, expected)| (command.to_owned(), Some(expected)))
         .collect()
 }
 
-/// Whether a command printed what it shows. What real processes say differs in its numbers,
-/// and in lines between.
-fn fits(shown: &str, printed: &str, live: bool) -> bool {
+/// Returns `true` if the output matches. For `live` runs, numbers may differ and extra lines may
+/// appear.
+fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
     let spaces = Regex::new("[ \t]+").unwrap();
     let numbers = Regex::new(r"\d[\d.]*( (µs|ms|s)\b)?").unwrap();
-    let plain = |text: &str| {
+    let normalize = |text: &str| {
         let text = spaces.replace_all(text.trim(), " ").replace(" \n", "\n");
         match live {
             true => numbers.replace_all(&text, "0").into_owned(),
             false => text,
         }
     };
-    let mut pattern = regex_lite::escape(&plain(shown));
+    let mut pattern = regex_lite::escape(&normalize(expected));
     if live {
         pattern = pattern.replace('\n', "…");
     }
     let pattern = format!("^{}$", pattern.replace('…', "(?s:.*)"));
-    Regex::new(&pattern).unwrap().is_match(&plain(printed))
+    Regex::new(&pattern).unwrap().is_match(&normalize(printed))
 }
 
-/// Runs an example; says what is wrong with it.
+/// Runs an example and describes the first mismatch.
 fn run(example: &Example) -> Result<(), String> {
-    static COMPUTING: Mutex<()> = Mutex::new(());
-    let computes = example.text.contains("--bin ") && example.text.contains("--sim");
-    let _turn = computes.then(|| COMPUTING.lock().unwrap());
+    static CPU_BOUND: Mutex<()> = Mutex::new(());
+    let is_cpu_bound = example.text.contains("--bin ") && example.text.contains("--sim");
+    let _guard = is_cpu_bound.then(|| CPU_BOUND.lock().unwrap());
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in &example.files {
         let file = directory.path().join(name);
@@ -167,16 +167,16 @@ fn run(example: &Example) -> Result<(), String> {
     }
     let commands = commands(example);
     let mut script = format!("PATH=${{SWELKIE%/*}}:$PATH\n{PRELUDE}status=0\n");
-    for (command, shown) in &commands {
-        // What is lost stays lost, however long nodes are given to recover.
-        let lost =
-            command.contains("--bin ") && shown.is_some_and(|shown| shown.starts_with("INVALID"));
-        let more = if lost { "--recovery 2s" } else { "" };
-        // Each command finds the status of the one before.
+    for (command, expected) in &commands {
+        // Lost values never reappear, so shorten the recovery of runs that are expected to fail.
+        let expects_invalid = command.contains("--bin ")
+            && expected.is_some_and(|expected| expected.starts_with("INVALID"));
+        let more = if expects_invalid { "--recovery 2s" } else { "" };
+        // Restore the previous command's exit status, for examples that use `$?`.
         script += &format!("more='{more}'; (exit $status)\n{command}\n");
-        script += &format!("status=$?; printf '{MARK}%s{MARK}' $status\n");
+        script += &format!("status=$?; printf '{SEPARATOR}%s{SEPARATOR}' $status\n");
     }
-    let output = bounded(Command::new("bash"))
+    let output = with_timeout(Command::new("bash"))
         .args(["-c", &script])
         .current_dir(directory.path())
         .env("SWELKIE", program().get_program())
@@ -186,20 +186,20 @@ fn run(example: &Example) -> Result<(), String> {
         .env_remove("GITLAB_CI")
         .stdin(Stdio::null())
         .output()
-        .expect("bash starts");
+        .expect("failed to start bash");
     let (out, err) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
     );
-    let mut parts = out.split(MARK);
-    for (command, shown) in &commands {
+    let mut parts = out.split(SEPARATOR);
+    for (command, expected) in &commands {
         let printed = parts.next().unwrap_or_default();
         let status = parts.next().unwrap_or_default();
-        let right = match shown {
+        let is_match = match expected {
             None | Some("") => status == "0",
-            Some(shown) => fits(shown, printed, command.contains("--bin ")),
+            Some(expected) => output_matches(expected, printed, command.contains("--bin ")),
         };
-        if !right {
+        if !is_match {
             return Err(format!(
                 "$ {command}\n{printed}\n{err}\nexit status {status}"
             ));
@@ -209,7 +209,7 @@ fn run(example: &Example) -> Result<(), String> {
 }
 
 #[test]
-fn every_example_prints_what_stands_below_it() {
+fn examples_match_their_output() {
     let count = check_examples(|example| !example.needs_jq());
     assert!(count > 5, "{count} examples");
 }
@@ -225,7 +225,7 @@ fn jq_examples_match_their_output() {
 fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
     let mut count = 0;
     let pages = pages();
-    let wrong: Vec<String> = std::thread::scope(|scope| {
+    let failures: Vec<String> = std::thread::scope(|scope| {
         let mut runs = Vec::new();
         for (path, page) in &pages {
             for example in examples(page).into_iter().filter(is_selected) {
@@ -233,19 +233,19 @@ fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
             }
         }
         count = runs.len();
-        let ended = runs
+        let results = runs
             .into_iter()
             .map(|(path, run)| (path, run.join().unwrap()));
-        ended
+        results
             .filter_map(|(path, run)| Some(format!("{}: {}", path.display(), run.err()?)))
             .collect()
     });
-    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     count
 }
 
 #[test]
-fn every_link_and_path_leads_somewhere_and_the_summary_lists_every_page() {
+fn links_resolve_and_summary_is_complete() {
     let link = Regex::new(r"\]\(([^)#:]+)\)").unwrap();
     let source = Regex::new(r"\b(harness|workloads|checkers)/[\w./-]*").unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
@@ -278,7 +278,7 @@ fn every_link_and_path_leads_somewhere_and_the_summary_lists_every_page() {
 }
 
 #[test]
-fn the_page_on_faults_has_a_row_for_every_kind() {
+fn fault_page_lists_every_kind() {
     let page = include_str!("../../guide/fault-injection.md");
     let kinds: String = (page.lines().filter(|line| line.starts_with("| `")))
         .filter_map(|row| row.split('|').nth(1))
@@ -288,7 +288,7 @@ fn the_page_on_faults_has_a_row_for_every_kind() {
     }
 }
 
-/// The messages on a page that `swelkie list …` prints: those that ask, as lines, and the replies.
+/// Extracts the example messages from `swelkie list` pages: requests as JSON lines, and replies.
 fn messages(pages: &[String]) -> (String, Vec<Value>) {
     let (mut requests, mut replies) = (String::new(), Vec::new());
     for page in pages {
@@ -311,8 +311,9 @@ fn messages(pages: &[String]) -> (String, Vec<Value>) {
     (requests, replies)
 }
 
-/// What a node answers to requests, one after the other, with the services at hand.
-fn answers(node: &str, requests: &str) -> Vec<Value> {
+/// Sends `requests` to a built-in node one at a time and returns its replies. Service requests
+/// from the node are answered in-process.
+fn collect_replies(node: &str, requests: &str) -> Vec<Value> {
     let mut process = program()
         .args(["node", node])
         .stdin(Stdio::piped())
@@ -322,20 +323,23 @@ fn answers(node: &str, requests: &str) -> Vec<Value> {
     let mut stdin = process.stdin.take().unwrap();
     let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
     let (mut services, mut rng) = (services::all(), Seed(1).rng());
-    let mut answers = Vec::new();
+    let mut replies = Vec::new();
     for request in requests.lines() {
         writeln!(stdin, "{request}").unwrap();
-        let asked: Value = serde_json::from_str(request).unwrap();
+        let parsed: Value = serde_json::from_str(request).unwrap();
         loop {
-            let line = lines.next().expect("an answer").unwrap();
+            let line = lines
+                .next()
+                .expect("the node exited without replying")
+                .unwrap();
             let message: Value = serde_json::from_str(&line).unwrap();
-            if message["dest"] == asked["src"] {
-                answers.push(message);
+            if message["dest"] == parsed["src"] {
+                replies.push(message);
                 break;
             }
             let service = services
                 .iter_mut()
-                .find(|one| message["dest"] == one.name());
+                .find(|service| message["dest"] == service.name());
             if let Some(service) = service {
                 let body = service.handle(Endpoint(0), &Body::encode(&message["body"]), &mut rng);
                 let body = std::str::from_utf8(body.as_bytes()).unwrap();
@@ -346,11 +350,11 @@ fn answers(node: &str, requests: &str) -> Vec<Value> {
     }
     drop(stdin);
     process.wait().unwrap();
-    answers
+    replies
 }
 
 #[test]
-fn nodes_answer_the_requests_of_every_workload_as_the_guide_says() {
+fn documented_workload_replies_match_nodes() {
     for workload in WORKLOADS.iter().map(|entry| entry.name) {
         let (requests, replies) =
             messages(&["workloads".to_owned(), format!("workloads {workload}")]);
@@ -360,20 +364,23 @@ fn nodes_answer_the_requests_of_every_workload_as_the_guide_says() {
             "txn-list-append" | "txn-rw-register" => "txn",
             workload => workload,
         };
-        // Ids are others each time.
-        let plain = |mut message: Value| {
+        // Generated IDs differ between runs.
+        let without_id = |mut message: Value| {
             message["body"]["id"].take();
             message
         };
-        let answers: Vec<_> = answers(node, &requests).into_iter().map(plain).collect();
-        let replies: Vec<_> = replies.into_iter().map(plain).collect();
-        assert_eq!(answers, replies, "{workload}");
+        let actual: Vec<_> = collect_replies(node, &requests)
+            .into_iter()
+            .map(without_id)
+            .collect();
+        let replies: Vec<_> = replies.into_iter().map(without_id).collect();
+        assert_eq!(actual, replies, "{workload}");
     }
 }
 
 #[test]
-fn services_answer_as_the_guide_says() {
-    // Asks one thing after the other, before it is ready itself.
+fn documented_service_replies_match_services() {
+    // This node sends each request in turn before it replies to `init`.
     const NODE: &str = r#"read -r init
         while read -r request <&3; do echo "$request"; read -r reply; done 3< "$0"
         echo '{"src": "n0", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 1}}'
@@ -391,16 +398,16 @@ fn services_answer_as_the_guide_says() {
     let output = test.output().unwrap();
 
     let journal = fs::read_to_string(directory.path().join("store/latest/messages.jsonl"));
-    let journal = journal.expect("a run");
+    let journal = journal.unwrap();
     let sent = journal
         .lines()
         .map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let answers = sent.filter(|line| names.iter().any(|name| line["src"] == *name));
-    let bare =
+    let actual = sent.filter(|line| names.iter().any(|name| line["src"] == *name));
+    let envelope =
         |line: Value| json!({"src": line["src"], "dest": line["dest"], "body": line["body"]});
-    let answers: Vec<Value> = answers.map(bare).collect();
+    let actual: Vec<Value> = actual.map(envelope).collect();
     assert_eq!(
-        answers,
+        actual,
         replies,
         "{}",
         String::from_utf8_lossy(&output.stderr)

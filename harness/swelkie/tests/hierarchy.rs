@@ -1,5 +1,5 @@
-//! Messages that are for some only: who keeps them to those they are for, who does not,
-//! and what urgency is worth.
+//! Broadcast with audiences and priorities: values must reach exactly their audience, and urgent
+//! values must arrive sooner.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use swelkie_network::Latency;
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story};
+use crate::common::{Run, report_json};
 
-fn labelled(options: &mut Options) {
+fn with_labels(options: &mut Options) {
     options.rate = Rate::PerSecond(40.0);
     options.time_limit = Duration::from_secs(5);
     options.labels = LabelChoice {
@@ -27,7 +27,7 @@ fn labelled(options: &mut Options) {
 }
 
 fn sim(spec: &str, nodes: usize) -> Run {
-    Run::sim("broadcast", spec).nodes(nodes).with(labelled)
+    Run::sim("broadcast", spec).nodes(nodes).with(with_labels)
 }
 
 fn kinds(report: &Report) -> Vec<&str> {
@@ -42,7 +42,7 @@ fn kinds(report: &Report) -> Vec<&str> {
 }
 
 #[test]
-fn everybody_gets_what_is_meant_for_them_and_nothing_else_through_faults_of_all_kinds() {
+fn leader_respects_audiences_under_faults() {
     for seed in 0..4 {
         let run = sim("leader", 12).with(|options| {
             options.seed = Seed(seed);
@@ -57,14 +57,14 @@ fn everybody_gets_what_is_meant_for_them_and_nothing_else_through_faults_of_all_
             report.validity,
             Validity::Valid,
             "seed {seed}: {}",
-            story(&report)
+            report_json(&report)
         );
     }
 }
 
 #[test]
-fn a_leader_that_is_gone_for_good_takes_with_it_only_what_it_told_nobody() {
-    // Bulk waits at a leader that acknowledged it, which is when its loss would hurt.
+fn killed_leader_loses_only_unsent_values() {
+    // Bulk values wait at the leader that acknowledged them, so killing it can lose them.
     let killed = "[[fault]]\nkind = 'kill'\ntargets = ['n0']\nat = '4900ms'\nforever = true";
     for seed in 0..8 {
         let run = sim("leader", 12).schedule(killed).with(|options| {
@@ -74,14 +74,18 @@ fn a_leader_that_is_gone_for_good_takes_with_it_only_what_it_told_nobody() {
         });
         let report = run.report();
         for anomaly in &report.anomalies {
-            let own = anomaly.text.contains("was acknowledged by n0 ");
-            assert!(own, "seed {seed}: {}", story(&report));
+            let acknowledged_by_leader = anomaly.text.contains("was acknowledged by n0 ");
+            assert!(
+                acknowledged_by_leader,
+                "seed {seed}: {}",
+                report_json(&report)
+            );
         }
     }
 }
 
 #[test]
-fn who_tells_everybody_everything_leaks_and_who_leaves_one_out_loses() {
+fn leaks_and_losses_are_detected() {
     for (spec, expected) in [
         ("broken-leaks", "leaked"),
         ("flood", "leaked"),
@@ -89,21 +93,26 @@ fn who_tells_everybody_everything_leaks_and_who_leaves_one_out_loses() {
     ] {
         let report = sim(spec, 9).report();
         assert_eq!(report.validity, Validity::Invalid, "{spec}");
-        assert_eq!(kinds(&report), [expected], "{spec}: {}", story(&report));
+        assert_eq!(
+            kinds(&report),
+            [expected],
+            "{spec}: {}",
+            report_json(&report)
+        );
     }
 }
 
 #[test]
-fn urgent_is_faster_than_normal_and_normal_than_bulk() {
+fn latency_follows_priority() {
     let run = sim("leader", 25).with(|options| {
         options.rate = Rate::PerSecond(100.0);
         options.latency = Latency::constant(Duration::from_millis(50));
         options.labels.sensitivities = vec![Sensitivity::Everyone];
     });
     let report = run.report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    let median = |word: &str| {
-        let name = format!("broadcast.stable-latency.{word}.p50");
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    let median = |priority: &str| {
+        let name = format!("broadcast.stable-latency.{priority}.p50");
         report.metrics.get(&name).unwrap().as_f64()
     };
     let [urgent, normal, bulk] = ["urgent", "normal", "bulk"].map(median);
@@ -115,11 +124,11 @@ fn urgent_is_faster_than_normal_and_normal_than_bulk() {
 }
 
 #[test]
-fn a_program_that_knows_nothing_of_teams_takes_part_by_what_the_messages_say() {
+fn external_node_can_use_audience_field() {
     let run = Run::script("broadcast", "audience.py", &[]).nodes(7);
-    let report = run.with(labelled).report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    let report = run.with(with_labels).report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     let leaky = Run::script("broadcast", "gossip.py", &[]).nodes(7);
-    let report = leaky.with(labelled).report();
-    assert_eq!(kinds(&report), ["leaked"], "{}", story(&report));
+    let report = leaky.with(with_labels).report();
+    assert_eq!(kinds(&report), ["leaked"], "{}", report_json(&report));
 }

@@ -1,4 +1,4 @@
-//! `swelkie check`: histories from elsewhere, and what is no history.
+//! `swelkie check`: checking externally recorded histories and rejecting malformed input.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -18,35 +18,35 @@ use swelkie_workloads::registry::{self, Options, WORKLOADS};
 
 use crate::common::{Run, program, swelkie, text};
 
-/// Judges a history from stdin.
-fn check(workload: &str, more: &[&str], history: &str) -> Output {
+/// Runs `swelkie check` with `history` on stdin.
+fn check(workload: &str, extra_args: &[&str], history: &str) -> Output {
     let mut process = program()
         .args(["check", "-w", workload, "-"])
-        .args(more)
+        .args(extra_args)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    // It may refuse the first line and leave the rest.
+    // The process may reject the first line and exit without reading the rest.
     let _ = process.stdin.take().unwrap().write_all(history.as_bytes());
     process.wait_with_output().unwrap()
 }
 
 #[test]
-fn recorded_histories_get_the_verdicts_of_the_reference() {
+fn recorded_histories_match_maelstrom_verdicts() {
     let recorded = Path::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../store/tests/histories"
     ));
     let mut count = 0;
     for workload in ["kafka"] {
-        let folder = recorded.join(workload);
-        let verdicts = fs::read_to_string(folder.join("verdicts.jsonl")).unwrap();
+        let directory = recorded.join(workload);
+        let verdicts = fs::read_to_string(directory.join("verdicts.jsonl")).unwrap();
         for line in verdicts.lines() {
             let expected: Value = serde_json::from_str(line).unwrap();
             let name = expected["file"].as_str().unwrap();
-            let file = fs::File::open(folder.join(format!("{name}.gz"))).unwrap();
+            let file = fs::File::open(directory.join(format!("{name}.gz"))).unwrap();
             let mut history = String::new();
             GzDecoder::new(file).read_to_string(&mut history).unwrap();
             let output = check(workload, &["--json"], &history);
@@ -66,7 +66,7 @@ fn recorded_histories_get_the_verdicts_of_the_reference() {
 }
 
 #[test]
-fn jepsens_edn_is_read_as_json_is_whatever_lines_its_events_take() {
+fn parses_multiline_jepsen_edn() {
     let history = r#"
 ; The first message of log 9.
 {:type :invoke, :f :send, :value [[:send 9 1]], :time 5, :process 0, :index 0}
@@ -78,68 +78,40 @@ fn jepsens_edn_is_read_as_json_is_whatever_lines_its_events_take() {
 "#;
     let output = check("kafka", &[], history);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
-    let shown = text(&output.stdout)
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ");
-    let expected =
-        "unexpected: the poll of process 1 at 0.000 s (operation 1) showed message 2 of key 9";
-    assert!(shown.contains(expected), "{shown}");
+    insta::assert_snapshot!(text(&output.stdout));
 }
 
 #[test]
-fn what_is_no_history_is_refused_with_its_line_and_what_was_expected() {
+fn rejects_malformed_histories() {
     let event =
         |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"poll","value":[["poll"]]}}"#);
     let invoke = event("invoke");
-    let cases = [
-        ("[1, 2]".to_owned(), "line 1: expected an event"),
-        (
-            "\nhello".to_owned(),
-            "line 2: expected an event such as {\"process\":0",
-        ),
-        (
-            event("ok"),
-            "line 1: process 0 completes poll, but has invoked nothing",
-        ),
-        (
-            format!("{invoke}\n{invoke}"),
-            "line 2: process 0 invokes poll, but its poll has not",
-        ),
-        (
-            invoke.replace("poll\",\"v", "pull\",\"v"),
-            "line 1: f is pull; expected send",
-        ),
-        (
-            event("done"),
-            "line 1: type is done; expected invoke, ok, fail or info",
-        ),
-        (
-            "{:process 0".to_owned(),
-            "line 1: the history ends in the middle of an event",
-        ),
+    let histories = [
+        "[1, 2]".to_owned(),
+        "\nhello".to_owned(),
+        event("ok"),
+        format!("{invoke}\n{invoke}"),
+        invoke.replace("poll\",\"v", "pull\",\"v"),
+        event("done"),
+        "{:process 0".to_owned(),
     ];
-    for (history, expected) in cases {
+    let errors = histories.map(|history| {
         let output = check("kafka", &[], &history);
-        let said = text(&output.stderr);
-        assert!(said.contains(expected), "{history}: {said}");
         assert_eq!(output.status.code(), Some(254), "{history}");
-    }
+        format!("input: {history:?}\n{}", text(&output.stderr))
+    });
+    insta::assert_snapshot!(errors.join("\n"));
 }
 
 #[test]
-fn operations_of_a_process_that_has_no_number_are_not_passed_over() {
-    let place = tempfile::tempdir().unwrap();
-    let line = r#"{"process":"c1","type":"invoke","f":"read","value":[1,null]}"#;
-    std::fs::write(place.path().join("h"), line).unwrap();
-    let said = text(&swelkie(place.path(), &["check", "-w", "lin-kv", "h"]).stderr);
-    assert!(
-        said.contains("line 1: process is \"c1\"; expected a number"),
-        "{said}"
-    );
+fn rejects_non_numeric_process() {
+    let history = r#"{"process":"c1","type":"invoke","f":"read","value":[1,null]}"#;
+    let output = check("lin-kv", &[], history);
+    assert_eq!(output.status.code(), Some(254));
+    insta::assert_snapshot!(text(&output.stderr));
 }
 
-/// A correct built-in node for every workload, and some broken ones.
+/// Workloads and built-in nodes: a correct node for every workload, and some buggy nodes.
 pub(crate) const BUILTINS: [(&str, &str); 18] = [
     ("echo", "echo"),
     ("echo", "broken-echo-garbles"),
@@ -207,11 +179,11 @@ fn check_agrees_with_run() {
     );
     for (workload, builtin) in BUILTINS {
         let run = recorded_run(workload, builtin);
-        let report = run.unchecked();
+        let report = run.report_unchecked();
         let checked = verdict(workload, &text(&run.bytes("history.jsonl")));
         assert_eq!(checked.validity, report.validity, "{builtin}: {checked:?}");
         let [found, expected] = [checked.anomalies, report.anomalies]
-            .map(|all| all.into_iter().map(|one| one.kind).collect::<Vec<_>>());
+            .map(|list| Vec::from_iter(list.into_iter().map(|anomaly| anomaly.kind)));
         assert_eq!(found, expected, "{builtin}");
     }
 }
@@ -247,7 +219,7 @@ fn check_inherits_options_of_stored_run() {
 }
 
 #[test]
-fn enclosed_histories_load() {
+fn parses_histories_wrapped_in_collections() {
     for (read, expected) in [(1, Valid), (2, Invalid)] {
         let noise = r#":note été :c \) :x ##NaN :o #object[a.B 0x1f "}"] #_ :skipped"#;
         let events = edn(&format!(
@@ -281,7 +253,7 @@ fn transactions_need_no_f() {
 }
 
 #[test]
-fn foreign_shapes_get_correct_verdicts() {
+fn checks_external_history_formats() {
     let (big, next) = (u128::MAX - 1, u128::MAX);
     let sent = "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]";
     let poll = "poll [[:poll]] -> ok [[:poll {8 nil 9 [[0 1]]}]]";
@@ -337,7 +309,8 @@ fn unknown_only_without_ok_operation_or_write() {
 
 #[test]
 fn sets_use_nodes_and_markers_where_present() {
-    // The reads that follow one acknowledged add, the anomalies, and the warnings.
+    // Each case: the reads that follow one acknowledged add, then the expected anomalies and
+    // warnings.
     #[rustfmt::skip]
     let cases = [
         ("[1] | nil | #{1}", "", "pooled-reads"),
@@ -355,8 +328,16 @@ fn sets_use_nodes_and_markers_where_present() {
     for (reads, anomalies, warnings) in cases {
         let operations = format!("add 1 -> ok 1 | {reads}").replace(" | ", "; read nil -> ok ");
         let verdict = verdict("g-set", &edn(&operations));
-        let found: Vec<_> = verdict.anomalies.iter().map(|one| &*one.kind).collect();
-        let warned: Vec<_> = verdict.warnings.iter().map(|one| one.kind).collect();
+        let found: Vec<_> = verdict
+            .anomalies
+            .iter()
+            .map(|anomaly| &*anomaly.kind)
+            .collect();
+        let warned: Vec<_> = verdict
+            .warnings
+            .iter()
+            .map(|warning| warning.kind)
+            .collect();
         assert_eq!(
             [found.join(" "), warned.join(" ")],
             [anomalies, warnings],
@@ -367,10 +348,10 @@ fn sets_use_nodes_and_markers_where_present() {
 
 #[test]
 fn sets_respect_audiences() {
-    let element = "{:id 0 :sensitivity :team :audience [a]}";
-    for (outsider, expected) in [("", Valid), (element, Invalid)] {
+    let value = "{:id 0 :sensitivity :team :audience [a]}";
+    for (outsider, expected) in [("", Valid), (value, Invalid)] {
         let history = edn(&format!(
-            "add {element} -> ok nil; read nil -> ok [{element}] :node a :final true; \
+            "add {value} -> ok nil; read nil -> ok [{value}] :node a :final true; \
              read nil -> ok [{outsider}] :node b :final true"
         ));
         assert_eq!(verdict("g-set", &history).validity, expected);
@@ -433,14 +414,14 @@ proptest! {
             let start = position.index(history.len() - removed);
             history.replace_range(start..start + removed, &inserted);
             if let Ok(verdict) = try_verdict(workload, &history) {
-                prop_assert!(verdict.anomalies.iter().all(|one| one.kind != "unreadable"));
+                prop_assert!(verdict.anomalies.iter().all(|anomaly| anomaly.kind != "unreadable"));
             }
         }
     }
 }
 
 #[test]
-fn warns_if_no_transaction_read_anothers_write() {
+fn warns_without_read_dependencies() {
     let (registers, lists) = ("txn-rw-register", "txn-list-append");
     #[rustfmt::skip]
     let cases = [
@@ -460,7 +441,11 @@ fn warns_if_no_transaction_read_anothers_write() {
         let workload = registry::build(workload, &options).unwrap();
         let verdict = histories::check(&mut history.as_bytes(), &*workload).unwrap();
         assert_eq!(verdict.validity, Valid, "{transactions}");
-        let kinds: Vec<_> = verdict.warnings.iter().map(|one| one.kind).collect();
+        let kinds: Vec<_> = verdict
+            .warnings
+            .iter()
+            .map(|warning| warning.kind)
+            .collect();
         assert_eq!(kinds == ["no-read-dependencies"], warns, "{transactions}");
     }
 }
@@ -536,6 +521,6 @@ fn initial_value_precedes_every_session() {
     let initial = "0".parse().unwrap();
     let verdict =
         histories::check_from(&mut history.as_bytes(), &*workload, Some(&initial)).unwrap();
-    let text = &verdict.anomalies[0].text;
-    assert!(!text.contains("sequential consistency holds"), "{text}");
+    // The explanation must not claim that the history is sequentially consistent.
+    insta::assert_snapshot!(verdict.anomalies[0].text);
 }

@@ -12,7 +12,7 @@ use crate::common::{command, text};
 const FLOOD: &str = "-w broadcast --builtin flood --sim --time-limit 5 --seed 1";
 const ISOLATE: &str = "[[fault]]\nkind = 'partition'\ntargets = ['n0']\nat = '0s'\n";
 
-/// Runs a command line, whose first word is ignored, with `input` on a pipe.
+/// Runs a `swelkie …` command line with `input` piped to stdin.
 fn run(directory: &Path, line: &str, input: &str) -> Output {
     let words = shlex::split(line).unwrap();
     let arguments: Vec<&str> = words[1..].iter().map(String::as_str).collect();
@@ -44,13 +44,13 @@ fn piped_inputs_reach_every_run_and_reproduce() {
         let directory = tempfile::tempdir().unwrap();
         let line = format!("swelkie test {FLOOD} {options} --stress-count 2 --json");
         let sweep = json(&run(directory.path(), &line, input));
-        let case = &sweep["tests"][0]["runs"][1];
-        assert_eq!(case["exit_status"], status, "{sweep:#}");
+        let sweep_run = &sweep["tests"][0]["runs"][1];
+        assert_eq!(sweep_run["exit_status"], status, "{sweep:#}");
 
-        let again = format!("{} --json", case["command"].as_str().unwrap());
-        let report = json(&run(directory.path(), &again, ""));
-        assert_eq!(report["exit_status"], status, "{again}");
-        assert_eq!(report["run"]["command"], case["command"]);
+        let reproduce = format!("{} --json", sweep_run["command"].as_str().unwrap());
+        let report = json(&run(directory.path(), &reproduce, ""));
+        assert_eq!(report["exit_status"], status, "{reproduce}");
+        assert_eq!(report["run"]["command"], sweep_run["command"]);
         if options.contains("--nodes-file") {
             assert_eq!(report["plan"]["nodes"], serde_json::json!(["a", "b"]));
         }
@@ -80,9 +80,9 @@ fn sweep_survives_moving_latest_link() {
     let line =
         format!("swelkie test {FLOOD} --faults store/latest/faults.toml --stress-count 8 --json");
     let sweep = json(&run(directory.path(), &line, ""));
-    for case in sweep["tests"][0]["runs"].as_array().unwrap() {
-        assert_eq!(case["exit_status"], 1, "{case}");
-        assert!(!case["command"].as_str().unwrap().contains("latest"));
+    for sweep_run in sweep["tests"][0]["runs"].as_array().unwrap() {
+        assert_eq!(sweep_run["exit_status"], 1, "{sweep_run}");
+        assert!(!sweep_run["command"].as_str().unwrap().contains("latest"));
     }
 }
 
@@ -90,8 +90,8 @@ fn sweep_survives_moving_latest_link() {
 fn suggested_command_names_its_run() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!("swelkie test {FLOOD} --faults - --stress-count 2 --store 'my runs'");
-    let shown = text(&run(directory.path(), &line, ISOLATE).stdout);
-    let (_, suggested) = shown.split_once("One of them: ").expect(&shown);
+    let stdout = text(&run(directory.path(), &line, ISOLATE).stdout);
+    let (_, suggested) = stdout.split_once("example: ").expect(&stdout);
     let suggested = suggested.lines().next().unwrap();
     assert!(run(directory.path(), suggested, "").status.success());
     let (show, _) = suggested.split_once("--follow-value").unwrap();

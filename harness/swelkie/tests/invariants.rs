@@ -1,5 +1,5 @@
-//! Random clusters under random faults, in simulation: what holds in the files of
-//! every run ([`common::laws`]), and the same bytes for the same seed.
+//! Property test that simulates random clusters under random faults. The output files of every
+//! run must satisfy the shared invariants, and the same seed must produce identical files.
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::registry;
 use swelkie_protocol::Seed;
 
-use crate::common::{Run, laws, story};
+use crate::common::{Run, invariants, report_json};
 
-/// A run as a person would ask for it.
+/// The parameters of one generated run.
 #[derive(Clone, Debug)]
 struct Case {
     workload: &'static str,
@@ -35,14 +35,14 @@ struct Case {
     schedule: Vec<Entry>,
 }
 
-/// A fault of a schedule file, which may overlap any other and touch clients.
+/// A fault in a schedule file. It may overlap other faults and affect clients.
 #[derive(Clone, Debug)]
 struct Entry {
     kind: FaultKind,
     at_ms: u64,
     for_ms: Option<u64>,
-    whole: bool,
-    clients: bool,
+    targets_all: bool,
+    affects_clients: bool,
 }
 
 impl Entry {
@@ -51,8 +51,8 @@ impl Entry {
             "[[fault]]\nkind = \"{}\"\nat = \"{}ms\"\n",
             self.kind, self.at_ms
         );
-        if let Some(span) = self.for_ms.filter(|_| self.kind != FaultKind::Restart) {
-            text += &format!("for = \"{span}ms\"\n");
+        if let Some(duration) = self.for_ms.filter(|_| self.kind != FaultKind::Restart) {
+            text += &format!("for = \"{duration}ms\"\n");
         }
         text += match self.kind {
             FaultKind::Loss | FaultKind::Duplicate => "probability = \"40%\"\n",
@@ -62,8 +62,12 @@ impl Entry {
             FaultKind::Bandwidth => "bandwidth = \"5kB/s\"\n",
             _ => "",
         };
-        text += match (self.kind, self.kind.targets_processes(), self.clients) {
-            (_, true, _) if self.whole => "targets = \"all\"\n",
+        text += match (
+            self.kind,
+            self.kind.targets_processes(),
+            self.affects_clients,
+        ) {
+            (_, true, _) if self.targets_all => "targets = \"all\"\n",
             (_, true, _) => "targets = \"one\"\n",
             (FaultKind::OneWay, _, true) => "from = \"nodes\"\nto = \"clients\"\n",
             (FaultKind::OneWay, _, false) => "from = \"n0\"\n",
@@ -114,7 +118,7 @@ impl Case {
             })
     }
 
-    /// The command that runs it again.
+    /// Returns the command that reproduces this case.
     fn command(&self) -> String {
         let distribution = if self.exponential {
             "exponential"
@@ -153,21 +157,24 @@ impl Case {
         command
     }
 
-    /// Whether the node promises to keep its word under these faults.
-    fn promised(&self) -> bool {
-        let entry = registry::find(self.node).expect("a node");
-        // Who asks others before each answer needs several latencies for one.
-        let hurried = ["txn", "raft", "lin-kv-proxy"].contains(&self.node) && self.latency_ms > 1;
-        let usual = self.schedule.is_empty() && !self.wipe && !hurried;
-        let calm = self.nemesis.is_empty() && entry.guarantees.reaches_all;
-        usual && (calm || (entry.guarantees.survives_kill && entry.guarantees.tolerates_loss))
+    /// Returns `true` if the node guarantees a valid run under this case's faults.
+    fn expects_valid(&self) -> bool {
+        let entry = registry::find(self.node).expect("the node is registered");
+        // These nodes make several round trips per request, so latency can exceed the RPC timeout.
+        let latency_bound =
+            ["txn", "raft", "lin-kv-proxy"].contains(&self.node) && self.latency_ms > 1;
+        let guarantees_apply = self.schedule.is_empty() && !self.wipe && !latency_bound;
+        let fault_free = self.nemesis.is_empty() && entry.guarantees.reaches_all;
+        guarantees_apply
+            && (fault_free || (entry.guarantees.survives_kill && entry.guarantees.tolerates_loss))
     }
 }
 
-/// Sound nodes with a workload they answer. The load of the benchmarks is left out.
-fn tested() -> Vec<(&'static str, &'static str)> {
-    let sound = registry::entries().filter(|entry| !entry.hidden && !entry.process_only);
-    sound
+/// Returns each correct built-in node with each workload that it supports, except for the
+/// process-only nodes that benchmarks use.
+fn correct_nodes() -> Vec<(&'static str, &'static str)> {
+    let correct = registry::entries().filter(|entry| !entry.hidden && !entry.process_only);
+    correct
         .flat_map(|entry| {
             entry
                 .workloads
@@ -180,7 +187,7 @@ fn tested() -> Vec<(&'static str, &'static str)> {
 fn case() -> impl Strategy<Value = Case> {
     let kinds: Vec<_> = kinds().into_iter().map(FaultKind::name).collect();
     let cluster = (
-        prop::sample::select(tested()),
+        prop::sample::select(correct_nodes()),
         1..6usize,
         any::<u32>(),
         5..60u32,
@@ -214,14 +221,14 @@ fn case() -> impl Strategy<Value = Case> {
                 seconds: times.0,
                 nemesis: faults.0,
                 interval_ms: faults.1,
-                // What nobody can answer in time is refused.
+                // An RPC timeout shorter than a client's round trip is rejected.
                 rpc_timeout_ms: times.1.max(2 * network.2 + 1),
                 wipe: faults.2,
-                // Nobody can be cut off from nobody.
+                // With one node, only process faults and faults that involve clients apply.
                 schedule: schedule
                     .into_iter()
                     .filter(|entry: &Entry| {
-                        nodes > 1 || entry.clients || entry.kind.targets_processes()
+                        nodes > 1 || entry.affects_clients || entry.kind.targets_processes()
                     })
                     .collect(),
             }
@@ -229,53 +236,58 @@ fn case() -> impl Strategy<Value = Case> {
     )
 }
 
-/// What both built-in nodes in virtual time and real processes can have.
+/// Returns the fault kinds that apply to both simulated built-in nodes and real processes.
 fn kinds() -> Vec<FaultKind> {
     let kinds = FaultKind::ALL.into_iter();
     kinds.filter(|kind| !kind.requires_simulation()).collect()
 }
 
 fn entry() -> impl Strategy<Value = Entry> {
-    let span = prop::option::weighted(0.8, 1..3000u64);
+    let duration = prop::option::weighted(0.8, 1..3000u64);
     let entry = (
         prop::sample::select(kinds()),
         0..5000u64,
-        span,
+        duration,
         any::<bool>(),
         any::<bool>(),
     );
-    entry.prop_map(|(kind, at_ms, for_ms, whole, clients)| Entry {
-        kind,
-        at_ms,
-        for_ms,
-        whole,
-        clients,
-    })
+    entry.prop_map(
+        |(kind, at_ms, for_ms, targets_all, affects_clients)| Entry {
+            kind,
+            at_ms,
+            for_ms,
+            targets_all,
+            affects_clients,
+        },
+    )
 }
 
-fn holds(case: &Case) -> Result<(), String> {
+/// Runs `case` twice and checks the invariants, the node's guarantees and determinism.
+fn check_case(case: &Case) -> Result<(), String> {
     let run = case.run();
-    let report = run.unchecked();
-    laws::check(&run.files())?;
-    if case.promised() && report.validity == Validity::Invalid {
+    let report = run.report_unchecked();
+    invariants::check(&run.files())?;
+    if case.expects_valid() && report.validity == Validity::Invalid {
         return Err(format!(
-            "{} keeps its word under every fault, but {}",
+            "{} should tolerate these faults, but the run is invalid: {}",
             case.node,
-            story(&report)
+            report_json(&report)
         ));
     }
-    let again = case.run();
-    again.unchecked();
+    let second_run = case.run();
+    second_run.report_unchecked();
     for name in ["messages.jsonl", "history.jsonl", "faults.toml"] {
-        if run.bytes(name) != again.bytes(name) {
-            return Err(format!("the same seed gave another {name}"));
+        if run.bytes(name) != second_run.bytes(name) {
+            return Err(format!(
+                "{name} differs between two runs with the same seed"
+            ));
         }
     }
     Ok(())
 }
 
 #[test]
-fn whatever_is_run_its_files_keep_every_law_and_the_same_seed_gives_the_same_bytes() {
+fn random_runs_are_consistent_and_deterministic() {
     let config = ProptestConfig {
         cases: 200,
         rng_seed: RngSeed::Fixed(1),
@@ -285,8 +297,8 @@ fn whatever_is_run_its_files_keep_every_law_and_the_same_seed_gives_the_same_byt
     };
     let mut runner = TestRunner::new(config);
     let outcome = runner.run(&case(), |case| {
-        holds(&case).map_err(|broken| {
-            TestCaseError::fail(format!("{broken}\nrun again: {}", case.command()))
+        check_case(&case).map_err(|failure| {
+            TestCaseError::fail(format!("{failure}\nreproduce: {}", case.command()))
         })
     });
     if let Err(error) = outcome {

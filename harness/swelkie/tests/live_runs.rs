@@ -1,7 +1,7 @@
-//! Real processes, written as strangers would write them, from options to verdict.
+//! End-to-end runs of real processes, mostly node programs like those that users write.
 //!
-//! What is asserted of times is asserted of the run's own milestones and generously:
-//! the machine may be busy.
+//! Timing assertions use the run's own milestones and wide margins, because the machine may be
+//! busy.
 
 use std::time::Duration;
 
@@ -12,27 +12,27 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::files::{CONTROL, Files};
-use crate::common::{Run, nodes_directory, story};
+use crate::common::files::{CONTROL, RunFiles};
+use crate::common::{Run, nodes_directory, report_json};
 
-/// Real processes of a program under `tests/nodes`: 2 s at 20 operations per second.
+/// Returns a live run of a program in `tests/nodes`: 2 s at 20 operations per second.
 fn script(workload: &str, script: &str) -> Run {
-    Run::script(workload, script, &[]).with(usual)
+    Run::script(workload, script, &[]).with(default_options)
 }
 
-/// Real processes of a built-in node.
+/// Returns a live run of a built-in node.
 fn builtin(workload: &str, spec: &str) -> Run {
-    Run::new(workload, Target::Builtin(spec.to_owned())).with(usual)
+    Run::new(workload, Target::Builtin(spec.to_owned())).with(default_options)
 }
 
-fn usual(options: &mut Options) {
+fn default_options(options: &mut Options) {
     options.seed = Seed(3);
     options.time_limit = Duration::from_secs(2);
     options.rate = Rate::PerSecond(20.0);
     options.latency = Latency::constant(Duration::from_millis(5));
 }
 
-fn random(run: Run, kinds: &[&str]) -> Run {
+fn with_nemesis(run: Run, kinds: &[&str]) -> Run {
     run.with(|options| {
         options.time_limit = Duration::from_secs(3);
         options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
@@ -40,53 +40,57 @@ fn random(run: Run, kinds: &[&str]) -> Run {
     })
 }
 
-fn carry_out(run: &Run) -> (Report, Files) {
+fn execute(run: &Run) -> (Report, RunFiles) {
     (run.report(), run.files())
 }
 
-/// Runs it, which must be valid.
-fn valid(run: &Run) -> (Report, Files) {
-    let (report, files) = carry_out(run);
+/// Executes `run` and asserts that it is valid.
+fn assert_valid(run: &Run) -> (Report, RunFiles) {
+    let (report, files) = execute(run);
     assert_eq!(
         report.validity,
         Validity::Valid,
         "{:?}: {}",
         run.options,
-        story(&report)
+        report_json(&report)
     );
     assert_eq!(report.exit_status, 0);
     (report, files)
 }
 
-/// What each life of a diary.py on n0 told stderr.
-fn lives(run: &Run) -> Vec<serde_json::Value> {
-    let log = String::from_utf8(run.bytes("nodes/n0.stderr.log")).expect("text");
-    let lives = log
+/// Returns the startup record that each incarnation of `persistent.py` on n0 wrote to stderr.
+fn incarnations(run: &Run) -> Vec<serde_json::Value> {
+    let log = String::from_utf8(run.bytes("nodes/n0.stderr.log")).expect("UTF-8");
+    let records = log
         .lines()
         .filter_map(|line| serde_json::from_str(line).ok());
-    lives.collect()
+    records.collect()
 }
 
 #[test]
-fn a_gossip_in_python_survives_partitions() {
-    let (report, files) = valid(&random(script("broadcast", "gossip.py"), &["partition"]));
+fn python_gossip_survives_partitions() {
+    let (report, files) = assert_valid(&with_nemesis(
+        script("broadcast", "gossip.py"),
+        &["partition"],
+    ));
     assert!(
         report.faults.iter().any(|fault| fault.affected > 0),
         "{:?}",
         report.faults
     );
-    assert!(files.figure("net.dropped.partition") > 0.0);
+    assert!(files.metric("net.dropped.partition") > 0.0);
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
-fn a_counter_in_javascript_that_only_reads_seq_kv_and_adds_by_cas_is_valid() {
-    let (report, _) = valid(&script("g-counter", "counter.js").nodes(3));
+fn javascript_seq_kv_counter_is_valid() {
+    let (report, _) = assert_valid(&script("g-counter", "counter.js").nodes(3));
     assert!(report.violations.is_empty(), "{:?}", report.violations);
 }
 
-/// A run that ends before anything is sent a second time, and then waits for two seconds.
-fn hasty(workload: &str, program: &str) -> Run {
+/// Returns a run whose operations end before the node's first retry, and whose recovery phase
+/// lasts 2 s, long enough for the retries to arrive.
+fn short_run(workload: &str, program: &str) -> Run {
     script(workload, program).nodes(3).with(|options| {
         options.time_limit = Duration::from_millis(500);
         options.rate = Rate::PerSecond(40.0);
@@ -97,83 +101,102 @@ fn hasty(workload: &str, program: &str) -> Run {
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn a_counter_in_perl_that_counts_a_late_retry_twice_is_invalid() {
-    let (report, _) = carry_out(&hasty("g-counter", "recount.pl"));
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    let wrong = |anomaly: &Anomaly| anomaly.kind == "wrong-sum";
-    assert!(report.anomalies.iter().all(wrong), "{}", story(&report));
+fn double_counted_retry_is_invalid() {
+    let (report, _) = execute(&short_run("g-counter", "double_count.pl"));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    let is_wrong_sum = |anomaly: &Anomaly| anomaly.kind == "wrong-sum";
+    assert!(
+        report.anomalies.iter().all(is_wrong_sum),
+        "{}",
+        report_json(&report)
+    );
 }
 
 #[test]
-fn a_broadcast_in_python_that_lists_a_late_retry_twice_is_invalid() {
-    let (report, _) = carry_out(&hasty("broadcast", "relist.py"));
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    let twice = |anomaly: &Anomaly| anomaly.kind == "duplicate";
-    assert!(report.anomalies.iter().all(twice), "{}", story(&report));
+fn duplicated_retry_is_invalid() {
+    let (report, _) = execute(&short_run("broadcast", "duplicate_values.py"));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    let is_duplicate = |anomaly: &Anomaly| anomaly.kind == "duplicate";
+    assert!(
+        report.anomalies.iter().all(is_duplicate),
+        "{}",
+        report_json(&report)
+    );
 }
 
-/// The first loss of a run that is invalid because of one.
+/// Asserts that the run is invalid and returns its first `lost` anomaly.
 fn first_lost(report: &Report) -> &Anomaly {
     assert_eq!(
         (report.validity, report.exit_status),
         (Validity::Invalid, 1),
         "{}",
-        story(report)
+        report_json(report)
     );
     let mut lost = report
         .anomalies
         .iter()
         .filter(|anomaly| anomaly.kind == "lost");
-    lost.next().unwrap_or_else(|| panic!("{}", story(report)))
+    lost.next()
+        .unwrap_or_else(|| panic!("{}", report_json(report)))
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn a_flood_without_retries_loses_messages_to_a_partition_and_the_evidence_names_it() {
-    let schedule = "[[fault]]\nname = \"alone\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
+fn lost_value_names_the_partition() {
+    let schedule = "[[fault]]\nname = \"isolate-n0\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
     let run = script("broadcast", "flood.pl")
         .schedule(schedule)
         .with(|options| options.recovery.timeout = Duration::from_millis(500));
-    let (report, _) = carry_out(&run);
+    let (report, _) = execute(&run);
     let lost = first_lost(&report);
-    assert!(lost.text.contains("alone"), "{}", lost.text);
+    assert!(lost.text.contains("isolate-n0"), "{}", lost.text);
 }
 
 #[test]
-fn a_node_that_acknowledges_and_tells_nobody_is_invalid_and_the_evidence_says_who_lacks_what() {
-    let run = script("broadcast", "hoarder.py")
+fn lost_value_names_the_nodes() {
+    let run = script("broadcast", "no_gossip.py")
         .nodes(3)
         .with(|options| options.recovery.timeout = Duration::from_millis(300));
-    let (report, files) = carry_out(&run);
+    let (report, files) = execute(&run);
     let lost = first_lost(&report);
-    let element = lost.value.as_deref().expect("the message");
-    let value: serde_json::Value = serde_json::from_str(element).expect("JSON");
-    let told = files
-        .lines
+    let lost_value = lost.value.as_deref().expect("the lost value");
+    let value: serde_json::Value = serde_json::from_str(lost_value).expect("JSON");
+    let acknowledgment = files
+        .history
         .iter()
         .find(|line| line.kind == "ok" && line.f == "broadcast" && line.value == value);
-    let told = told
+    let origin = acknowledgment
         .and_then(|line| line.node.as_deref())
-        .expect("it was acknowledged");
-    let lacks = lost.node_name.as_deref().expect("a node");
-    assert_ne!(lacks, told, "{}", lost.text);
-    for word in [element, lacks, told] {
+        .expect("the value was acknowledged");
+    let missing_on = lost.node_name.as_deref().expect("a node");
+    assert_ne!(missing_on, origin, "{}", lost.text);
+    for word in [lost_value, missing_on, origin] {
         assert!(
             lost.text.contains(word),
             "`{word}` is not in: {}",
             lost.text
         );
     }
-    assert_eq!(files.figure("net.servers.msgs"), 0.0);
+    assert_eq!(files.metric("net.servers.msgs"), 0.0);
 }
 
 #[test]
-fn flood_retry_keeps_its_word_as_real_processes_that_are_killed_cut_off_and_paused() {
-    let (report, files) = valid(&random(
+fn flood_retry_survives_live_faults() {
+    let (report, files) = assert_valid(&with_nemesis(
         builtin("broadcast", "flood-retry"),
         &["kill", "partition", "pause"],
     ));
-    let touched = |kind: &str| {
+    let affected = |kind: &str| {
         report
             .faults
             .iter()
@@ -182,14 +205,14 @@ fn flood_retry_keeps_its_word_as_real_processes_that_are_killed_cut_off_and_paus
             .sum::<u64>()
     };
     for kind in ["kill", "partition", "pause"] {
-        assert!(touched(kind) > 0, "{kind}: {:?}", report.faults);
+        assert!(affected(kind) > 0, "{kind}: {:?}", report.faults);
     }
-    assert!(files.figure("nodes.restarts") > 0.0);
+    assert!(files.metric("nodes.restarts") > 0.0);
 }
 
 #[test]
-fn services_answer_a_node_before_it_answers_init() {
-    let (_, files) = valid(&script("unique-ids", "claims.py").nodes(3));
+fn services_are_available_during_init() {
+    let (_, files) = assert_valid(&script("unique-ids", "id_blocks.py").nodes(3));
     for node in &files.nodes {
         let sent = files
             .messages
@@ -204,9 +227,9 @@ fn services_answer_a_node_before_it_answers_init() {
             "{node}: {before:?}"
         );
     }
-    // A block per node, so that ids of three nodes stand in three millions.
+    // Each node claims its own block of one million IDs.
     let ids = files
-        .lines
+        .history
         .iter()
         .filter(|line| line.kind == "ok")
         .filter_map(|line| line.value.as_u64());
@@ -218,85 +241,92 @@ const KILL_ONCE: &str =
     "[[fault]]\nkind = \"kill\"\nat = \"600ms\"\nfor = \"200ms\"\ntargets = \"n0\"\n";
 
 #[test]
-fn a_restarted_node_finds_what_its_first_life_wrote_into_its_directory() {
-    let run = script("broadcast", "diary.py").nodes(1).schedule(KILL_ONCE);
-    valid(&run);
-    let lives = lives(&run);
-    assert_eq!(lives.len(), 2, "{lives:?}");
-    assert_eq!(lives[0]["found"], 0);
-    assert!(lives[1]["found"].as_u64() > Some(0), "{lives:?}");
-    assert!(run.file("nodes/n0/data/diary.jsonl").exists());
+fn data_directory_survives_restart() {
+    let run = script("broadcast", "persistent.py")
+        .nodes(1)
+        .schedule(KILL_ONCE);
+    assert_valid(&run);
+    let records = incarnations(&run);
+    assert_eq!(records.len(), 2, "{records:?}");
+    assert_eq!(records[0]["found"], 0);
+    assert!(records[1]["found"].as_u64() > Some(0), "{records:?}");
+    assert!(run.file("nodes/n0/data/values.jsonl").exists());
 }
 
 #[test]
-fn a_wiped_node_finds_nothing_and_what_it_acknowledged_is_lost() {
-    let run = script("broadcast", "diary.py")
+fn wipe_loses_acknowledged_values() {
+    let run = script("broadcast", "persistent.py")
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
             options.engine.wipe = true;
             options.recovery.timeout = Duration::from_millis(300);
         });
-    let (report, _) = carry_out(&run);
-    let lives = lives(&run);
+    let (report, _) = execute(&run);
+    let records = incarnations(&run);
     assert_eq!(
-        (lives.len(), &lives[1]["found"]),
+        (records.len(), &records[1]["found"]),
         (2, &0.into()),
-        "{lives:?}"
+        "{records:?}"
     );
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
     assert!(
         report
             .anomalies
             .iter()
             .any(|anomaly| anomaly.kind == "lost"),
         "{}",
-        story(&report)
+        report_json(&report)
     );
 }
 
 #[test]
-fn a_node_is_told_its_directory_a_seed_for_each_life_and_what_the_user_adds() {
-    let run = script("broadcast", "diary.py")
+fn node_receives_environment_and_arguments() {
+    let run = script("broadcast", "persistent.py")
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
             let Target::Binary(binary) = &mut options.target else {
                 unreachable!("a script")
             };
-            binary.env = vec![("COLOUR".into(), "blue ü".into())];
+            binary.env = vec![("COLOR".into(), "blue ü".into())];
             binary.args = vec!["--verbose".into(), "two words".into()];
             binary.home = true;
         });
-    valid(&run);
+    assert_valid(&run);
     let data = std::fs::canonicalize(run.file("nodes/n0/data")).expect("a directory");
-    let lives = lives(&run);
-    assert_eq!(lives.len(), 2);
-    for life in &lives {
+    let records = incarnations(&run);
+    assert_eq!(records.len(), 2);
+    for record in &records {
         for name in ["cwd", "SWELKIE_DATA", "HOME"] {
-            let place = std::fs::canonicalize(life[name].as_str().expect(name)).expect(name);
-            assert_eq!(place, data, "{name}");
+            let path = std::fs::canonicalize(record[name].as_str().expect(name)).expect(name);
+            assert_eq!(path, data, "{name}");
         }
         assert_eq!(
-            (&life["COLOUR"], &life["args"]),
+            (&record["COLOR"], &record["args"]),
             (
                 &"blue ü".into(),
                 &serde_json::json!(["--verbose", "two words"])
             )
         );
         assert!(
-            life["SWELKIE_SEED"]
+            record["SWELKIE_SEED"]
                 .as_str()
                 .is_some_and(|seed| seed.parse::<u64>().is_ok()),
-            "{life}"
+            "{record}"
         );
     }
-    assert_ne!(lives[0]["SWELKIE_SEED"], lives[1]["SWELKIE_SEED"]);
+    assert_ne!(records[0]["SWELKIE_SEED"], records[1]["SWELKIE_SEED"]);
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn nodes_in_two_languages_make_one_cluster() {
+fn cluster_can_mix_programs() {
     let run = script("broadcast", "flood.py").nodes(4).with(|options| {
         let Target::Binary(binary) = &mut options.target else {
             unreachable!("a script")
@@ -307,7 +337,7 @@ fn nodes_in_two_languages_make_one_cluster() {
                 .insert(node.to_owned(), nodes_directory().join("flood.pl"));
         }
     });
-    let (_, files) = valid(&run);
+    let (_, files) = assert_valid(&run);
     for record in files.records.iter().filter(|record| record.event == "send") {
         let node = record.src.as_deref().expect("a sender");
         let body = record.body.as_ref().expect("a body").get();
@@ -321,49 +351,50 @@ fn nodes_in_two_languages_make_one_cluster() {
 }
 
 #[test]
-fn a_node_that_never_flushes_its_stdout_is_named_with_what_to_do() {
+fn diagnoses_unflushed_stdout() {
     for sim in [false, true] {
         let run = script("echo", "buffered.py").nodes(2).with(|options| {
             options.init_timeout = Duration::from_secs(2);
             options.sim = sim;
         });
-        let (report, _) = carry_out(&run);
-        assert_eq!(report.exit_status, 1, "{}", story(&report));
+        let (report, _) = execute(&run);
+        assert_eq!(report.exit_status, 1, "{}", report_json(&report));
         let anomaly = &report.anomalies[0];
         assert_eq!(anomaly.kind, "init-timeout");
-        for word in [
-            "did not answer init within 2s",
-            "as soon as its stdin was closed",
-            "flushed",
-        ] {
-            assert!(anomaly.text.contains(word), "{}", anomaly.text);
+        // Only the simulated run has a deterministic explanation.
+        assert!(anomaly.text.contains("flush"), "{}", anomaly.text);
+        if sim {
+            insta::assert_snapshot!(anomaly.text);
         }
     }
 }
 
 #[test]
-fn a_hundred_processes_flood_a_random_regular_graph() {
+fn hundred_processes_flood_random_regular_graph() {
     let run = builtin("broadcast", "flood").nodes(100).with(|options| {
         let shape = "random-regular(4)".parse().expect("a shape");
         options.topology = TopologyChoice::Shape(shape);
         options.init_timeout = Duration::from_secs(30);
-        // Every node's client, or some have nothing to do.
+        // High enough that every node's client gets an operation.
         options.rate = Rate::PerSecond(50.0);
     });
-    let (report, files) = valid(&run);
+    let (report, files) = assert_valid(&run);
     assert_eq!(files.nodes.len(), 100);
     assert!(report.violations.is_empty(), "{:?}", report.violations);
-    // Each of 100 nodes tells its 4 neighbours, except whom it heard it from.
-    let told = files
-        .lines
+    // Each node forwards a value to its 4 neighbors, except for the one that sent it.
+    let broadcasts = files
+        .history
         .iter()
         .filter(|line| line.kind == "ok" && line.f == "broadcast")
         .count() as f64;
-    assert_eq!(files.figure("net.servers.msgs"), told * (100.0 * 3.0 + 1.0));
+    assert_eq!(
+        files.metric("net.servers.msgs"),
+        broadcasts * (100.0 * 3.0 + 1.0)
+    );
 }
 
 #[test]
-fn a_valid_run_ends_soon_after_its_time_limit() {
+fn valid_run_ends_soon_after_time_limit() {
     let runs = [
         script("broadcast", "gossip.py").nodes(3),
         builtin("broadcast", "flood"),
@@ -371,32 +402,32 @@ fn a_valid_run_ends_soon_after_its_time_limit() {
         builtin("echo", "echo"),
     ];
     for run in runs {
-        let (report, _) = valid(&run);
+        let (report, _) = assert_valid(&run);
         assert!(report.violations.is_empty(), "{:?}", report.violations);
-        let zero = report.milestones.zero.expect("operations began");
-        let took = report.milestones.end - zero;
+        let start = report.milestones.zero.expect("operations started");
+        let elapsed = report.milestones.end - start;
         let limit = run.options.time_limit;
         assert!(
-            limit <= took && took < limit + Duration::from_millis(1500),
-            "{:?} took {took:?} of {limit:?}",
+            limit <= elapsed && elapsed < limit + Duration::from_millis(1500),
+            "{:?} took {elapsed:?} of {limit:?}",
             run.options.target
         );
     }
 }
 
 #[test]
-fn a_node_that_ignores_its_stop_for_ever_does_not_keep_the_run() {
+fn ignored_sigterm_does_not_hang_run() {
     let schedule = "[[fault]]\nkind = \"stop\"\nat = \"300ms\"\nforever = true\ntargets = \"n0\"\n";
-    let run = Run::script("echo", "bad.py", &["stubborn"])
+    let run = Run::script("echo", "bad.py", &["ignore-sigterm"])
         .nodes(2)
-        .with(usual)
+        .with(default_options)
         .schedule(schedule);
-    let (report, _) = valid(&run);
+    let (report, _) = assert_valid(&run);
     assert_eq!(report.faults[0].affected, 1);
 }
 
 #[test]
-fn a_kill_ends_a_node_that_ignores_its_stop() {
+fn kill_terminates_node_that_ignores_sigterm() {
     let schedule = r#"
         [[fault]]
         kind = "stop"
@@ -410,12 +441,12 @@ fn a_kill_ends_a_node_that_ignores_its_stop() {
         for = "400ms"
         targets = "n0"
     "#;
-    let run = Run::script("echo", "bad.py", &["stubborn"])
+    let run = Run::script("echo", "bad.py", &["ignore-sigterm"])
         .nodes(2)
-        .with(usual)
+        .with(default_options)
         .schedule(schedule);
-    let (report, files) = valid(&run);
-    let touched: Vec<u64> = report.faults.iter().map(|fault| fault.affected).collect();
-    assert_eq!(touched, [1, 1], "{:?}", report.faults);
-    assert_eq!(files.figure("nodes.restarts"), 1.0);
+    let (report, files) = assert_valid(&run);
+    let affected: Vec<u64> = report.faults.iter().map(|fault| fault.affected).collect();
+    assert_eq!(affected, [1, 1], "{:?}", report.faults);
+    assert_eq!(files.metric("nodes.restarts"), 1.0);
 }

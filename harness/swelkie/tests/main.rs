@@ -1,5 +1,6 @@
-//! Everything that is tested from outside, in one program: it links once, and its tests
-//! share the cores. `cargo test -p swelkie --test main storms` runs one of its parts.
+//! All integration tests, in one binary so that they link once and run in parallel.
+//!
+//! To run one module, pass its name: `cargo test -p swelkie --test main storms`.
 
 mod bad_nodes;
 mod causes;
@@ -16,11 +17,11 @@ mod hierarchy;
 mod histories;
 mod inputs;
 mod invariants;
+mod kafka;
 mod lab;
 mod limits;
 mod live;
 mod live_runs;
-mod logs;
 mod perfetto_command;
 mod propagation;
 mod registers;

@@ -8,8 +8,8 @@ use std::process::Stdio;
 
 use crate::common::{command, swelkie, text};
 
-/// A directory with a store with a run in it.
-fn with_run(more: &[&str]) -> tempfile::TempDir {
+/// Returns a temporary directory whose store contains one simulated run.
+fn with_run(extra_args: &[&str]) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let run = [
         "test",
@@ -22,12 +22,12 @@ fn with_run(more: &[&str]) -> tempfile::TempDir {
         "7",
         "-q",
     ];
-    let output = swelkie(directory.path(), &[&run, more].concat());
+    let output = swelkie(directory.path(), &[&run, extra_args].concat());
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     directory
 }
 
-fn names(directory: &Path) -> Vec<String> {
+fn file_names(directory: &Path) -> Vec<String> {
     let entries = fs::read_dir(directory).unwrap();
     let mut names: Vec<String> = (entries.map(|entry| entry.unwrap().file_name()))
         .map(|name| name.into_string().unwrap())
@@ -37,10 +37,10 @@ fn names(directory: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_file_is_written_beside_the_run_and_its_size_is_told() {
+fn writes_trace_to_run_directory() {
     let directory = with_run(&["--time-limit", "5"]);
     let run = directory.path().join("store/latest");
-    let mut expected = names(&run);
+    let mut expected = file_names(&run);
     let output = swelkie(directory.path(), &["report", "--perfetto"]);
     let stderr = text(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{stderr}");
@@ -51,21 +51,25 @@ fn a_file_is_written_beside_the_run_and_its_size_is_told() {
     );
     expected.push("perfetto.json".to_owned());
     expected.sort();
-    assert_eq!(names(&run), expected, "these files and nothing half-done");
+    assert_eq!(file_names(&run), expected, "no temporary files remain");
 }
 
 #[test]
-fn stdout_has_the_file_and_nothing_else_and_may_be_closed_early() {
+fn writes_to_stdout_and_tolerates_closed_pipe() {
     let directory = with_run(&[]);
     let run = swelkie(
         directory.path(),
         &["report", "--perfetto", "store/latest", "--out", "-"],
     );
-    // On a busy machine it says that it is still at it.
-    let said = text(&run.stderr);
-    assert!(said.lines().all(|line| line.ends_with(" …")), "{said}");
-    serde_json::from_slice::<serde_json::Value>(&run.stdout).expect("the trace alone");
-    assert!(run.stdout.len() > 1 << 17, "more than a pipe holds");
+    // On a busy machine, stderr may contain progress lines.
+    let stderr = text(&run.stderr);
+    assert!(stderr.lines().all(|line| line.ends_with(" …")), "{stderr}");
+    serde_json::from_slice::<serde_json::Value>(&run.stdout)
+        .expect("stdout contains only the trace");
+    assert!(
+        run.stdout.len() > 1 << 17,
+        "the trace must exceed the pipe buffer"
+    );
     let mut child = command(directory.path(), &["report", "--perfetto", "--out", "-"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -74,13 +78,13 @@ fn stdout_has_the_file_and_nothing_else_and_may_be_closed_early() {
     let mut first = [0];
     child.stdout.take().unwrap().read_exact(&mut first).unwrap();
     let output = child.wait_with_output().unwrap();
-    let said = text(&output.stderr);
-    assert!(said.lines().all(|line| line.ends_with(" …")), "{said}");
+    let stderr = text(&output.stderr);
+    assert!(stderr.lines().all(|line| line.ends_with(" …")), "{stderr}");
     assert_eq!(output.status.code(), Some(0));
 }
 
 #[test]
-fn what_a_link_points_to_is_replaced_and_a_device_is_written_to() {
+fn writes_through_symlinks_and_devices() {
     let directory = with_run(&["--time-limit", "5"]);
     let path = directory.path();
     fs::write(path.join("old.json"), "old").unwrap();
@@ -95,40 +99,40 @@ fn what_a_link_points_to_is_replaced_and_a_device_is_written_to() {
     let output = swelkie(path, &["report", "--perfetto", "--out", "/dev/null"]);
     assert_eq!(output.status.code(), Some(0));
     let null = fs::metadata("/dev/null").unwrap().file_type();
-    assert!(null.is_char_device(), "it is what it was");
+    assert!(null.is_char_device(), "/dev/null was replaced");
 }
 
 #[test]
-fn each_mistake_gets_a_message_that_says_what_to_do_and_no_file() {
+fn usage_errors_write_no_file() {
     let directory = with_run(&["--time-limit", "5", "--no-messages"]);
     let run = directory.path().join("store/latest");
-    let before = names(&run);
-    for (words, told) in [
-        (&["nowhere"][..], "there is no run nowhere in store"),
-        (&["--from", "3", "--to", "2s"], "is not before --to"),
-        (&["--open"], "cannot be used with"),
-        (&["--out", "store"], "is a directory"),
-        (
-            &["--out", "no/such/place.json"],
-            "--out names another place",
-        ),
-    ] {
-        let output = swelkie(
-            directory.path(),
-            &[&["report", "--perfetto"], words].concat(),
-        );
-        let complaint = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(254), "{words:?}: {complaint}");
-        assert!(complaint.contains(told), "{words:?}: {complaint}");
-    }
-    assert_eq!(names(&run), before);
+    let before = file_names(&run);
+    let cases: [&[&str]; 5] = [
+        &["nowhere"],
+        &["--from", "3", "--to", "2s"],
+        &["--open"],
+        &["--out", "store"],
+        &["--out", "no/such/file.json"],
+    ];
+    let errors = cases.map(|arguments| {
+        let arguments = [&["report", "--perfetto"], arguments].concat();
+        let output = swelkie(directory.path(), &arguments);
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(254), "{arguments:?}: {stderr}");
+        format!("$ swelkie {}\n{stderr}", arguments.join(" "))
+    });
+    insta::assert_snapshot!(errors.join("\n"));
+    assert_eq!(file_names(&run), before);
 }
 
 #[test]
-fn a_run_without_messages_is_exported_with_a_warning() {
+fn warns_if_no_messages_were_recorded() {
     let directory = with_run(&["--time-limit", "5", "--no-messages"]);
     let output = swelkie(directory.path(), &["report", "--perfetto"]);
-    let told = text(&output.stderr);
     assert_eq!(output.status.code(), Some(0));
-    assert!(told.contains("recorded no messages"), "{told}");
+    // Progress lines depend on timing, and the line with the file size on the trace format.
+    let stderr = text(&output.stderr);
+    let warnings = (stderr.lines())
+        .filter(|line| !line.ends_with(" …") && !line.starts_with("store/latest/perfetto.json: "));
+    insta::assert_snapshot!(Vec::from_iter(warnings).join("\n"));
 }

@@ -1,5 +1,5 @@
-//! What messages carried, in whole runs: a guess at our own nodes' messages must
-//! find what is known exactly.
+//! Propagation analysis of complete runs. For built-in nodes, the values in each message are known
+//! exactly, so they serve as an oracle for the heuristic that is used for other programs.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -26,7 +26,7 @@ fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     })
 }
 
-/// The adds of `history.jsonl`.
+/// Builds a history that contains only the add invocations in `history.jsonl`.
 fn history(run: &Run) -> History {
     let record = |name: &String| NodeRecord {
         name: name.clone(),
@@ -37,13 +37,13 @@ fn history(run: &Run) -> History {
         nodes: run.options.nodes.iter().map(record).collect(),
         ..History::default()
     };
-    let lines = String::from_utf8(run.bytes("history.jsonl")).expect("text");
+    let lines = String::from_utf8(run.bytes("history.jsonl")).expect("UTF-8");
     for line in lines.lines() {
         let line: serde_json::Value = serde_json::from_str(line).expect("JSON");
         if line["type"] != "invoke" || line["value"].is_null() {
             continue;
         }
-        let element = history
+        let value = history
             .values
             .intern(&line["value"].to_string())
             .expect("JSON");
@@ -54,7 +54,7 @@ fn history(run: &Run) -> History {
             incarnation: 0,
             phase: Phase::Main,
             f: "add",
-            input: Value::Interned(element),
+            input: Value::Interned(value),
             invoked: line["time"].as_u64().expect("a time"),
             prior_completions: 0,
             completed: None,
@@ -67,7 +67,7 @@ fn history(run: &Run) -> History {
 }
 
 #[test]
-fn a_guess_at_built_in_nodes_finds_what_is_known_exactly_under_any_fault() {
+fn heuristic_matches_exact_propagation() {
     let kinds = ["partition", "kill", "loss", "duplicate", "one-way", "pause"];
     let nodes = [
         ("broadcast", "flood"),
@@ -80,7 +80,7 @@ fn a_guess_at_built_in_nodes_finds_what_is_known_exactly_under_any_fault() {
         run.report();
         let history = history(&run);
         let read = |builtin| {
-            let question = Query {
+            let query = Query {
                 history: &history,
                 services: &[],
                 builtin,
@@ -91,26 +91,26 @@ fn a_guess_at_built_in_nodes_finds_what_is_known_exactly_under_any_fault() {
                 let file = File::open(run.file("messages.jsonl"))?;
                 Ok(Box::new(BufReader::new(file)))
             };
-            Propagation::read(&question, &journal).expect("the journal can be read")
+            Propagation::read(&query, &journal).expect("the journal can be read")
         };
-        let (exact, guess) = (read(true), read(false));
+        let (exact, heuristic) = (read(true), read(false));
         assert!(
             exact.warnings().is_empty(),
             "{spec}, seed {seed}: {:?}",
             exact.warnings()
         );
-        let mut carried = 0;
-        for element in 0..history.values.len() as u32 {
+        let mut arrivals = 0;
+        for value in 0..history.values.len() as u32 {
             for node in 0..history.nodes.len() {
-                let at = exact.first_arrival(element, node);
-                carried += usize::from(at.is_some());
+                let arrival = exact.first_arrival(value, node);
+                arrivals += usize::from(arrival.is_some());
                 assert_eq!(
-                    at,
-                    guess.first_arrival(element, node),
-                    "{spec}, seed {seed}: {element} at n{node}"
+                    arrival,
+                    heuristic.first_arrival(value, node),
+                    "{spec}, seed {seed}: value {value} at n{node}"
                 );
             }
         }
-        assert!(carried > 100, "{spec}, seed {seed}: {carried}");
+        assert!(arrivals > 100, "{spec}, seed {seed}: {arrivals}");
     }
 }

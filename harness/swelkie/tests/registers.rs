@@ -1,5 +1,5 @@
-//! `lin-kv`: stores that strangers would write, as real processes; our own in virtual time, right
-//! under every fault, and wrong where something was taken out of them.
+//! The `lin-kv` workload: Python stores as real processes, and the built-in Raft node in
+//! simulation, both correct and with seeded bugs.
 
 use std::time::Duration;
 
@@ -10,13 +10,17 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story, swelkie, text};
+use crate::common::{Run, report_json, swelkie, text};
 
 fn kinds(report: &Report) -> Vec<&str> {
-    report.anomalies.iter().map(|one| &*one.kind).collect()
+    report
+        .anomalies
+        .iter()
+        .map(|anomaly| &*anomaly.kind)
+        .collect()
 }
 
-/// A store in Python; two seconds of it.
+/// Runs a Python store for two seconds.
 fn script(program: &str, arguments: &[&str], nodes: usize) -> Report {
     let run = Run::script("lin-kv", program, arguments).nodes(nodes);
     let run = run.with(|options| {
@@ -28,39 +32,58 @@ fn script(program: &str, arguments: &[&str], nodes: usize) -> Report {
 }
 
 #[test]
-fn a_store_in_the_memory_of_one_process_is_valid_and_several_of_them_are_not() {
+fn unreplicated_store_is_valid_only_alone() {
     let report = script("store.py", &[], 1);
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     let report = script("store.py", &[], 3);
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
     assert!(
         kinds(&report).contains(&"not-linearizable"),
         "{}",
-        story(&report)
+        report_json(&report)
     );
 }
 
 #[test]
-fn a_store_that_sometimes_shows_an_old_value_is_invalid_and_the_evidence_says_which() {
-    let report = script("store.py", &["stale"], 1);
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
-    let evidence = &report.anomalies[0].text;
-    assert!(
-        evidence.contains("answered a read of key 0 with"),
-        "{evidence}"
+fn explains_stale_read() {
+    let run = Run::script("lin-kv", "store.py", &["stale"]).nodes(1);
+    let run = run.with(|options| {
+        options.sim = true;
+        options.time_limit = Duration::from_secs(2);
+        options.rate = Rate::PerSecond(200.0);
+        options.seed = Seed(5);
+    });
+    let report = run.report();
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
     );
+    assert_eq!(report.anomalies[0].kind, "not-linearizable");
+    insta::assert_snapshot!(report.anomalies[0].text);
 }
 
 #[test]
-fn a_proxy_is_as_good_as_the_service_it_asks() {
+fn proxy_inherits_consistency_of_its_service() {
     let report = script("proxy.py", &[], 5);
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     let report = script("proxy.py", &["lww-kv"], 5);
-    assert_eq!(report.validity, Validity::Invalid, "{}", story(&report));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
 }
 
 #[test]
-fn the_command_line_tells_the_story_and_draws_it() {
+fn terminal_shows_anomaly_with_timeline() {
     let directory = tempfile::tempdir().unwrap();
     let store = crate::common::nodes_directory().join("store.py");
     let line =
@@ -68,22 +91,25 @@ fn the_command_line_tells_the_story_and_draws_it() {
     let mut arguments: Vec<&str> = line.split(' ').collect();
     arguments.extend([store.to_str().unwrap(), "--", "stale"]);
     let output = swelkie(directory.path(), &arguments);
-    let said = text(&output.stdout);
+    let stdout = text(&output.stdout);
     assert_eq!(
         output.status.code(),
         Some(1),
-        "{said}{}",
+        "{stdout}{}",
         text(&output.stderr)
     );
-    assert!(
-        said.contains("not-linearizable: n0 answered a read of key 0 with"),
-        "{said}"
-    );
-    assert!(said.contains("|--|"), "{said}");
+    // The run is live, so only the anomaly kind and the diagram's bars are stable.
+    assert!(stdout.contains("not-linearizable: n0 "), "{stdout}");
+    assert!(stdout.contains("|--|"), "{stdout}");
 }
 
-/// Half a minute of a built-in node in virtual time, with faults all the time.
-fn simulated(spec: &str, seed: u64, nemesis: &[&str], change: impl FnOnce(&mut Options)) -> Report {
+/// Simulates a built-in node for 30 s under continuous faults.
+fn simulated(
+    spec: &str,
+    seed: u64,
+    nemesis: &[&str],
+    configure: impl FnOnce(&mut Options),
+) -> Report {
     let run = Run::sim("lin-kv", spec).with(|options| {
         options.time_limit = Duration::from_secs(30);
         options.rate = Rate::PerSecond(50.0);
@@ -91,40 +117,40 @@ fn simulated(spec: &str, seed: u64, nemesis: &[&str], change: impl FnOnce(&mut O
         options.seed = Seed(seed);
         options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
         options.nemesis_interval = Duration::from_secs(3);
-        change(options);
+        configure(options);
     });
     run.report()
 }
 
-/// Two as a rule; more with `SWELKIE_SEEDS`.
+/// Returns the seeds to test: two by default, or as many as `SWELKIE_SEEDS` specifies.
 fn seeds() -> std::ops::Range<u64> {
     let seeds = std::env::var("SWELKIE_SEEDS").ok();
     0..seeds.and_then(|seeds| seeds.parse().ok()).unwrap_or(2)
 }
 
 #[test]
-fn raft_is_linearizable_whatever_is_cut_killed_or_paused() {
+fn raft_is_linearizable_under_faults() {
     for seed in seeds() {
         for nemesis in [&["partition", "kill", "pause"][..], &["partition"]] {
             for unique in [false, true] {
                 let report = simulated("raft", seed, nemesis, |options| {
                     options.unique_values = unique
                 });
-                let what = format!("seed {seed}, {nemesis:?}, {unique}");
+                let case = format!("seed {seed}, {nemesis:?}, {unique}");
                 assert_eq!(
                     report.validity,
                     Validity::Valid,
-                    "{what}: {}",
-                    story(&report)
+                    "{case}: {}",
+                    report_json(&report)
                 );
             }
         }
     }
 }
 
-/// As programs in virtual time: only there the power can fail.
+/// Runs Raft as traced processes, because `power` faults apply only to those.
 #[test]
-fn what_raft_has_acknowledged_survives_when_all_nodes_lose_power() {
+fn raft_survives_cluster_wide_power_loss() {
     let binary = Binary {
         program: env!("CARGO_BIN_EXE_swelkie").into(),
         args: ["node", "raft"].map(Into::into).into(),
@@ -141,11 +167,11 @@ fn what_raft_has_acknowledged_survives_when_all_nodes_lose_power() {
         options.latency = Latency::constant(Duration::from_millis(10));
     });
     let report = run.report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
 }
 
 #[test]
-fn the_history_of_a_run_is_judged_as_the_run_was() {
+fn check_accepts_valid_raft_history() {
     for seed in 1..5 {
         let run = Run::sim("lin-kv", "raft").nodes(3).with(|options| {
             options.rate = Rate::PerSecond(50.0);
@@ -162,19 +188,19 @@ fn the_history_of_a_run_is_judged_as_the_run_was() {
     }
 }
 
-/// The first of twenty seeds with which a node is found out.
-fn caught(run: impl Fn(u64) -> Report) -> Option<u64> {
+/// Returns the first of 20 seeds for which `run` is not linearizable.
+fn first_failing_seed(run: impl Fn(u64) -> Report) -> Option<u64> {
     (0..20).find(|&seed| kinds(&run(seed)).contains(&"not-linearizable"))
 }
 
 #[test]
-fn a_raft_whose_leaders_answer_reads_alone_is_caught_by_partitions() {
+fn partitions_expose_stale_leader_reads() {
     let run = |seed| simulated("broken-raft-stale-reads", seed, &["partition"], |_| {});
-    assert!(caught(run).is_some(), "it was valid twenty times");
+    assert!(first_failing_seed(run).is_some(), "no seed exposed the bug");
 }
 
-/// Two nodes that do not hear each other ask a third one for its vote, which is started again and
-/// again in between.
+/// A schedule in which two nodes that are partitioned from each other both request the vote of a
+/// third node, which restarts repeatedly.
 const TWO_CANDIDATES: &str = r#"
 [[fault]]
 kind = "partition"
@@ -189,7 +215,7 @@ every = "100ms"
 "#;
 
 #[test]
-fn a_raft_that_forgets_its_vote_is_caught_when_it_is_asked_twice_and_one_that_does_not_is_valid() {
+fn restarts_expose_unpersisted_vote() {
     let run = |spec: &str, seed| {
         let run = Run::sim("lin-kv", spec).nodes(3).schedule(TWO_CANDIDATES);
         let run = run.with(|options| {
@@ -200,8 +226,13 @@ fn a_raft_that_forgets_its_vote_is_caught_when_it_is_asked_twice_and_one_that_do
         });
         run.report()
     };
-    let seed = caught(|seed| run("broken-raft-forgets-vote", seed));
-    let seed = seed.expect("it was valid twenty times");
-    let sound = run("raft", seed);
-    assert_eq!(sound.validity, Validity::Valid, "{}", story(&sound));
+    let seed = first_failing_seed(|seed| run("broken-raft-forgets-vote", seed));
+    let seed = seed.expect("no seed exposed the bug");
+    let correct = run("raft", seed);
+    assert_eq!(
+        correct.validity,
+        Validity::Valid,
+        "{}",
+        report_json(&correct)
+    );
 }

@@ -1,6 +1,8 @@
-//! `report.html`: every kind of run has one, whatever is broken; nothing in it can do
-//! harm; nothing about it can change a verdict. What it looks like and does is tested in a
-//! browser, in `tests/browser`.
+//! Tests of `report.html` generation.
+//!
+//! Every run gets a report even if its files are damaged, node output cannot inject markup, and a
+//! failure to write the report never changes the verdict. `tests/browser` covers appearance and
+//! interaction.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -13,9 +15,9 @@ use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::Report;
 
-use crate::common::{Run, program, swelkie};
+use crate::common::{Run, program, redact, swelkie, text};
 
-/// What a node may write to break a page, as JSON text of elements.
+/// JSON strings with which a node could try to inject markup or control characters.
 const HOSTILE: [&str; 5] = [
     r#""</script><img src=x onerror=alert(1)><!--""#,
     "\"\u{202e}gpj.exe\u{2066}\u{feff}\"",
@@ -37,19 +39,19 @@ fn archive(run: &Run) -> Archive {
     Archive::open(&run.options.store.join("latest")).expect("a run")
 }
 
-fn page_of(run: &Run) -> HtmlReport {
+fn render_report(run: &Run) -> HtmlReport {
     render(&archive(run), &HtmlOptions::default())
 }
 
-/// The page without its data; the data must be base64 and nothing else.
+/// Returns the HTML without its embedded data, and asserts that the data is pure base64.
 fn without_data(html: &str) -> String {
     let mut out = String::new();
     let mut rest = html;
-    let begin = "<script id=\"data-";
-    while let Some((before, after)) = rest.split_once(begin) {
+    let marker = "<script id=\"data-";
+    while let Some((before, after)) = rest.split_once(marker) {
         out.push_str(before);
-        let (_, after) = after.split_once('>').expect("the element begins");
-        let (data, after) = after.split_once("</script>").expect("the element ends");
+        let (_, after) = after.split_once('>').expect("an opening tag");
+        let (data, after) = after.split_once("</script>").expect("a closing tag");
         let base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
         assert!(data.bytes().all(base64) && !data.is_empty());
         rest = after;
@@ -59,7 +61,7 @@ fn without_data(html: &str) -> String {
 }
 
 #[test]
-fn a_run_of_each_verdict_has_a_page_that_says_it() {
+fn report_shows_each_verdict() {
     let runs = [
         ("Valid", flood()),
         (
@@ -75,10 +77,10 @@ fn a_run_of_each_verdict_has_a_page_that_says_it() {
             }),
         ),
     ];
-    for (word, run) in runs {
+    for (label, run) in runs {
         let report = run.report();
-        let html = fs::read_to_string(run.file("report.html")).expect("drawn");
-        assert!(html.contains(&format!("</span> {word}</span>")), "{word}");
+        let html = fs::read_to_string(run.file("report.html")).expect("an HTML report");
+        assert!(html.contains(&format!("</span> {label}</span>")), "{label}");
         assert_eq!(
             html.matches("<li class=\"anomaly\"").count(),
             report.anomalies.len()
@@ -86,40 +88,40 @@ fn a_run_of_each_verdict_has_a_page_that_says_it() {
         assert!(html.contains(&format!("<dd id=\"seed\">{}</dd>", report.plan.seed)));
         assert!(html.starts_with("<!DOCTYPE html>") && html.ends_with("</html>"));
         assert_eq!(report.run.render_errors, [""; 0]);
-        let page = report.run.report.expect("it is drawn");
-        assert!(page.is_file(), "{}", page.display());
+        let rendered = report.run.report.expect("the report's path");
+        assert!(rendered.is_file(), "{}", rendered.display());
     }
 }
 
 #[test]
-fn every_piece_of_evidence_that_knows_its_moment_leads_to_it() {
+fn anomalies_link_to_their_time() {
     let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
     let report = run.report();
-    let html = page_of(&run).html;
-    let mut led = 0;
+    let html = render_report(&run).html;
+    let mut linked = 0;
     for anomaly in &report.anomalies {
-        let (Some(at), Some(element)) = (anomaly.time, &anomaly.value) else {
+        let (Some(time), Some(value)) = (anomaly.time, &anomaly.value) else {
             continue;
         };
         let button = format!(
-            "data-time=\"{at}\" data-node=\"{}\" data-value=\"{element}\"",
+            "data-time=\"{time}\" data-node=\"{}\" data-value=\"{value}\"",
             anomaly.node_name.as_deref().unwrap_or_default()
         );
         assert!(html.contains(&button), "{button}");
-        led += 1;
+        linked += 1;
     }
-    assert!(led > 0, "the run lost something");
+    assert!(linked > 0, "the run should have lost a value");
 }
 
 #[test]
-fn nothing_is_fetched_and_only_the_script_whose_hash_is_named_may_run() {
+fn report_is_self_contained_with_strict_csp() {
     let run = flood();
     run.report();
-    let html = without_data(&page_of(&run).html);
+    let html = without_data(&render_report(&run).html);
     let policy = "default-src 'none'; script-src 'sha256-";
     assert!(html.contains(policy), "{}", &html[..500]);
     assert_eq!(html.matches("<script").count(), 1);
-    for way in [
+    for forbidden in [
         " src=",
         "<link",
         "@import",
@@ -132,22 +134,22 @@ fn nothing_is_fetched_and_only_the_script_whose_hash_is_named_may_run() {
         "import(",
         "eval(",
     ] {
-        assert!(!html.contains(way), "{way}");
+        assert!(!html.contains(forbidden), "{forbidden}");
     }
 }
 
-/// Puts a text in every place of a run's files that a node or a user has a say in.
-fn poison(directory: &Path, element: &str) {
+/// Injects `payload` into every field of a run's files that a node or a user controls.
+fn inject(directory: &Path, payload: &str) {
     let path = directory.join("results.json");
-    let text: String = serde_json::from_str(element).expect("a text");
-    let mut report = Report::from_json(&fs::read(&path).expect("written")).expect("a report");
+    let text: String = serde_json::from_str(payload).expect("a JSON string");
+    let mut report = Report::from_json(&fs::read(&path).unwrap()).expect("a report");
     report.headline = text.clone();
     report.plan.target = text.clone();
     report.run.command = text.clone();
     report.warnings.push(text.clone());
     for anomaly in &mut report.anomalies {
         anomaly.text = format!("{text}\n{text}");
-        anomaly.value = Some(element.to_owned());
+        anomaly.value = Some(payload.to_owned());
     }
     for fault in &mut report.faults {
         fault.name = text.clone();
@@ -162,38 +164,41 @@ fn poison(directory: &Path, element: &str) {
         description: format!("{text}\n{text}"),
         stderr_tail: text.clone(),
     }];
-    let poisoned = serde_json::to_vec(&report).expect("it serialises");
-    fs::write(&path, poisoned).expect("written");
+    let injected = serde_json::to_vec(&report).expect("the report should serialize");
+    fs::write(&path, injected).unwrap();
     for name in ["history.jsonl", "messages.jsonl"] {
         let path = directory.join(name);
-        let text = fs::read_to_string(&path).expect("written");
-        let poisoned = text
-            .replace("\"value\":3,", &format!("\"value\":{element},"))
-            .replace("\"message\":3,", &format!("\"message\":{element},"))
-            .replace("\"message\":3}", &format!("\"message\":{element}}}"));
-        assert!(poisoned.contains(element), "{name} is poisoned");
-        fs::write(&path, poisoned).expect("written");
+        let text = fs::read_to_string(&path).unwrap();
+        let injected = text
+            .replace("\"value\":3,", &format!("\"value\":{payload},"))
+            .replace("\"message\":3,", &format!("\"message\":{payload},"))
+            .replace("\"message\":3}", &format!("\"message\":{payload}}}"));
+        assert!(
+            injected.contains(payload),
+            "{name} should contain the payload"
+        );
+        fs::write(&path, injected).unwrap();
     }
 }
 
 #[test]
-fn no_text_can_leave_its_place_and_none_acts_on_the_screen() {
+fn untrusted_text_is_escaped() {
     let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
     run.report();
-    let clean = without_data(&page_of(&run).html);
+    let clean = without_data(&render_report(&run).html);
     let long = format!("\"{}\"", "<b>x</b>".repeat(5 << 14));
-    for element in HOSTILE.into_iter().chain([&*long]) {
-        let copy = tempfile::tempdir().expect("a temporary directory");
+    for payload in HOSTILE.into_iter().chain([&*long]) {
+        let copy = tempfile::tempdir().unwrap();
         for name in ["results.json", "history.jsonl", "messages.jsonl"] {
-            fs::copy(run.file(name), copy.path().join(name)).expect("copied");
+            fs::copy(run.file(name), copy.path().join(name)).unwrap();
         }
-        poison(copy.path(), element);
+        inject(copy.path(), payload);
         let archive = Archive::open(copy.path()).expect("a run");
-        let page = render(&archive, &HtmlOptions::default());
-        let html = without_data(&page.html);
-        let shown = element.chars().take(40).collect::<String>();
-        // The markup is that of the clean page, but for the sections of offences, of
-        // warnings and of what is left out.
+        let rendered = render(&archive, &HtmlOptions::default());
+        let html = without_data(&rendered.html);
+        let excerpt = payload.chars().take(40).collect::<String>();
+        // The markup must match the clean report, except for three additional sections:
+        // violations, warnings and omissions.
         for tag in [
             "<script",
             "<img",
@@ -204,29 +209,29 @@ fn no_text_can_leave_its_place_and_none_acts_on_the_screen() {
             "</section>",
             "<!--",
         ] {
-            let more = if tag == "</section>" { 3 } else { 0 };
+            let extra = if tag == "</section>" { 3 } else { 0 };
             let (found, expected) = (html.matches(tag).count(), clean.matches(tag).count());
             assert!(
-                found <= expected + more,
-                "{shown}: {found} × {tag}, not {expected}"
+                found <= expected + extra,
+                "{excerpt}: {found} × {tag}, expected {expected}"
             );
         }
-        let acts = |c: char| {
+        let is_unsafe = |c: char| {
             c.is_control() && c != '\n'
                 || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
         };
-        let acting = html.char_indices().find(|&(_, c)| acts(c));
-        assert!(acting.is_none(), "{shown}: {acting:?}");
+        let unsafe_char = html.char_indices().find(|&(_, c)| is_unsafe(c));
+        assert!(unsafe_char.is_none(), "{excerpt}: {unsafe_char:?}");
         assert!(
             html.len() < clean.len() + (1 << 20),
-            "{shown}: {} bytes",
+            "{excerpt}: {} bytes",
             html.len()
         );
     }
 }
 
 #[test]
-fn a_page_that_a_node_stands_in_the_way_of_changes_neither_verdict_nor_exit_status() {
+fn write_failure_does_not_change_verdict() {
     let node = crate::common::nodes_directory().join("gossip.py");
     let script = format!("mkdir -p ../../../report.html; exec {}", node.display());
     let binary = Binary {
@@ -239,216 +244,187 @@ fn a_page_that_a_node_stands_in_the_way_of_changes_neither_verdict_nor_exit_stat
         .with(|options| options.report = true);
     let run = run.with(|options| options.time_limit = Duration::from_secs(1));
     let report = run.report();
-    assert_eq!(report.exit_status, 0, "{}", crate::common::story(&report));
-    assert!(run.file("report.html").is_dir() && report.run.report.is_none());
-    let told = report.run.render_errors.join(" ");
-    assert!(
-        told.contains("there is no report.html: cannot write"),
-        "{told}"
-    );
-    // The run's own record says so, and who sees the summary reads it.
-    let read = archive(&run).report;
     assert_eq!(
-        (read.exit_status, read.run.render_errors),
+        report.exit_status,
+        0,
+        "{}",
+        crate::common::report_json(&report)
+    );
+    assert!(run.file("report.html").is_dir() && report.run.report.is_none());
+    let errors = report.run.render_errors.join(" ");
+    assert!(
+        errors.contains("failed to generate report.html"),
+        "{errors}"
+    );
+    // The error is saved in `results.json` and shown in the summary.
+    let saved = archive(&run).report;
+    assert_eq!(
+        (saved.exit_status, saved.run.render_errors),
         (0, report.run.render_errors.clone())
     );
-    assert!(swelkie_report::summary::summary(&report, false).contains("there is no report.html"));
+    assert!(swelkie_report::summary::summary(&report, false).contains(&errors));
 }
 
 #[test]
-fn writing_a_page_again_and_failing_leaves_nothing_behind() {
+fn failed_rewrite_leaves_no_temporary_file() {
     let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
-    let drawn = run.report();
+    let original = run.report();
     let directory = run
         .options
         .store
         .join("latest")
         .canonicalize()
-        .expect("there");
-    fs::remove_file(directory.join("report.html")).expect("drawn");
-    fs::create_dir(directory.join("report.html")).expect("made");
+        .expect("the run directory should exist");
+    fs::remove_file(directory.join("report.html")).expect("the report should exist");
+    fs::create_dir(directory.join("report.html")).unwrap();
     let archive = Archive::open(&directory).expect("a run");
-    let page = render(&archive, &HtmlOptions::default());
-    let error = swelkie_report::html::write(&page, &directory.join("report.html"));
-    let text = error.expect_err("a directory is in the way").to_string();
+    let rendered = render(&archive, &HtmlOptions::default());
+    let error = swelkie_report::html::write(&rendered, &directory.join("report.html"));
+    let text = error.expect_err("the path is a directory").to_string();
     assert!(text.contains("report.html"), "{text}");
-    let left: Vec<_> = fs::read_dir(&directory)
-        .expect("listed")
-        .map(|entry| entry.expect("listed").file_name())
+    let leftovers: Vec<_> = fs::read_dir(&directory)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name())
         .filter(|name| name.to_string_lossy().starts_with(".report"))
         .collect();
-    assert!(left.is_empty(), "{left:?}");
-    let read = Archive::open(&directory).expect("a run").report;
+    assert!(leftovers.is_empty(), "{leftovers:?}");
+    let saved = Archive::open(&directory).expect("a run").report;
     assert_eq!(
-        (read.exit_status, read.validity),
-        (drawn.exit_status, drawn.validity)
+        (saved.exit_status, saved.validity),
+        (original.exit_status, original.validity)
     );
 }
 
 #[test]
-fn a_run_may_go_without_its_page_and_one_without_files_has_none() {
+fn report_can_be_disabled() {
     let run = flood().with(|options| options.report = false);
     let report = run.report();
     assert!(!run.file("report.html").exists() && report.run.report.is_none());
     let report = flood().with(|options| options.no_store = true);
-    let report = report.options.run().expect("it runs");
+    let report = report.options.run().expect("the run should succeed");
     assert!(report.run.report.is_none());
 }
 
 #[test]
-fn a_run_that_was_killed_half_way_has_a_page_of_what_was_recorded() {
+fn killed_run_gets_partial_report() {
     let run = flood();
-    let whole = run.report();
-    let mut begun = Report::in_progress(whole.plan.clone(), whole.run.clone());
-    begun.run.report = None;
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let json = serde_json::to_vec(&begun).expect("it serialises");
-    fs::write(directory.path().join("results.json"), json).expect("written");
+    let finished = run.report();
+    let mut in_progress = Report::in_progress(finished.plan.clone(), finished.run.clone());
+    in_progress.run.report = None;
+    let directory = tempfile::tempdir().unwrap();
+    let json = serde_json::to_vec(&in_progress).expect("the report should serialize");
+    fs::write(directory.path().join("results.json"), json).unwrap();
     for name in ["history.jsonl", "messages.jsonl"] {
         let bytes = run.bytes(name);
-        // In the middle of a line.
-        let cut = bytes.len() / 2;
-        let cut = cut + usize::from(bytes[cut - 1] == b'\n');
-        fs::write(directory.path().join(name), &bytes[..cut]).expect("written");
+        // Truncate in the middle of a line.
+        let length = bytes.len() / 2;
+        let length = length + usize::from(bytes[length - 1] == b'\n');
+        fs::write(directory.path().join(name), &bytes[..length]).unwrap();
     }
     let archive = Archive::open(directory.path()).expect("a run");
-    let page = render(&archive, &HtmlOptions::default());
-    assert!(page.html.contains("Swelkie was killed"));
-    let all = archive.messages(&Window::ALL).expect("read").rows.len();
+    let rendered = render(&archive, &HtmlOptions::default());
+    assert!(rendered.html.contains("Swelkie was killed"));
+    let recorded = archive.messages(&Window::ALL).unwrap().rows.len();
     assert!(
-        page.messages > 50 && page.messages == all,
+        rendered.messages > 50 && rendered.messages == recorded,
         "{}",
-        page.messages
+        rendered.messages
     );
 }
 
 #[test]
-fn what_is_missing_or_spoilt_is_said_and_the_rest_is_drawn() {
+fn damaged_files_are_listed_as_omissions() {
     let run = flood();
     run.report();
-    /// What is done, how, and what the page must say then.
-    type Spoiling = (&'static str, fn(&Path), &'static str);
-    let spoil: [Spoiling; 5] = [
-        (
-            "no messages",
-            |d| fs::remove_file(d.join("messages.jsonl")).unwrap(),
-            "There are no messages",
-        ),
-        (
-            "messages is a directory",
-            |d| {
-                fs::remove_file(d.join("messages.jsonl")).unwrap();
-                fs::create_dir(d.join("messages.jsonl")).unwrap();
-            },
-            "messages.jsonl cannot be read",
-        ),
-        (
-            "history is a directory",
-            |d| {
-                fs::remove_file(d.join("history.jsonl")).unwrap();
-                fs::create_dir(d.join("history.jsonl")).unwrap();
-            },
-            "history.jsonl cannot be read",
-        ),
-        (
-            "noise",
-            |d| {
-                let mut bytes = fs::read(d.join("messages.jsonl")).unwrap();
-                bytes.splice(0..0, *b"\xff\xfe\x00 noise\n{}\n");
-                fs::write(d.join("messages.jsonl"), bytes).unwrap();
-            },
-            "lines of messages.jsonl are no records",
-        ),
-        (
-            "without bodies",
-            |d| {
-                let text = fs::read_to_string(d.join("messages.jsonl")).unwrap();
-                let bare = |line: &str| match line.split_once(",\"body\":") {
-                    Some((head, body)) => format!("{head},\"bytes\":{}}}\n", body.len() - 1),
-                    None => format!("{line}\n"),
-                };
-                let bare: String = text.lines().map(bare).collect();
-                fs::write(d.join("messages.jsonl"), bare).unwrap();
-            },
-            "recorded without their bodies",
-        ),
+    /// A description of the damage, and a function that applies it to a run directory.
+    type Damage = (&'static str, fn(&Path));
+    let cases: [Damage; 5] = [
+        ("no messages", |dir| {
+            fs::remove_file(dir.join("messages.jsonl")).unwrap()
+        }),
+        ("messages is a directory", |dir| {
+            fs::remove_file(dir.join("messages.jsonl")).unwrap();
+            fs::create_dir(dir.join("messages.jsonl")).unwrap();
+        }),
+        ("history is a directory", |dir| {
+            fs::remove_file(dir.join("history.jsonl")).unwrap();
+            fs::create_dir(dir.join("history.jsonl")).unwrap();
+        }),
+        ("noise", |dir| {
+            let mut bytes = fs::read(dir.join("messages.jsonl")).unwrap();
+            bytes.splice(0..0, *b"\xff\xfe\x00 noise\n{}\n");
+            fs::write(dir.join("messages.jsonl"), bytes).unwrap();
+        }),
+        ("without bodies", |dir| {
+            let text = fs::read_to_string(dir.join("messages.jsonl")).unwrap();
+            let bare = |line: &str| match line.split_once(",\"body\":") {
+                Some((head, body)) => format!("{head},\"bytes\":{}}}\n", body.len() - 1),
+                None => format!("{line}\n"),
+            };
+            let bare: String = text.lines().map(bare).collect();
+            fs::write(dir.join("messages.jsonl"), bare).unwrap();
+        }),
     ];
-    for (what, spoil, said) in spoil {
-        let copy = tempfile::tempdir().expect("a temporary directory");
+    let mut omissions = Vec::new();
+    for (name, damage) in cases {
+        let copy = tempfile::tempdir().unwrap();
         for name in ["results.json", "history.jsonl", "messages.jsonl"] {
-            fs::copy(run.file(name), copy.path().join(name)).expect("copied");
+            fs::copy(run.file(name), copy.path().join(name)).unwrap();
         }
-        spoil(copy.path());
+        damage(copy.path());
         let archive = Archive::open(copy.path()).expect("a run");
-        let page = render(&archive, &HtmlOptions::default());
+        let rendered = render(&archive, &HtmlOptions::default());
+        omissions.push(format!("{name}:\n{}\n", rendered.omissions.join("\n")));
+        let html = without_data(&rendered.html);
         assert!(
-            page.omissions
-                .iter()
-                .any(|sentence| sentence.contains(said)),
-            "{what}: {:?}",
-            page.omissions
-        );
-        let html = without_data(&page.html);
-        assert!(
-            html.contains("Not in this page") && html.contains("Valid"),
-            "{what}"
+            html.contains("id=\"omissions\"") && html.contains("Valid"),
+            "{name}"
         );
     }
+    insta::assert_snapshot!(redact(&omissions.join("\n")));
 }
 
 #[test]
-fn a_page_of_a_part_or_with_less_room_says_what_it_left_out_and_how_to_get_it() {
+fn size_limits_are_listed_as_omissions() {
     let run = flood();
     run.report();
     let archive = archive(&run);
     let default = HtmlOptions::default();
-    let said = |options: HtmlOptions| render(&archive, &options).omissions.join(" ");
-    assert_eq!(said(default), "");
+    let omissions = |options: HtmlOptions| render(&archive, &options).omissions.join(" ");
+    assert_eq!(omissions(default), "");
     let second = 1_000_000_000;
     let part = Window {
         from: second,
         to: 2 * second,
         limit: usize::MAX,
     };
-    let text = said(HtmlOptions {
-        window: part,
-        ..default
-    });
-    assert!(
-        text.contains("from 1.000 s to 2.000 s") && text.contains("swelkie report"),
-        "{text}"
-    );
-    let text = said(HtmlOptions {
-        window: Window::first(10),
-        ..default
-    });
-    let directory = run.file("").canonicalize().unwrap();
-    let suggestion = format!("swelkie report {} --from", directory.display());
-    assert!(
-        text.contains(&suggestion) && text.contains("10 is as many"),
-        "{text}"
-    );
-    let text = said(HtmlOptions {
-        body_bytes: 10,
-        ..default
-    });
-    assert!(
-        text.contains("bodies") && text.contains(&suggestion),
-        "{text}"
-    );
-    let text = said(HtmlOptions {
-        journal_bytes: 10,
-        ..default
-    });
-    assert!(text.contains("`carried`"), "{text}");
+    let limited = [
+        HtmlOptions {
+            window: part,
+            ..default
+        },
+        HtmlOptions {
+            window: Window::first(10),
+            ..default
+        },
+        HtmlOptions {
+            body_bytes: 10,
+            ..default
+        },
+        HtmlOptions {
+            journal_bytes: 10,
+            ..default
+        },
+    ];
+    insta::assert_snapshot!(redact(&limited.map(omissions).join("\n\n")));
 }
 
 #[test]
-fn the_command_writes_a_page_where_it_is_told_and_refuses_what_makes_no_sense() {
+fn report_command_writes_file_and_validates_arguments() {
     let run = flood().with(|options| options.report = false);
     run.report();
-    let here = run.directory();
-    let output = swelkie(here, &["report"]);
+    let directory = run.directory();
+    let output = swelkie(directory, &["report"]);
     let out = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert!(out.starts_with("store/latest/report.html  ("), "{out}");
@@ -464,43 +440,31 @@ fn the_command_writes_a_page_where_it_is_told_and_refuses_what_makes_no_sense() 
         "--out",
         "part.html",
     ];
-    let output = swelkie(here, &part);
+    let output = swelkie(directory, &part);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    assert!(
-        String::from_utf8_lossy(&output.stderr).contains("note: Only messages"),
-        "{output:?}"
-    );
-    assert!(here.join("part.html").exists());
+    let mut messages = vec![text(&output.stderr)];
+    assert!(directory.join("part.html").exists());
 
-    // A browser that takes what it is given.
-    symlink("/bin/rm", here.join("xdg-open")).unwrap();
+    // Use `rm` as the browser, so that the file's removal shows that it was opened.
+    symlink("/bin/rm", directory.join("xdg-open")).unwrap();
     let mut open = program();
     open.args(["report", "--out", "part.html", "--open"])
-        .current_dir(here)
-        .env("PATH", here);
+        .current_dir(directory)
+        .env("PATH", directory);
     assert!(open.status().unwrap().success());
-    while here.join("part.html").exists() {
+    while directory.join("part.html").exists() {
         std::thread::yield_now();
     }
 
-    for (arguments, complaint) in [
-        (
-            &["report", "nowhere"][..],
-            "there is no run nowhere in store",
-        ),
-        (
-            &["report", "--from", "3s", "--to", "2s"],
-            "nothing between them",
-        ),
-        (
-            &["report", "--out", "no/such/place.html"],
-            "--out names another place",
-        ),
-        (&["report", "--limit", "0"], "--limit"),
+    for arguments in [
+        &["report", "nowhere"][..],
+        &["report", "--from", "3s", "--to", "2s"],
+        &["report", "--out", "no/such/place.html"],
+        &["report", "--limit", "0"],
     ] {
-        let output = swelkie(here, arguments);
-        let err = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(254), "{err}");
-        assert!(err.contains(complaint), "{err}");
+        let output = swelkie(directory, arguments);
+        assert_eq!(output.status.code(), Some(254), "{output:?}");
+        messages.push(text(&output.stderr));
     }
+    insta::assert_snapshot!(redact(&messages.join("\n")));
 }

@@ -1,9 +1,8 @@
-//! `swelkie serve`, asked by a client that may send anything, about runs whose nodes may
-//! have written anything.
+//! Tests of `swelkie serve`, including hostile requests and hostile node output.
 
 mod client;
 use std::fs;
-use std::io::Read as _;
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::symlink;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
@@ -14,10 +13,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use swelkie::options::{Options, Target};
 use swelkie_protocol::Seed;
 
-use crate::common::{bounded, program};
+use crate::common::{program, redact, text, with_timeout};
 use client::{Server, only_run, wait_for};
 
-/// A simulated run in a store; returns its directory.
+/// Simulates a run in `store` and returns its directory.
 fn simulate(store: &Path, seed: u64, change: impl FnOnce(&mut Options)) -> PathBuf {
     let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
     options.sim = true;
@@ -27,12 +26,12 @@ fn simulate(store: &Path, seed: u64, change: impl FnOnce(&mut Options)) -> PathB
     options.nemesis_interval = Duration::from_secs(2);
     options.store = store.to_owned();
     change(&mut options);
-    let report = options.run().expect("it runs");
-    report.run.directory.expect("kept")
+    let report = options.run().expect("the run should succeed");
+    report.run.directory.expect("the run should be stored")
 }
 
-/// Real processes of a built-in node, started and left alone.
-fn begin(store: &Path, seconds: &str) -> Child {
+/// Starts a live run of a built-in node in the background.
+fn start_live_run(store: &Path, seconds: &str) -> Child {
     program()
         .args([
             "test",
@@ -56,61 +55,69 @@ fn begin(store: &Path, seconds: &str) -> Child {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
-        .expect("it starts")
+        .expect("swelkie should start")
 }
 
-/// The path of a run's page.
-fn path_of(directory: &Path) -> String {
+/// Returns the URL path of a run.
+fn url_path(directory: &Path) -> String {
     let name = directory.file_name().expect("a name").to_string_lossy();
     format!("/broadcast/{name}")
 }
 
-fn temporary() -> tempfile::TempDir {
-    tempfile::tempdir().expect("a temporary directory")
+fn temp_dir() -> tempfile::TempDir {
+    tempfile::tempdir().unwrap()
 }
 
 #[test]
-fn runs_are_listed_newest_first_and_by_verdict() {
-    let keep = temporary();
-    let first = simulate(keep.path(), 1, |_| ());
-    let second = simulate(keep.path(), 2, |options| {
+fn lists_runs_newest_first_with_filters() {
+    let directory = temp_dir();
+    let first = simulate(directory.path(), 1, |_| ());
+    let second = simulate(directory.path(), 2, |options| {
         options.nemesis = vec!["partition".to_owned()];
     });
-    let broken = keep.path().join("echo/2020-01-01T00-00-00-9");
-    fs::create_dir_all(&broken).expect("made");
-    fs::write(broken.join("results.json"), "{\"version\":").expect("written");
-    let server = Server::start(keep.path());
-    let (first, second) = (path_of(&first), path_of(&second));
+    let broken = directory.path().join("echo/2020-01-01T00-00-00-9");
+    fs::create_dir_all(&broken).unwrap();
+    fs::write(broken.join("results.json"), "{\"version\":").unwrap();
+    let server = Server::start(directory.path());
+    let (first, second) = (url_path(&first), url_path(&second));
 
     let page = server.page("/");
-    let at = |text: &str| {
+    let position = |text: &str| {
         page.find(text)
             .unwrap_or_else(|| panic!("{text} in {page}"))
     };
-    assert!(at(&second) < at(&first) && at(&first) < at("2020-01-01T00-00-00-9"));
-    assert!(page.contains("INVALID") && page.contains("no report of a run"));
-    for (query, has, has_not) in [
+    assert!(
+        position(&second) < position(&first)
+            && position(&first) < position("2020-01-01T00-00-00-9")
+    );
+    assert!(
+        page.contains("INVALID")
+            && server
+                .page("/?verdict=unreadable")
+                .contains("2020-01-01T00-00-00-9")
+    );
+    for (query, included, excluded) in [
         ("verdict=valid", &first, &second),
         ("verdict=invalid", &second, &first),
         ("skip=1", &first, &second),
     ] {
         let page = server.page(&format!("/?{query}"));
         assert!(
-            page.contains(&**has) && !page.contains(&**has_not),
+            page.contains(&**included) && !page.contains(&**excluded),
             "{query}"
         );
     }
 }
 
 #[test]
-fn a_long_list_has_pages_and_each_run_is_on_one_of_them() {
-    let keep = temporary();
+fn pagination_lists_each_run_once() {
+    let directory = temp_dir();
     for number in 0..250 {
-        let run = keep.path().join(format!("echo/run-{number:03}"));
-        fs::create_dir_all(&run).expect("made");
-        fs::write(run.join("results.json"), "").expect("written");
+        let run = directory.path().join(format!("echo/run-{number:03}"));
+        fs::create_dir_all(&run).unwrap();
+        fs::write(run.join("results.json"), "").unwrap();
     }
-    let server = Server::start(keep.path());
+    let server = Server::start(directory.path());
     let (mut path, mut seen) = ("/?verdict=unreadable".to_owned(), Vec::new());
     loop {
         let page = server.page(&path);
@@ -130,29 +137,29 @@ fn a_long_list_has_pages_and_each_run_is_on_one_of_them() {
 }
 
 #[test]
-fn a_store_that_does_not_exist_is_waited_for_and_its_first_run_appears() {
-    let keep = temporary();
-    let store = keep.path().join("store");
+fn store_may_be_created_after_startup() {
+    let directory = temp_dir();
+    let store = directory.path().join("store");
     let server = Server::start(&store);
-    assert!(server.page("/").contains("There are none yet"));
+    assert!(server.page("/").contains("No runs yet"));
     let run = simulate(&store, 1, |_| ());
-    assert!(server.page("/").contains(&path_of(&run)));
+    assert!(server.page("/").contains(&url_path(&run)));
 }
 
 #[test]
-fn no_path_leads_out_of_the_store() {
-    let keep = temporary();
-    fs::write(keep.path().join("secret"), "the secret").expect("written");
-    let store = keep.path().join("store");
+fn rejects_path_traversal() {
+    let directory = temp_dir();
+    fs::write(directory.path().join("secret"), "the secret").unwrap();
+    let store = directory.path().join("store");
     let run = simulate(&store, 1, |_| ());
     let data = run.join("nodes/n0/data");
-    fs::create_dir_all(&data).expect("made");
-    symlink(keep.path().join("secret"), data.join("link")).expect("linked");
-    symlink(keep.path(), data.join("up")).expect("linked");
-    symlink(keep.path(), store.join("elsewhere")).expect("linked");
+    fs::create_dir_all(&data).unwrap();
+    symlink(directory.path().join("secret"), data.join("link")).unwrap();
+    symlink(directory.path(), data.join("up")).unwrap();
+    symlink(directory.path(), store.join("elsewhere")).unwrap();
     let server = Server::start(&store);
-    let base = path_of(&run);
-    let outside = format!("{}/secret", keep.path().display());
+    let base = url_path(&run);
+    let outside = format!("{}/secret", directory.path().display());
     let mut paths: Vec<String> = [
         "/../secret",
         "/secret",
@@ -168,7 +175,7 @@ fn no_path_leads_out_of_the_store() {
     .map(str::to_owned)
     .into();
     paths.push(format!("/{outside}"));
-    for below in [
+    for suffix in [
         "../../../secret",
         "..%2f..%2f..%2fsecret",
         "%2e%2e/%2e%2e/%2e%2e/secret",
@@ -185,18 +192,18 @@ fn no_path_leads_out_of_the_store() {
         "%zz",
         "%ff%fe",
     ] {
-        paths.push(format!("{base}/{below}"));
+        paths.push(format!("{base}/{suffix}"));
     }
     paths.push(format!("{base}{outside}"));
     for path in &paths {
-        // A space would end the target: the rest is then no version of HTTP.
-        let answer = server.get(path);
+        // A space ends the request target, so the rest is an invalid HTTP version (400).
+        let response = server.get(path);
         assert!(
-            matches!(answer.status, 400 | 404),
+            matches!(response.status, 400 | 404),
             "{path}: {}",
-            answer.status
+            response.status
         );
-        let text = String::from_utf8_lossy(&answer.body);
+        let text = String::from_utf8_lossy(&response.body);
         assert!(
             !text.contains("the secret") && !text.contains("root:"),
             "{path}: {text}"
@@ -204,19 +211,19 @@ fn no_path_leads_out_of_the_store() {
     }
     let page = server.page(&base);
     assert!(page.contains("results.json") && !page.contains("data/link"));
-    // Nor does a link where a run's own file was.
-    fs::remove_file(run.join("messages.jsonl")).expect("removed");
-    symlink(keep.path().join("secret"), run.join("messages.jsonl")).expect("linked");
+    // A symlink that replaces one of the run's own files must not be followed either.
+    fs::remove_file(run.join("messages.jsonl")).unwrap();
+    symlink(directory.path().join("secret"), run.join("messages.jsonl")).unwrap();
     for path in [&base, &format!("{base}/report.html?from=1")] {
         assert_eq!(server.get(path).status, 404, "{path}");
     }
 }
 
 #[test]
-fn other_names_of_this_machine_are_turned_away_and_nothing_but_reading_is_done() {
-    let keep = temporary();
-    let run = simulate(keep.path(), 1, |_| ());
-    let server = Server::start(keep.path());
+fn rejects_foreign_hosts_and_write_methods() {
+    let directory = temp_dir();
+    let run = simulate(directory.path(), 1, |_| ());
+    let server = Server::start(directory.path());
     let port = server.address.port();
     let secret = "/broadcast/";
     for (line, hosts, status) in [
@@ -242,16 +249,16 @@ fn other_names_of_this_machine_are_turned_away_and_nothing_but_reading_is_done()
             .iter()
             .map(|host| format!("Host: {host}\r\n"))
             .collect();
-        let answer = server.raw(&format!("{line}\r\n{hosts}Connection: close\r\n\r\n"));
-        assert_eq!(answer.status, status, "{line} {hosts:?}");
+        let response = server.send(&format!("{line}\r\n{hosts}Connection: close\r\n\r\n"));
+        assert_eq!(response.status, status, "{line} {hosts:?}");
         assert_eq!(
-            answer.text().contains(secret),
+            response.text().contains(secret),
             status == 200,
             "{line} {hosts:?}"
         );
-        assert_eq!(answer.header("allow").is_some(), status == 405);
+        assert_eq!(response.header("allow").is_some(), status == 405);
     }
-    let base = path_of(&run);
+    let base = url_path(&run);
     for path in [
         "/",
         "/nothing",
@@ -262,35 +269,40 @@ fn other_names_of_this_machine_are_turned_away_and_nothing_but_reading_is_done()
         &format!("{base}/nothing"),
     ] {
         let origin = format!("Origin: http://localhost:{port}\r\n");
-        let answer = server.request("GET", path, &origin);
+        let response = server.request("GET", path, &origin);
         for (name, value) in [
             ("x-content-type-options", "nosniff"),
             ("referrer-policy", "no-referrer"),
             ("cross-origin-resource-policy", "same-origin"),
         ] {
-            assert_eq!(answer.header(name), Some(value), "{path}: {}", answer.head);
+            assert_eq!(
+                response.header(name),
+                Some(value),
+                "{path}: {}",
+                response.head
+            );
         }
-        let policy = answer.header("content-security-policy");
+        let policy = response.header("content-security-policy");
         assert!(
             policy.is_some_and(|policy| policy.contains("default-src 'none'")),
             "{path}"
         );
         assert!(
-            !answer.head.to_lowercase().contains("access-control"),
+            !response.head.to_lowercase().contains("access-control"),
             "{path}"
         );
     }
 }
 
 #[test]
-fn only_who_has_the_address_that_was_printed_is_answered() {
-    let keep = temporary();
-    let run = simulate(keep.path(), 1, |_| ());
-    let server = Server::start(keep.path());
-    let base = path_of(&run);
-    let ask = |path: &str, headers: &str| {
+fn requires_access_token() {
+    let directory = temp_dir();
+    let run = simulate(directory.path(), 1, |_| ());
+    let server = Server::start(directory.path());
+    let base = url_path(&run);
+    let get = |path: &str, headers: &str| {
         let host = server.address;
-        server.stranger(&format!(
+        server.send_unauthenticated(&format!(
             "GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n{headers}\r\n"
         ))
     };
@@ -303,66 +315,66 @@ fn only_who_has_the_address_that_was_printed_is_answered() {
         &base,
         &format!("{base}/results.json"),
     ] {
-        let answer = ask(path, "");
-        assert_eq!(answer.status, 403, "{path}");
-        let text = answer.text();
+        let response = get(path, "");
+        assert_eq!(response.status, 403, "{path}");
+        let text = response.text();
         assert!(
             text.contains("swelkie serve") && !text.contains(&base),
             "{text}"
         );
     }
-    let entered = ask(&format!("/?token={}", server.token), "");
-    assert_eq!(
-        (entered.status, entered.header("location")),
-        (302, Some("/"))
-    );
-    let cookie = entered.header("set-cookie").expect("a cookie");
+    let login = get(&format!("/?token={}", server.token), "");
+    assert_eq!((login.status, login.header("location")), (302, Some("/")));
+    let cookie = login.header("set-cookie").expect("a cookie");
     assert!(
         cookie.ends_with("; HttpOnly; SameSite=Strict; Path=/"),
         "{cookie}"
     );
     let (cookie, _) = cookie.split_once(';').expect("attributes");
-    let page = ask("/", &format!("Cookie: other=1; {cookie}\r\n"));
+    let page = get("/", &format!("Cookie: other=1; {cookie}\r\n"));
     assert_eq!(page.status, 200);
     assert!(page.text().contains(&base) && !page.text().contains(&server.token));
-    // From a link on another page a browser does not send the cookie after a redirection.
-    let linked = ask(
+    // After a cross-site navigation, browsers do not send a strict cookie on a redirect.
+    let cross_site = get(
         &format!("/?token={}", server.token),
         "Sec-Fetch-Site: cross-site\r\n",
     );
     assert_eq!(
-        (linked.status, linked.header("refresh")),
+        (cross_site.status, cross_site.header("refresh")),
         (200, Some("0; url=/"))
     );
 }
 
-/// What a node could write to make a page do something.
+/// A string with which a node could try to inject markup or control characters.
 const HOSTILE: &str = "</script><script>alert(1)</script><img src=x onerror=alert(2)>\" onmouseover=\"alert(3)'><svg/onload=alert(4)>\u{202e}\u{1b}[31m\u{7}";
 
-/// Nothing of it is on a page but as text.
+/// Asserts that `page` contains no unescaped part of [`HOSTILE`].
 fn assert_harmless(path: &str, page: &str) {
-    let acts = ["<script>", "<img", "<svg/", "\" onmouseover=\""];
-    let marks = ["\u{202e}", "\u{1b}", "\u{7}"];
-    for text in acts.into_iter().chain(marks) {
-        let at = page.find(text);
+    let markup = ["<script>", "<img", "<svg/", "\" onmouseover=\""];
+    let control_chars = ["\u{202e}", "\u{1b}", "\u{7}"];
+    for text in markup.into_iter().chain(control_chars) {
+        let position = page.find(text);
         assert!(
-            at.is_none(),
+            position.is_none(),
             "{path}: {:?}",
-            page[at.unwrap_or(0)..].get(..200)
+            page[position.unwrap_or(0)..].get(..200)
         );
     }
 }
 
 #[test]
-fn nothing_that_a_node_wrote_acts_on_a_page() {
-    let keep = temporary();
-    let run = simulate(keep.path(), 3, |options| {
+fn escapes_node_output() {
+    let directory = temp_dir();
+    let run = simulate(directory.path(), 3, |options| {
         options.nemesis = vec!["partition".to_owned()];
     });
-    let hostile = serde_json::to_string(HOSTILE).expect("text");
-    let results = fs::read(run.join("results.json")).expect("read");
+    let hostile = serde_json::to_string(HOSTILE).expect("a JSON string");
+    let results = fs::read(run.join("results.json")).unwrap();
     let mut results: serde_json::Value = serde_json::from_slice(&results).expect("JSON");
-    assert!(results["anomalies"][0].is_object(), "the run is invalid");
+    assert!(
+        results["anomalies"][0].is_object(),
+        "the run should be invalid"
+    );
     for field in ["kind", "text", "value", "node"] {
         results["anomalies"][0][field] = HOSTILE.into();
     }
@@ -376,24 +388,24 @@ fn nothing_that_a_node_wrote_acts_on_a_page() {
     results["metrics"][HOSTILE] = 1.into();
     results["violations"] = serde_json::json!([{"kind": HOSTILE, "node": HOSTILE, "count": 1,
         "first_ns": 1, "description": HOSTILE, "stderr_tail": HOSTILE}]);
-    fs::write(run.join("results.json"), results.to_string()).expect("written");
+    fs::write(run.join("results.json"), results.to_string()).unwrap();
     let lines = format!(
         "{{\"time\":1,\"event\":\"send\",\"id\":1,\"src\":{hostile},\"dest\":{hostile},\"body\":{{\"type\":{hostile},\"x\":{hostile}}}}}\n\
          {{\"time\":2,\"event\":\"drop\",\"id\":1,\"reason\":{hostile},\"fault\":{hostile}}}\n"
     );
-    fs::write(run.join("messages.jsonl"), lines).expect("written");
+    fs::write(run.join("messages.jsonl"), lines).unwrap();
     let mut log = HOSTILE.as_bytes().to_vec();
     log.extend(b"\xff\xfe\x00 end");
-    fs::write(run.join("nodes/n0.stderr.log"), &log).expect("written");
-    fs::create_dir_all(run.join("nodes/n0/data")).expect("made");
-    let odd = "<script>alert(5)<&\"'>?#.svg";
+    fs::write(run.join("nodes/n0.stderr.log"), &log).unwrap();
+    fs::create_dir_all(run.join("nodes/n0/data")).unwrap();
+    let file_name = "<script>alert(5)<&\"'>?#.svg";
     fs::write(
-        run.join("nodes/n0/data").join(odd.replace('/', "")),
+        run.join("nodes/n0/data").join(file_name.replace('/', "")),
         HOSTILE,
     )
-    .expect("written");
-    let server = Server::start(keep.path());
-    let base = path_of(&run);
+    .unwrap();
+    let server = Server::start(directory.path());
+    let base = url_path(&run);
     let query = form_encoded(HOSTILE);
     for path in [
         "/".to_owned(),
@@ -403,26 +415,24 @@ fn nothing_that_a_node_wrote_acts_on_a_page() {
         format!("{base}/{query}"),
         format!("/{query}/{query}"),
     ] {
-        let answer = server.get(&path);
-        let page = answer.text();
+        let response = server.get(&path);
+        let page = response.text();
         assert_harmless(&path, &page);
-        let kind = answer.header("content-type");
+        let kind = response.header("content-type");
         assert_eq!(kind, Some("text/html; charset=utf-8"), "{path}");
     }
-    // Of a run that never ended its page tells more.
+    // The page of an unfinished run shows more of the run's data.
     results["milestones"]["end_ns"] = 0.into();
     results["exit_status"] = 2.into();
-    fs::write(run.join("results.json"), results.to_string()).expect("written");
+    fs::write(run.join("results.json"), results.to_string()).unwrap();
     let page = server.page(&base);
     assert_harmless(&base, &page);
     assert!(page.contains("&lt;/script&gt;"), "{page}");
-    // The link of the oddly named file leads to it, in an origin of its own.
+    // The link to the file with the hostile name works, and the file is sandboxed.
     let link = page
         .split("href=\"")
         .find(|part| part.contains("alert%285%29"));
-    let link = link
-        .and_then(|part| part.split('"').next())
-        .expect("a link");
+    let link = link.and_then(|part| part.split('"').next()).unwrap();
     let svg = server.get(link);
     assert_eq!(
         (svg.status, svg.header("content-type")),
@@ -433,7 +443,7 @@ fn nothing_that_a_node_wrote_acts_on_a_page() {
         policy.starts_with("sandbox;") && !policy.contains("script"),
         "{policy}"
     );
-    // Files are text as they are.
+    // Logs are served unchanged, as plain text.
     let raw = server.get(&format!("{base}/nodes/n0.stderr.log"));
     assert_eq!(
         raw.header("content-type"),
@@ -447,17 +457,17 @@ fn form_encoded(text: &str) -> String {
 }
 
 #[test]
-fn files_come_whole_and_their_size_can_be_asked_for() {
-    let keep = temporary();
-    let run = simulate(keep.path(), 1, |_| ());
-    let server = Server::start(keep.path());
-    let bytes = b"more than is read at a time\n".repeat(30_000);
-    fs::write(run.join("nodes/n0.stderr.log"), &bytes).expect("written");
-    let path = format!("{}/nodes/n0.stderr.log", path_of(&run));
+fn serves_files_with_content_length() {
+    let directory = temp_dir();
+    let run = simulate(directory.path(), 1, |_| ());
+    let server = Server::start(directory.path());
+    let bytes = b"larger than the read buffer\n".repeat(30_000);
+    fs::write(run.join("nodes/n0.stderr.log"), &bytes).unwrap();
+    let path = format!("{}/nodes/n0.stderr.log", url_path(&run));
     let length = bytes.len().to_string();
-    let whole = server.get(&path);
-    assert_eq!(whole.header("content-length"), Some(&*length));
-    assert!(whole.status == 200 && whole.body == bytes);
+    let full = server.get(&path);
+    assert_eq!(full.header("content-length"), Some(&*length));
+    assert!(full.status == 200 && full.body == bytes);
     let head = server.request("HEAD", &path, "");
     assert_eq!(
         (head.status, head.header("content-length"), head.body.len()),
@@ -466,44 +476,44 @@ fn files_come_whole_and_their_size_can_be_asked_for() {
 }
 
 #[test]
-fn a_file_of_any_size_takes_little_memory_and_its_reader_may_leave() {
-    let keep = temporary();
-    let run = simulate(keep.path(), 1, |_| ());
-    let large = fs::File::create(run.join("trace.json")).expect("made");
-    large.set_len(4 << 30).expect("a file with a hole");
-    let server = Server::start(keep.path());
+fn streams_large_files_and_survives_disconnect() {
+    let directory = temp_dir();
+    let run = simulate(directory.path(), 1, |_| ());
+    let large = fs::File::create(run.join("trace.json")).unwrap();
+    large.set_len(4 << 30).expect("a sparse file");
+    let server = Server::start(directory.path());
     server.page("/");
-    let before = peak(&server);
+    let before = peak_memory_kb(&server);
     let mut stream = server.connect();
     let request = format!(
         "GET {}/trace.json HTTP/1.1\r\nHost: localhost\r\n{}\r\n",
-        path_of(&run),
+        url_path(&run),
         server.cookie()
     );
-    std::io::Write::write_all(&mut stream, request.as_bytes()).expect("sent");
-    let mut some = vec![0; 64 << 20];
-    stream.read_exact(&mut some).expect("read");
+    std::io::Write::write_all(&mut stream, request.as_bytes()).unwrap();
+    let mut prefix = vec![0; 64 << 20];
+    stream.read_exact(&mut prefix).unwrap();
     drop(stream);
     server.page("/");
-    let more = peak(&server).saturating_sub(before);
-    assert!(more < 30_000, "{more} kB more for one reader");
+    let growth = peak_memory_kb(&server).saturating_sub(before);
+    assert!(growth < 30_000, "one download used {growth} kB");
 }
 
-/// The most memory that a server had, in kB.
-fn peak(server: &Server) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{}/status", server.child.id())).expect("read");
+/// Returns the server's peak resident set size, in kB.
+fn peak_memory_kb(server: &Server) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{}/status", server.child.id())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kilobytes = line.and_then(|line| line.trim().split(' ').next()?.parse().ok());
-    kilobytes.expect("a figure")
+    kilobytes.expect("a VmHWM line")
 }
 
 #[test]
-fn a_run_in_progress_shows_how_far_it_is_and_then_that_it_is_over() {
-    let keep = temporary();
-    let server = Server::start(keep.path());
-    let mut child = begin(keep.path(), "5");
-    let run = wait_for("a run", || only_run(keep.path(), "broadcast"));
-    let base = path_of(&run);
+fn shows_progress_until_run_finishes() {
+    let directory = temp_dir();
+    let server = Server::start(directory.path());
+    let mut child = start_live_run(directory.path(), "5");
+    let run = wait_for("a run", || only_run(directory.path(), "broadcast"));
+    let base = url_path(&run);
     let page = wait_for("a fault", || {
         let page = server.page(&base);
         page.contains("nemesis-pause-1").then_some(page)
@@ -512,28 +522,28 @@ fn a_run_in_progress_shows_how_far_it_is_and_then_that_it_is_over() {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(server.page("/?verdict=in-progress").contains(&base));
-    child.wait().expect("it ends");
+    child.wait().expect("swelkie should exit");
     let page = server.page(&base);
     assert!(
-        page.contains("every promise of broadcast was kept") && !page.contains("id=\"live\""),
+        page.contains("acknowledged values reached all 3 nodes") && !page.contains("id=\"live\""),
         "{page}"
     );
 }
 
 #[test]
-fn a_run_whose_harness_was_killed_is_said_to_be_that_and_shows_what_it_has() {
-    let keep = temporary();
-    let mut child = begin(keep.path(), "60");
+fn shows_partial_results_of_killed_run() {
+    let directory = temp_dir();
+    let mut child = start_live_run(directory.path(), "60");
     let run = wait_for("messages", || {
-        let run = only_run(keep.path(), "broadcast")?;
+        let run = only_run(directory.path(), "broadcast")?;
         let length = fs::metadata(run.join("messages.jsonl")).ok()?.len();
         (length > 20_000).then_some(run)
     });
-    child.kill().expect("killed");
-    child.wait().expect("it ends");
-    let server = Server::start(keep.path());
-    let base = path_of(&run);
-    // The supervisor may hold the lock for a moment longer.
+    child.kill().unwrap();
+    child.wait().expect("swelkie should exit");
+    let server = Server::start(directory.path());
+    let base = url_path(&run);
+    // The supervisor may briefly keep holding the lock.
     wait_for("the run's end", || {
         let page = server.page(&base);
         (page.contains("Swelkie was killed") && page.contains("\nmessages ")).then_some(())
@@ -544,30 +554,30 @@ fn a_run_whose_harness_was_killed_is_said_to_be_that_and_shows_what_it_has() {
 }
 
 #[test]
-fn the_report_of_a_part_is_drawn_and_the_store_is_left_as_it_was() {
-    let keep = temporary();
-    let run = simulate(keep.path(), 1, |_| ());
-    let before = tree(keep.path());
-    let server = Server::start(keep.path());
-    let base = path_of(&run);
-    let whole = server.page(&format!("{base}/report.html"));
+fn renders_time_window_without_modifying_store() {
+    let directory = temp_dir();
+    let run = simulate(directory.path(), 1, |_| ());
+    let before = tree(directory.path());
+    let server = Server::start(directory.path());
+    let base = url_path(&run);
+    let full = server.page(&format!("{base}/report.html"));
     let part = server.page(&format!("{base}/report.html?from=2s&to=2.5s"));
-    assert!(part.len() < whole.len(), "{} {}", part.len(), whole.len());
-    let odd = server.get(&format!("{base}/report.html?from=3&to=2"));
-    assert_eq!(odd.status, 400);
+    assert!(part.len() < full.len(), "{} {}", part.len(), full.len());
+    let reversed = server.get(&format!("{base}/report.html?from=3&to=2"));
+    assert_eq!(reversed.status, 400);
     for path in ["", "/nodes/n0.stderr.log", "/results.json"] {
         server.get(&format!("{base}{path}"));
     }
     drop(server);
-    assert_eq!(tree(keep.path()), before);
+    assert_eq!(tree(directory.path()), before);
 }
 
-/// Every file below a directory, its size and when it was changed.
+/// Returns the path, size and modification time of every file under `root`.
 fn tree(root: &Path) -> Vec<(PathBuf, u64, std::time::SystemTime)> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(root).expect("listed").filter_map(Result::ok) {
-        let data = entry.metadata().expect("there");
-        found.push((entry.path(), data.len(), data.modified().expect("known")));
+    for entry in fs::read_dir(root).unwrap().filter_map(Result::ok) {
+        let data = entry.metadata().unwrap();
+        found.push((entry.path(), data.len(), data.modified().unwrap()));
         if data.is_dir() {
             found.extend(tree(&entry.path()));
         }
@@ -577,72 +587,72 @@ fn tree(root: &Path) -> Vec<(PathBuf, u64, std::time::SystemTime)> {
 }
 
 #[test]
-fn a_signal_ends_it_at_once_though_somebody_is_connected() {
-    let keep = temporary();
-    simulate(keep.path(), 1, |_| ());
+fn signal_stops_server_despite_open_connection() {
+    let directory = temp_dir();
+    simulate(directory.path(), 1, |_| ());
     for signal in [Signal::INT, Signal::TERM] {
-        // A script's background job has SIGINT ignored.
-        let mut job = bounded(Command::new("env"));
+        // Shells start background jobs with SIGINT ignored.
+        let mut job = with_timeout(Command::new("env"));
         job.arg("--ignore-signal=INT").arg(program().get_program());
-        let mut server = Server::start_as(job, keep.path());
+        let mut server = Server::start_with(job, directory.path());
         let _connected = server.connect();
         server.page("/");
-        kill_process(Pid::from_child(&server.child), signal).expect("sent");
-        let status = server.child.wait().expect("it ends");
+        kill_process(Pid::from_child(&server.child), signal).unwrap();
+        let status = server.child.wait().expect("swelkie should exit");
         assert_eq!(status.signal(), Some(signal.as_raw()));
     }
 }
 
 #[test]
-fn mistakes_and_dangers_of_listening_are_said_in_plain_words() {
-    let keep = temporary();
-    let server = Server::start(keep.path());
+fn reports_startup_errors_and_warnings() {
+    let directory = temp_dir();
+    let server = Server::start(directory.path());
     let listen = |address: &str| {
         let mut command = program();
         command.args(["serve", "--listen", address, "--store"]);
-        command.arg(keep.path());
+        command.arg(directory.path());
         command
     };
     let taken = listen(&server.address.to_string())
         .output()
-        .expect("it ends");
-    let text = String::from_utf8_lossy(&taken.stderr).into_owned();
-    assert_eq!(taken.status.code(), Some(254), "{text}");
-    assert!(text.contains("another program listens there"), "{text}");
-    let odd = listen("nowhere").output().expect("it ends");
-    assert_eq!(odd.status.code(), Some(254));
-    // A browser that shows nothing.
-    symlink("/bin/true", keep.path().join("xdg-open")).expect("linked");
+        .expect("swelkie should exit");
+    assert_eq!(taken.status.code(), Some(254), "{taken:?}");
+    let port = server.address.port().to_string();
+    let mut messages = vec![text(&taken.stderr).replace(&port, "[port]")];
+    let invalid = listen("nowhere").output().expect("swelkie should start");
+    assert_eq!(invalid.status.code(), Some(254));
+    messages.push(text(&invalid.stderr));
+    // Use `true` as a browser that does nothing.
+    symlink("/bin/true", directory.path().join("xdg-open")).unwrap();
     let mut open = listen("0.0.0.0:0")
         .arg("--open")
-        .env("PATH", keep.path())
-        .env("TMPDIR", keep.path())
+        .env("PATH", directory.path())
+        .env("TMPDIR", directory.path())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("it starts");
-    let mut text = String::new();
-    let mut line = [0; 1];
-    let mut stderr = open.stderr.take().expect("piped");
-    for told in ["has the token", "open the address above yourself"] {
-        while !text.contains(told) {
-            assert_eq!(stderr.read(&mut line).expect("read"), 1, "{text}");
-            text.push(line[0] as char);
-        }
+        .expect("swelkie should start");
+    let mut warnings = String::new();
+    let mut stderr = BufReader::new(open.stderr.take().unwrap());
+    while !warnings.contains("open the URL above") {
+        assert_ne!(stderr.read_line(&mut warnings).unwrap(), 0, "{warnings}");
     }
-    assert!(!text.contains("cannot open"), "{text}");
-    open.kill().expect("killed");
-    open.wait().expect("it ends");
-    let file = keep.path().join("file");
-    fs::write(&file, "").expect("written");
+    let address = regex_lite::Regex::new(r"0\.0\.0\.0:\d+").unwrap();
+    messages.push(
+        address
+            .replace_all(&warnings, "0.0.0.0:[port]")
+            .into_owned(),
+    );
+    open.kill().unwrap();
+    open.wait().expect("swelkie should exit");
+    let file = directory.path().join("file");
+    fs::write(&file, "").unwrap();
     let no_store = program()
         .args(["serve", "--store"])
         .arg(&file)
         .output()
-        .expect("it ends");
-    let text = String::from_utf8_lossy(&no_store.stderr).into_owned();
-    assert!(
-        no_store.status.code() == Some(254) && text.contains("no directory"),
-        "{text}"
-    );
+        .expect("swelkie should exit");
+    assert_eq!(no_store.status.code(), Some(254), "{no_store:?}");
+    messages.push(text(&no_store.stderr));
+    insta::assert_snapshot!(redact(&messages.join("\n")));
 }

@@ -1,96 +1,114 @@
-//! What fails is found, and becomes a small run that fails in the same way.
+//! Tests of `swelkie shrink` and `swelkie hunt`.
 
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
+use swelkie_store::report::Report;
 
-use crate::common::{command, eventually, swelkie, text};
+use crate::common::{command, eventually, redact, swelkie, text};
 
 #[test]
-fn a_run_with_many_faults_comes_down_to_one_on_two_nodes() {
-    let place = tempfile::tempdir().unwrap();
+fn shrinks_to_one_fault_on_two_nodes() {
+    let temp = tempfile::tempdir().unwrap();
     let flags = "test -w broadcast --builtin flood --sim --time-limit 20 --rate 20 --latency 20 \
                  --nemesis partition,pause --nemesis-interval 3 --seed 3 --shrink";
-    let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
-    let shown = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(1), "{shown}");
-    let (_, smallest) = shown.split_once(" → partition n").expect(&shown);
-    assert!(smallest.contains(", 2 nodes, "), "{shown}");
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(1), "{stdout}");
+    let (_, minimized) = stdout.split_once(" → partition n").expect(&stdout);
 
-    // The command under it is complete.
-    let again = smallest
+    // The printed command reproduces the minimized run without further arguments.
+    let reproduce = minimized
         .lines()
-        .find_map(|line| line.strip_prefix("again "));
-    let again: Vec<&str> = again.expect(&shown).split_whitespace().skip(1).collect();
-    let run = swelkie(place.path(), &again);
-    let shown = text(&run.stdout);
-    assert!(shown.starts_with("INVALID: lost"), "{shown}");
-    assert!(shown.contains("partition n"), "{shown}");
+        .find_map(|line| line.strip_prefix("reproduce "));
+    let mut reproduce: Vec<&str> = reproduce
+        .expect(&stdout)
+        .split_whitespace()
+        .skip(1)
+        .collect();
+    reproduce.push("--json");
+    let run = swelkie(temp.path(), &reproduce);
+    let report = Report::from_json(&run.stdout).expect("a report");
+    assert_eq!(report.anomalies[0].kind, "lost");
+    assert_eq!(report.plan.nodes.len(), 2);
+    let [fault] = &report.faults[..] else {
+        panic!("expected one fault: {:?}", report.faults);
+    };
+    assert!(fault.summary.starts_with("partition n"), "{fault:?}");
 }
 
 #[test]
-fn what_does_not_fail_cannot_be_made_smaller() {
-    let place = tempfile::tempdir().unwrap();
-    let flags = "test -w echo --builtin echo --sim --time-limit 1";
-    swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
-    let run = swelkie(place.path(), &["shrink"]);
-    let said = text(&run.stderr);
-    assert_eq!(run.status.code(), Some(254), "{said}");
-    assert!(said.contains("is not invalid"), "{said}");
+fn valid_run_cannot_be_shrunk() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "test -w echo --builtin echo --sim --time-limit 1 --seed 1";
+    swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &["shrink"]);
+    let stderr = text(&run.stderr);
+    assert_eq!(run.status.code(), Some(254), "{stderr}");
+    insta::assert_snapshot!(redact(&stderr));
 }
 
 #[test]
-fn a_hunt_finds_each_cause_and_the_command_that_repeats_it() {
-    let place = tempfile::tempdir().unwrap();
+fn hunt_finds_and_reproduces_each_cause() {
+    let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w broadcast --builtin flood --seed 1 --budget 4";
-    let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
-    let shown = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(1), "{shown}");
-    let directory = place.path().join("store/hunt/1-1");
-    let page = std::fs::read_to_string(directory.join("hunt.html")).expect(&shown);
-    let links = page.split("href=\"").skip(1);
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(1), "{stdout}");
+    let directory = temp.path().join("store/hunt/1-1");
+    let html = std::fs::read_to_string(directory.join("hunt.html")).expect(&stdout);
+    let links = html.split("href=\"").skip(1);
     let links = links.map(|rest| directory.join(rest.split('"').next().unwrap()));
     assert!(
         links.filter(|report| report.is_file()).count() >= 2,
-        "{page}"
+        "{html}"
     );
-    for reason in ["lost/lost-on-restart", "lost/not-retried"] {
-        let (_, found) = shown.split_once(&format!("\n{reason}\n")).expect(&shown);
-        let again = found.lines().find_map(|line| line.strip_prefix("again "));
-        let page = found.lines().find_map(|line| line.strip_prefix("report "));
-        assert!(place.path().join(page.expect(&shown).trim()).exists());
-        let mut again: Vec<&str> = again.expect(&shown).split_whitespace().skip(1).collect();
-        again.push("--json");
-        let run = swelkie(place.path(), &again);
+    for key in ["lost/lost-on-restart", "lost/not-retried"] {
+        let (_, found) = stdout.split_once(&format!("\n{key}\n")).expect(&stdout);
+        let reproduce = found
+            .lines()
+            .find_map(|line| line.strip_prefix("reproduce "));
+        let report_path = found.lines().find_map(|line| line.strip_prefix("report "));
         assert!(
-            text(&run.stdout).contains(&format!("\"key\": \"{reason}\"")),
-            "{shown}"
+            temp.path()
+                .join(report_path.expect(&stdout).trim())
+                .exists()
+        );
+        let mut reproduce: Vec<&str> = reproduce
+            .expect(&stdout)
+            .split_whitespace()
+            .skip(1)
+            .collect();
+        reproduce.push("--json");
+        let run = swelkie(temp.path(), &reproduce);
+        let report = Report::from_json(&run.stdout).expect("a report");
+        assert!(
+            report.causes.iter().any(|cause| cause.key == key),
+            "{stdout}"
         );
     }
 }
 
 #[test]
-fn a_hunt_for_what_is_not_there_finds_nothing() {
-    let place = tempfile::tempdir().unwrap();
+fn hunt_passes_correct_node() {
+    let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w unique-ids --builtin unique-ids --seed 1 --budget 1";
-    let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
-    let shown = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{shown}");
-    assert!(shown.starts_with("Passed: hunt: "), "{shown}");
-    assert!(
-        !shown.contains(" 0% of the runs had a new order"),
-        "{shown}"
-    );
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{stdout}");
+    assert!(stdout.starts_with("Passed: hunt: "), "{stdout}");
+    let coverage = stdout.lines().find(|line| line.starts_with("coverage"));
+    assert!(!coverage.expect(&stdout).contains(" 0% "), "{stdout}");
 }
 
 #[test]
-fn a_hunt_in_which_no_run_can_be_judged_does_not_pass() {
-    let place = tempfile::tempdir().unwrap();
+fn hunt_with_only_undecided_runs_is_incomplete() {
+    let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w echo --builtin echo --seed 1 --time-limit 0 --budget 100ms";
-    let run = swelkie(place.path(), &flags.split_whitespace().collect::<Vec<_>>());
-    let shown = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(2), "{shown}");
-    assert!(shown.contains("undecided (no-operations)"), "{shown}");
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(2), "{stdout}");
+    assert!(stdout.contains("undecided (no-operations)"), "{stdout}");
 }
 
 #[test]
@@ -103,16 +121,16 @@ fn hunt_does_not_count_undecided_runs_as_failed() {
         directory.path(),
         &flags.split_whitespace().collect::<Vec<_>>(),
     );
-    let shown = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{shown}");
-    let header = shown.lines().find(|line| line.starts_with("test "));
-    let columns: Vec<&str> = header.expect(&shown).split_whitespace().collect();
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{stdout}");
+    let header = stdout.lines().find(|line| line.starts_with("test "));
+    let columns: Vec<&str> = header.expect(&stdout).split_whitespace().collect();
     assert_eq!(columns, ["test", "seeds", "passed", "undecided"]);
 }
 
 #[test]
 fn interrupted_shrink_reports_the_signal() {
-    // Crashes in the original run. In later runs it creates `shrinking` and never answers.
+    // Crashes in the original run. In later runs it creates `shrinking` and never replies.
     let node = "test -e first || { : > first; exit 1; }; : > shrinking; exec sleep 9999";
     let flags = "test -w echo --bin sh --node-count 1 --init-timeout 100 --cwd";
     for (signal, status, combined) in [(Signal::INT, 130, false), (Signal::TERM, 143, true)] {

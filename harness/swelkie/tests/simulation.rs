@@ -1,4 +1,4 @@
-//! Simulated clusters: same seed, same bytes; what survives which faults.
+//! Tests of simulated built-in nodes: determinism, and verdicts under faults.
 
 use std::time::Duration;
 
@@ -7,10 +7,9 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::{Seed, Sensitivity};
-use swelkie_report::summary::summary;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, ViolationReport};
 
-use crate::common::{Run, story};
+use crate::common::{Run, report_json};
 
 fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim("broadcast", spec).with(|options| {
@@ -25,19 +24,19 @@ fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     })
 }
 
-/// Everything but the `run` object of `results.json`.
-fn bytes(run: &Run) -> Vec<Vec<u8>> {
+/// Returns the contents of the run's files, without the `run` object of `results.json`.
+fn deterministic_files(run: &Run) -> Vec<Vec<u8>> {
     let results = run.bytes("results.json");
     let mut results: serde_json::Value = serde_json::from_slice(&results).expect("JSON");
     results.as_object_mut().expect("an object").remove("run");
-    let mut all = vec![serde_json::to_vec(&results).expect("JSON")];
-    all.extend(["history.jsonl", "messages.jsonl", "faults.toml"].map(|name| run.bytes(name)));
-    all
+    let mut files = vec![serde_json::to_vec(&results).expect("JSON")];
+    files.extend(["history.jsonl", "messages.jsonl", "faults.toml"].map(|name| run.bytes(name)));
+    files
 }
 
 #[test]
-fn the_same_seed_gives_the_same_bytes_and_another_seed_does_not() {
-    let every = [
+fn seed_determines_output() {
+    let kinds = [
         "partition",
         "kill",
         "pause",
@@ -46,22 +45,22 @@ fn the_same_seed_gives_the_same_bytes_and_another_seed_does_not() {
         "latency",
         "one-way",
     ];
-    let of = |seed| {
-        let run = broadcast("flood-retry", seed, &every);
+    let run_with_seed = |seed| {
+        let run = broadcast("flood-retry", seed, &kinds);
         run.report();
-        bytes(&run)
+        deterministic_files(&run)
     };
-    let first = of(7);
+    let first = run_with_seed(7);
     assert!(
         first.iter().all(|file| file.len() > 100),
-        "there is something to compare"
+        "the files should not be empty"
     );
-    assert_eq!(first, of(7));
-    assert_ne!(first, of(8));
+    assert_eq!(first, run_with_seed(7));
+    assert_ne!(first, run_with_seed(8));
 }
 
 #[test]
-fn flood_retry_is_valid_under_every_kind_of_fault() {
+fn flood_retry_tolerates_every_fault() {
     let kinds = [
         "partition",
         "kill",
@@ -78,13 +77,13 @@ fn flood_retry_is_valid_under_every_kind_of_fault() {
             report.validity,
             Validity::Valid,
             "{kind}, seed {seed}: {}",
-            story(&report)
+            report_json(&report)
         );
     }
 }
 
 #[test]
-fn flood_loses_messages_under_partitions_and_the_evidence_names_message_node_and_fault() {
+fn flood_loses_values_under_partitions() {
     let mut invalid = 0;
     for seed in 0..10 {
         let run = broadcast("flood", seed, &["partition"]);
@@ -97,7 +96,7 @@ fn flood_loses_messages_under_partitions_and_the_evidence_names_message_node_and
             .anomalies
             .iter()
             .find(|anomaly| anomaly.kind == "lost");
-        let lost = lost.unwrap_or_else(|| panic!("seed {seed}: {}", story(&report)));
+        let lost = lost.unwrap_or_else(|| panic!("seed {seed}: {}", report_json(&report)));
         assert!(lost.value.is_some() && lost.node_name.is_some(), "{lost:?}");
         assert!(
             lost.text.contains("partition"),
@@ -107,12 +106,12 @@ fn flood_loses_messages_under_partitions_and_the_evidence_names_message_node_and
     }
     assert!(
         invalid >= 8,
-        "partitions broke flood in {invalid} of 10 runs only"
+        "only {invalid} of 10 partitioned runs were invalid"
     );
 }
 
 #[test]
-fn flood_is_valid_on_every_topology_when_nothing_goes_wrong() {
+fn flood_is_valid_on_every_topology() {
     let shapes = [
         "line",
         "grid",
@@ -136,61 +135,61 @@ fn flood_is_valid_on_every_topology_when_nothing_goes_wrong() {
             report.validity,
             Validity::Valid,
             "{shape}: {}",
-            story(&report)
+            report_json(&report)
         );
     }
 }
 
-/// Replies have the fields that the protocol lists and no others.
+/// Asserts that the nodes committed no protocol violation that Maelstrom would reject.
 fn assert_portable(report: &Report) {
-    let told = summary(report, false);
-    assert!(!told.contains("Maelstrom would refuse"), "{told}");
+    let violations = ViolationReport::rejected_by_maelstrom(&report.violations);
+    assert!(violations.is_empty(), "{violations:?}");
 }
 
 #[test]
-fn every_built_in_node_is_valid_at_its_own_workloads_unless_it_leaves_that_to_chance() {
+fn builtin_nodes_pass_their_workloads() {
     let nodes = swelkie_nodes::registry::entries();
     for entry in nodes.filter(|entry| !entry.hidden && !entry.process_only) {
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
                 options.rate = Rate::PerSecond(50.0);
                 options.time_limit = Duration::from_secs(8);
-                // Without latency what circulates would never let time pass.
+                // With zero latency, messages that circulate forever would stop virtual time.
                 options.latency = Latency::constant(Duration::from_millis(20));
             });
             let report = run.report();
             assert_portable(&report);
             assert!(
                 report.validity == Validity::Valid || !entry.guarantees.reaches_all,
-                "{} at {workload}: {}",
+                "{} on {workload}: {}",
                 entry.name,
-                story(&report)
+                report_json(&report)
             );
         }
     }
 }
 
 #[test]
-fn every_planted_bug_is_caught() {
-    // Whoever forgets a vote has to be asked twice: `registers` sees to that.
-    let planted = swelkie_nodes::registry::entries()
+fn every_seeded_bug_is_caught() {
+    // A forgotten vote shows only if the node is asked to vote twice. `registers` covers that.
+    let buggy_nodes = swelkie_nodes::registry::entries()
         .filter(|entry| entry.name.starts_with("broken-") && !entry.name.ends_with("forgets-vote"));
-    for entry in planted {
+    for entry in buggy_nodes {
         for &workload in entry.workloads {
             let caught = (0..5).any(|seed| {
                 let run = Run::sim(workload, entry.name).with(|options| {
                     options.seed = Seed(seed);
                     options.rate = Rate::PerSecond(50.0);
-                    // Where messages take no time nobody is overtaken.
+                    // With zero latency, operations never overlap.
                     options.latency = Latency::constant(Duration::from_millis(20));
                     options.nemesis = vec!["kill".to_owned()];
                     options.nemesis_interval = Duration::from_secs(3);
                     if entry.name == "broken-raft-stale-reads" {
-                        // What is killed forgets that it was the leader.
+                        // A killed leader forgets that it was the leader, so it serves no stale reads.
                         options.nemesis = vec!["partition".to_owned()];
                     }
                     if entry.name == "broken-leaks" {
-                        // Where everything is for everybody nothing can leak.
+                        // Only restricted values can leak.
                         options.labels.sensitivities = vec![Sensitivity::Team];
                     }
                 });
@@ -198,78 +197,81 @@ fn every_planted_bug_is_caught() {
                 assert_portable(&report);
                 report.validity == Validity::Invalid
             });
-            assert!(
-                caught,
-                "{} at {workload} was never judged invalid",
-                entry.name
-            );
+            assert!(caught, "{} was never invalid on {workload}", entry.name);
         }
     }
 }
 
 #[test]
-fn messages_per_operation_are_told_until_recovery_and_for_the_whole_wait_by_their_names() {
-    // It compares sets with a peer for ever.
-    let figures = |change: fn(&mut Options)| {
+fn msgs_per_op_metrics_cover_different_windows() {
+    // `set-hash` keeps comparing sets with its peers, even after convergence.
+    let metrics = |change: fn(&mut Options)| {
         let run = broadcast("set-hash", 1, &[]).with(|options| {
             options.time_limit = Duration::from_secs(2);
             options.agreement = None;
             change(options);
         });
         let report = run.report();
-        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-        let figure = |name: &str| report.metrics.get(name).map(|figure| figure.as_f64());
-        ["net.until-recovery.msgs-per-op", "net.servers.msgs-per-op"].map(figure)
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+        let metric = |name: &str| report.metrics.get(name).map(|metric| metric.as_f64());
+        ["net.until-recovery.msgs-per-op", "net.servers.msgs-per-op"].map(metric)
     };
-    let [until, whole] = figures(|_| {});
-    let fixed = figures(|options| options.recovery.fixed = true);
-    assert_eq!(fixed, [whole, whole], "the reference waits, and reads once");
-    assert!(until > Some(0.0) && whole > until.map(|until| 2.0 * until));
-    // A run that ends sooner judges by what it has.
-    let sooner = figures(|options| {
+    let [until_recovery, full_wait] = metrics(|_| {});
+    let fixed = metrics(|options| options.recovery.fixed = true);
+    assert_eq!(
+        fixed,
+        [full_wait, full_wait],
+        "a fixed recovery waits in full and reads once, as Maelstrom does"
+    );
+    assert!(
+        until_recovery > Some(0.0)
+            && full_wait > until_recovery.map(|until_recovery| 2.0 * until_recovery)
+    );
+    // If the run ends early, the assertion uses the metric up to the end of recovery.
+    let ended_early = metrics(|options| {
         options.agreement = Some(Duration::ZERO);
         options.assertions = vec!["net.servers.msgs-per-op > 0".to_owned()];
     });
-    assert_eq!(sooner, [until, None]);
+    assert_eq!(ended_early, [until_recovery, None]);
 }
 
 #[test]
-fn messages_per_operation_can_be_asserted_on_a_slow_network_and_where_nothing_is_read_in_the_end() {
+fn msgs_per_op_is_always_assertable() {
     let slow = broadcast("flood", 1, &[]).with(|options| {
         options.latency = Latency::constant(Duration::from_secs(2));
     });
-    // A node is asked once more after its pause.
-    let asked_again = Run::sim("unique-ids", "unique-ids").with(|options| {
+    // This workload has no final reads, but a node is probed once more after its pause.
+    let without_final_reads = Run::sim("unique-ids", "unique-ids").with(|options| {
         options.seed = Seed(2);
         options.rate = Rate::PerSecond(2.0);
         options.time_limit = Duration::from_secs(30);
         options.nemesis = vec!["pause".to_owned()];
         options.nemesis_interval = Duration::from_secs(6);
     });
-    for run in [slow, asked_again] {
+    for run in [slow, without_final_reads] {
         let run = run.with(|options| {
             options.agreement = None;
             options.assertions = vec!["net.servers.msgs-per-op < 100".to_owned()];
         });
         let report = run.report();
-        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     }
 }
 
 #[test]
-fn a_run_without_operations_is_unknown() {
+fn run_without_operations_is_unknown() {
     let run = Run::sim("broadcast", "flood").with(|options| options.time_limit = Duration::ZERO);
     let report = run.report();
     assert_eq!(
         (report.validity, report.exit_status),
         (Validity::Unknown, 2),
         "{}",
-        story(&report)
+        report_json(&report)
     );
 }
 
 #[test]
-fn a_thousand_nodes_are_simulated() {
+fn simulates_a_thousand_nodes() {
     let run = broadcast("flood", 1, &[]).nodes(1000).with(|options| {
         options.time_limit = Duration::from_secs(2);
         options.journal_messages = false;
@@ -277,9 +279,9 @@ fn a_thousand_nodes_are_simulated() {
     assert_eq!(run.report().validity, Validity::Valid);
 }
 
-/// Nodes that work in rounds of 100 ms, and messages that take as long or a little longer.
+/// The nodes gossip in rounds of 100 ms. Latency is either one round or 1 ms longer.
 #[test]
-fn a_millisecond_more_latency_than_a_round_takes_changes_no_median_by_much() {
+fn median_latency_is_continuous_at_round_length() {
     let median = |spec, latency| {
         let run = Run::sim("broadcast", spec).nodes(25).with(|options| {
             options.rate = Rate::PerSecond(40.0);
@@ -290,9 +292,12 @@ fn a_millisecond_more_latency_than_a_round_takes_changes_no_median_by_much() {
         run.report().metrics.0["broadcast.stable-latency.p50"].as_f64()
     };
     for spec in ["shared-with", "full-set"] {
-        let [round, more] = [100, 101].map(|latency| median(spec, latency));
-        let change = more / round - 1.0;
-        println!("{spec}: {round} ms, then {more} ms: {change:+.3}");
-        assert!(change.abs() < 0.08, "{spec}: {round} ms, then {more} ms");
+        let [baseline, delayed] = [100, 101].map(|latency| median(spec, latency));
+        let change = delayed / baseline - 1.0;
+        println!("{spec}: {baseline} ms, then {delayed} ms: {change:+.3}");
+        assert!(
+            change.abs() < 0.08,
+            "{spec}: {baseline} ms, then {delayed} ms"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! A simulated run agrees with a live run, or says that it cannot be simulated.
+//! A simulated run either agrees with a live run or reports a simulator limit.
 
 use std::os::unix::process::CommandExt as _;
 
@@ -8,10 +8,10 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
 use crate::common::runtimes::prepare;
-use crate::common::{Run, command, story, swelkie};
+use crate::common::{Run, command, report_json, swelkie};
 
 /// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
-fn expect(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
+fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
     let directory = tempfile::tempdir().unwrap();
     prepare("waiting.c", directory.path()).expect("a C compiler");
     let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"2s\"\nfor = \"100ms\"\n";
@@ -32,50 +32,50 @@ fn expect(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
         (report.validity, &*found),
         (validity, kinds),
         "{}",
-        story(&report)
+        report_json(&report)
     );
     report
 }
 
 #[test]
 fn output_is_charged_per_line() {
-    let [bytewise, whole] = ["1", "4096"].map(|size| {
+    let [bytewise, buffered] = ["1", "4096"].map(|size| {
         let run = Run::script("echo", "chunked.py", &[size])
             .nodes(1)
             .with(|options| (options.sim, options.seed) = (true, Seed(1)));
         assert_eq!(run.report().validity, Validity::Valid);
         run.bytes("messages.jsonl")
     });
-    assert!(bytewise == whole);
+    assert!(bytewise == buffered);
 }
 
 #[test]
 fn endless_line_advances_time() {
-    expect("no-newline", Validity::Invalid, &["unresponsive"]);
+    assert_verdict("no-newline", Validity::Invalid, &["unresponsive"]);
 }
 
 #[test]
 fn nodes_see_several_cpus() {
-    expect("second-cpu", Validity::Valid, &[]);
+    assert_verdict("second-cpu", Validity::Valid, &[]);
 }
 
 #[test]
 fn spin_loops_are_released() {
     for mode in ["rdtsc", "syscall", "alarm"] {
-        expect(mode, Validity::Valid, &[]);
+        assert_verdict(mode, Validity::Valid, &[]);
     }
 }
 
 #[test]
 fn opaque_busy_wait_is_unknown() {
     for mode in ["counting", "ioctl", "backoff"] {
-        expect(mode, Validity::Unknown, &["simulator-limit"]);
+        assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);
     }
 }
 
 #[test]
-fn unmodelled_call_is_unknown() {
-    let report = expect(
+fn unmodeled_call_is_unknown() {
+    let report = assert_verdict(
         "--nemesis clock fifo",
         Validity::Unknown,
         &["simulator-limit"],
@@ -90,9 +90,9 @@ fn unmodelled_call_is_unknown() {
 
 #[test]
 fn sigstop_lasts_until_sigcont() {
-    expect("stop", Validity::Invalid, &["unresponsive"]);
-    expect("--faults pause.toml stop", Validity::Valid, &[]);
-    expect("stop-child", Validity::Valid, &[]);
+    assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
+    assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);
+    assert_verdict("stop-child", Validity::Valid, &[]);
 }
 
 #[test]

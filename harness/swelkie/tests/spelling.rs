@@ -1,4 +1,4 @@
-//! Whitespace, key order and string escapes change no verdict.
+//! JSON whitespace, key order and string escapes must not affect verdicts.
 
 use std::fmt::Write as _;
 
@@ -13,7 +13,7 @@ use swelkie_workloads::{GeneratorContext, Reply, ReplyFields};
 use crate::histories::{BUILTINS, recorded_run, verdict};
 
 /// Serializes a value with random whitespace, key order and escapes.
-fn respell(value: &Value, rng: &mut TestRng) -> String {
+fn random_json(value: &Value, rng: &mut TestRng) -> String {
     let text = match value {
         Value::String(text) => {
             let mut quoted = String::new();
@@ -29,16 +29,20 @@ fn respell(value: &Value, rng: &mut TestRng) -> String {
             format!("\"{quoted}\"")
         }
         Value::Array(items) => {
-            let items: Vec<_> = items.iter().map(|item| respell(item, rng)).collect();
+            let items: Vec<_> = items.iter().map(|item| random_json(item, rng)).collect();
             format!("[{}{}]", items.join(","), whitespace(rng))
         }
         Value::Object(fields) => {
-            let mut spelled = Vec::new();
+            let mut members = Vec::new();
             for (key, value) in fields {
-                let field = format!("{}:{}", respell(&json!(key), rng), respell(value, rng));
-                spelled.insert(rng.next_u32() as usize % (spelled.len() + 1), field);
+                let field = format!(
+                    "{}:{}",
+                    random_json(&json!(key), rng),
+                    random_json(value, rng)
+                );
+                members.insert(rng.next_u32() as usize % (members.len() + 1), field);
             }
-            format!("{{{}{}}}", spelled.join(","), whitespace(rng))
+            format!("{{{}{}}}", members.join(","), whitespace(rng))
         }
         other => other.to_string(),
     };
@@ -69,15 +73,15 @@ fn any_json() -> impl Strategy<Value = Value> {
 }
 
 #[test]
-fn history_spelling_is_irrelevant() {
+fn history_formatting_is_irrelevant() {
     for (workload, builtin) in BUILTINS {
         let run = recorded_run(workload, builtin);
-        run.unchecked();
+        run.report_unchecked();
         let history = String::from_utf8(run.bytes("history.jsonl")).unwrap();
         let expected = verdict(workload, &history);
         let events: Vec<Value> = history.lines().map(|line| line.parse().unwrap()).collect();
         proptest!(ProptestConfig::with_cases(4), |(mut rng in any_rng())| {
-            let lines: Vec<_> = events.iter().map(|event| respell(event, &mut rng)).collect();
+            let lines: Vec<_> = events.iter().map(|event| random_json(event, &mut rng)).collect();
             prop_assert_eq!(&verdict(workload, &lines.join("\n")), &expected);
         });
     }
@@ -106,21 +110,21 @@ fn reply_to(workload: &str, request: &Value, payload: &Value) -> Value {
 fn interpret(
     name: &str,
     payload: &Value,
-    mut spell: impl FnMut(&Value) -> String,
+    mut serialize: impl FnMut(&Value) -> String,
 ) -> (Vec<swelkie_checkers::Value>, ValueTable) {
     let mut workload = registry::build(name, &Options::default()).unwrap();
-    let (mut elements, mut rng) = (ValueTable::default(), Seed(1).rng());
-    let mut turn = GeneratorContext {
+    let (mut values, mut rng) = (ValueTable::default(), Seed(1).rng());
+    let mut context = GeneratorContext {
         process: 0,
         slot: 0,
         node: 0,
         nodes: 1,
         slots: 1,
-        values: &mut elements,
+        values: &mut values,
         rng: &mut rng,
     };
     let mut invocations: Vec<_> = (0..10)
-        .filter_map(|_| workload.generate(&mut turn))
+        .filter_map(|_| workload.generate(&mut context))
         .collect();
     if name == "kafka" {
         // A client generates these only after its first assign has completed.
@@ -135,30 +139,30 @@ fn interpret(
     let mut outputs = Vec::new();
     for invocation in &invocations {
         let request: Value = workload
-            .request(invocation, &elements)
+            .request(invocation, &values)
             .unwrap()
             .parse()
             .unwrap();
-        let body = Body::concat(&[spell(&reply_to(name, &request, payload)).trim()]);
+        let body = Body::concat(&[serialize(&reply_to(name, &request, payload)).trim()]);
         let reply = Reply {
             node: 0,
             invocation,
             body: &ReplyFields::parse(&body),
-            values: &mut elements,
+            values: &mut values,
         };
         outputs.push(workload.interpret(reply).unwrap().value);
     }
-    (outputs, elements)
+    (outputs, values)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
-    fn reply_spelling_is_irrelevant(payload in any_json(), mut rng in any_rng()) {
+    fn reply_formatting_is_irrelevant(payload in any_json(), mut rng in any_rng()) {
         for workload in WORKLOADS {
-            let respelled = interpret(workload.name, &payload, |reply| respell(reply, &mut rng));
-            prop_assert_eq!(respelled, interpret(workload.name, &payload, Value::to_string));
+            let reformatted = interpret(workload.name, &payload, |reply| random_json(reply, &mut rng));
+            prop_assert_eq!(reformatted, interpret(workload.name, &payload, Value::to_string));
         }
     }
 }

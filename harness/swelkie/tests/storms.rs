@@ -1,5 +1,4 @@
-//! Real nodes that never come to rest: those that multiply what they hear, at any pace, and
-//! those that do not.
+//! Tests of message storm detection, using external programs that never become idle.
 
 use std::time::Duration;
 
@@ -11,12 +10,13 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story};
+use crate::common::{Run, report_json};
 
-/// Nodes that need so many milliseconds for a message. One bound is soon passed by fast
-/// nodes, the other by slow ones.
-fn nodes(script: &str, pace: &str) -> Run {
-    Run::script("broadcast", script, &[pace])
+/// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
+///
+/// Fast nodes exceed one of the detector's two thresholds, and slow nodes exceed the other.
+fn cluster(script: &str, delay_ms: &str) -> Run {
+    Run::script("broadcast", script, &[delay_ms])
         .nodes(3)
         .with(|options| {
             options.topology = TopologyChoice::Shape("total".parse().expect("a topology"));
@@ -27,9 +27,9 @@ fn nodes(script: &str, pace: &str) -> Run {
         })
 }
 
-/// The story of a storm.
-fn storm(report: &Report) -> &str {
-    let text = story(report);
+/// Asserts that the run failed with a message storm, and returns the anomaly's text.
+fn assert_storm(report: &Report) -> &str {
+    let text = report_json(report);
     let verdict = (report.validity, report.exit_status);
     assert_eq!(verdict, (Validity::Invalid, 1), "{text}");
     assert_eq!(report.anomalies[0].kind, "message-storm", "{text}");
@@ -37,32 +37,32 @@ fn storm(report: &Report) -> &str {
 }
 
 #[test]
-fn slow_nodes_have_the_same_storms_as_fast_ones() {
-    for pace in ["2", "20"] {
-        let report = nodes("storm.py", pace).report();
-        let text = storm(&report);
+fn detects_storms_of_slow_nodes() {
+    for delay_ms in ["2", "20"] {
+        let report = cluster("storm.py", delay_ms).report();
+        assert_storm(&report);
         assert!(
-            text.contains(r#"copies of `{"type": "broadcast", "message": "#),
-            "{text}"
+            report.anomalies[0].value.is_some(),
+            "{}",
+            report_json(&report)
         );
-        assert!(report.anomalies[0].value.is_some(), "{text}");
     }
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn what_goes_round_for_ever_is_no_storm_and_neither_are_heartbeats_nor_errors() {
-    for pace in ["0", "2"] {
-        let report = nodes("endless.pl", pace).report();
-        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+fn steady_traffic_is_not_a_storm() {
+    for delay_ms in ["0", "2"] {
+        let report = cluster("never_idle.pl", delay_ms).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     }
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn virtual_time_has_the_same_storms_in_every_run_and_slows_down_what_goes_round_for_ever() {
+fn simulation_handles_endless_traffic_deterministically() {
     let simulated = |script: &str| {
-        nodes(script, "0").with(|options| {
+        cluster(script, "0").with(|options| {
             options.sim = true;
             options.seed = Seed(1);
             options.rate = Rate::PerSecond(5.0);
@@ -72,35 +72,36 @@ fn virtual_time_has_the_same_storms_in_every_run_and_slows_down_what_goes_round_
     };
     let runs = [0, 1].map(|_| {
         let run = simulated("storm.py");
-        storm(&run.report());
-        run.bytes("messages.jsonl")
+        (
+            assert_storm(&run.report()).to_owned(),
+            run.bytes("messages.jsonl"),
+        )
     });
-    assert!(runs[0] == runs[1], "another time it is otherwise");
-    let report = simulated("endless.pl").report();
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    let [warning] = &report.warnings[..] else {
-        panic!("{:?}", report.warnings);
-    };
-    assert!(warning.contains(" never came to rest"), "{warning}");
+    assert!(runs[0] == runs[1], "the two runs differ");
+    // Counts and times depend on the system calls of the installed Python version.
+    let numbers = regex_lite::Regex::new(r"\(10 after [^)]*\)|\d[\d,.]*\b( [mµ]?s\b)?").unwrap();
+    insta::assert_snapshot!("simulated_storm", numbers.replace_all(&runs[0].0, "#"));
+    let report = simulated("never_idle.pl").report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    insta::assert_snapshot!("never_idle_warning", report.warnings.join("\n"));
 }
 
 #[test]
-fn a_storm_ends_the_run_with_every_copy_counted() {
-    let run = nodes("storm.py", "0").with(|options| {
+fn storm_aborts_run_and_reports_growth() {
+    let run = cluster("storm.py", "0").with(|options| {
         options.time_limit = Duration::from_secs(60);
         options.latency = Latency::constant(Duration::from_millis(50));
     });
     let report = run.report();
-    let text = storm(&report);
-    for part in [
-        " times between nodes within ",
-        "10 after ",
-        "1,000 after ",
-        "alone sent",
-    ] {
-        assert!(text.contains(part), "{part}: {text}");
+    let text = assert_storm(&report);
+    // The timing of a live run varies, so this cannot be a snapshot.
+    for copies in ["10 after ", "1,000 after "] {
+        assert!(text.contains(copies), "{copies}: {text}");
     }
-    let zero = report.milestones.zero.expect("it began");
+    let zero = report
+        .milestones
+        .zero
+        .expect("operations should have started");
     let end = report.milestones.end.since(zero);
     assert!(end < Duration::from_secs(30), "{text}");
     let journal = run.bytes("messages.jsonl").len();
@@ -108,7 +109,7 @@ fn a_storm_ends_the_run_with_every_copy_counted() {
 }
 
 #[test]
-fn under_a_limit_out_of_reach_every_operation_is_answered_or_times_out_and_the_run_ends() {
+fn run_terminates_without_storm_limit() {
     let run = Run::script("broadcast", "storm.py", &["0"]).with(|options| {
         options.engine.storm_limit = u64::MAX;
         options.time_limit = Duration::from_secs(2);
@@ -122,19 +123,20 @@ fn under_a_limit_out_of_reach_every_operation_is_answered_or_times_out_and_the_r
         report
             .metrics
             .get(name)
-            .map_or(0.0, |figure| figure.as_f64())
+            .map_or(0.0, |metric| metric.as_f64())
     };
-    assert!(count("ops.count") >= 10.0, "{}", story(&report));
-    assert_eq!(count("ops.pending"), 0.0, "{}", story(&report));
+    assert!(count("ops.count") >= 10.0, "{}", report_json(&report));
+    assert_eq!(count("ops.pending"), 0.0, "{}", report_json(&report));
     assert_ne!(
         report.anomalies.first().map(|anomaly| &*anomaly.kind),
         Some("message-storm")
     );
     assert!(
-        report
-            .milestones
-            .end
-            .since(report.milestones.zero.expect("it began"))
-            < Duration::from_secs(20)
+        report.milestones.end.since(
+            report
+                .milestones
+                .zero
+                .expect("operations should have started")
+        ) < Duration::from_secs(20)
     );
 }

@@ -1,8 +1,7 @@
-//! Every strategy keeps the promises it makes, on every seed, and needs those it does
-//! not make: under trouble that it promises nothing about, some seed is invalid.
+//! Checks that the guarantees each gossip strategy declares are exact.
 //!
-//! One test per kind of trouble; each runs all strategies with their default parameters
-//! in simulated clusters, checked like any other run.
+//! A declared guarantee must hold on every seed, and an undeclared one must fail on some seed.
+//! Each test simulates every strategy, with default parameters, under one fault scenario.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -15,25 +14,25 @@ use swelkie_nodes::registry::{self, Guarantees, NodeEntry};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story};
+use crate::common::{Run, report_json};
 
-/// What goes wrong.
+/// A fault scenario.
 #[derive(Clone, Copy, Debug)]
-struct Trouble {
+struct Scenario {
     name: &'static str,
     schedule: &'static str,
-    /// Whether a strategy with these promises survives it.
-    promised: fn(Guarantees) -> bool,
+    /// Returns `true` if a strategy with these guarantees must tolerate the scenario.
+    guaranteed: fn(Guarantees) -> bool,
 }
 
-const CALM: Trouble = Trouble {
-    name: "nothing but latency",
+const FAULT_FREE: Scenario = Scenario {
+    name: "a fault-free network",
     schedule: "",
-    promised: |promises| promises.reaches_all,
+    guaranteed: |guarantees| guarantees.reaches_all,
 };
 
-const LOSS: Trouble = Trouble {
-    name: "a third of all messages lost, then a cut",
+const LOSS: Scenario = Scenario {
+    name: "33% message loss followed by a partition",
     schedule: r#"
         [[fault]]
         kind = "loss"
@@ -47,12 +46,12 @@ const LOSS: Trouble = Trouble {
         at = "3s"
         for = "2s"
     "#,
-    promised: |promises| promises.tolerates_loss,
+    guaranteed: |guarantees| guarantees.tolerates_loss,
 };
 
-/// All at once, so that nobody sends anything to a node that is down.
-const KILL_AT_REST: Trouble = Trouble {
-    name: "everybody killed between operations",
+/// Kills all nodes at once, so that no message is sent to a node that is down.
+const KILL_WHILE_IDLE: Scenario = Scenario {
+    name: "a kill of all nodes between operations",
     schedule: r#"
         [[fault]]
         kind = "kill"
@@ -60,11 +59,11 @@ const KILL_AT_REST: Trouble = Trouble {
         for = "10ms"
         targets = "all"
     "#,
-    promised: |promises| promises.reaches_all && promises.survives_kill,
+    guaranteed: |guarantees| guarantees.reaches_all && guarantees.survives_kill,
 };
 
-const KILL: Trouble = Trouble {
-    name: "nodes killed while others send to them",
+const KILL: Scenario = Scenario {
+    name: "kills with messages in flight",
     schedule: r#"
         [[fault]]
         kind = "kill"
@@ -78,21 +77,22 @@ const KILL: Trouble = Trouble {
         for = "1s"
         targets = "minority"
     "#,
-    promised: |promises| promises.tolerates_loss && promises.survives_kill,
+    guaranteed: |guarantees| guarantees.tolerates_loss && guarantees.survives_kill,
 };
 
-/// Seeds of each cluster; `SWELKIE_SEEDS` asks for more of them.
+/// Returns the seeds to run on each cluster. `SWELKIE_SEEDS` overrides their number.
 fn seeds() -> std::ops::Range<u64> {
-    let asked = std::env::var("SWELKIE_SEEDS").ok();
-    let count = asked.map_or(2, |count| count.parse().expect("a number of seeds"));
+    let requested = std::env::var("SWELKIE_SEEDS").ok();
+    let count = requested.map_or(2, |count| {
+        count.parse().expect("SWELKIE_SEEDS should be an integer")
+    });
     1..1 + count
 }
 
-/// Topologies by name, and how many nodes.
+/// The topology and node count of each cluster.
 const CLUSTERS: [(&str, usize); 4] = [("grid", 9), ("line", 5), ("tree3", 13), ("total", 25)];
 
-/// Where the records of every message are checked against the laws, too: they are what
-/// takes the time.
+/// The topologies whose message journal is also recorded and checked, which dominates the run time.
 const JOURNALED: [&str; 1] = ["line"];
 
 fn strategies() -> impl Iterator<Item = &'static NodeEntry> {
@@ -100,7 +100,7 @@ fn strategies() -> impl Iterator<Item = &'static NodeEntry> {
         .filter(|entry| entry.family.is_some() && !entry.hidden && !entry.causes_storm)
 }
 
-fn run(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed: u64) -> Report {
+fn run(spec: &str, scenario: Scenario, (topology, nodes): (&str, usize), seed: u64) -> Report {
     let shape = topology.parse().expect("a topology");
     let run = Run::sim("broadcast", spec).nodes(nodes).with(|options| {
         options.seed = Seed(seed);
@@ -113,94 +113,99 @@ fn run(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed: u64
         };
         options.journal_messages = JOURNALED.contains(&topology);
     });
-    let run = if trouble.schedule.is_empty() {
+    let run = if scenario.schedule.is_empty() {
         run
     } else {
-        run.schedule(trouble.schedule)
+        run.schedule(scenario.schedule)
     };
     run.report()
 }
 
-/// Nobody is lucky on so many seeds.
-const LUCKY: u64 = 20;
+/// The exclusive upper bound on the seeds that are searched for a counterexample.
+const SEED_SEARCH_LIMIT: u64 = 20;
 
-/// The command that runs one of them again.
-fn command(spec: &str, trouble: Trouble, (topology, nodes): (&str, usize), seed: u64) -> String {
+/// Returns the command that reproduces a run.
+fn command(spec: &str, scenario: Scenario, (topology, nodes): (&str, usize), seed: u64) -> String {
     let mut command = format!(
         "swelkie test --sim -w broadcast --builtin {spec} --node-count {nodes} --topology {topology} \
          --seed {seed} --rate 10 --time-limit 5 --latency 10 --latency-dist exponential"
     );
-    if !trouble.schedule.is_empty() {
+    if !scenario.schedule.is_empty() {
         let _ = write!(
             command,
             " --faults faults.toml, where faults.toml is\n{}",
-            trouble.schedule
+            scenario.schedule
         );
     }
     command
 }
 
-/// What this strategy does wrong under this trouble, if anything. A promise is looked at on
-/// a few seeds; the need of one that is not made on as many as it takes to show.
-fn holds(entry: &NodeEntry, trouble: Trouble) -> Result<(), String> {
-    let promised = (trouble.promised)(entry.guarantees);
-    let seeds = if promised { seeds() } else { 1..LUCKY };
+/// Checks that a strategy tolerates a scenario if and only if it guarantees to.
+///
+/// A guarantee is checked on a few seeds. Without one, seeds are tried until a run fails.
+fn check_guarantee(entry: &NodeEntry, scenario: Scenario) -> Result<(), String> {
+    let guaranteed = (scenario.guaranteed)(entry.guarantees);
+    let seeds = if guaranteed {
+        seeds()
+    } else {
+        1..SEED_SEARCH_LIMIT
+    };
     for seed in seeds {
         for cluster in CLUSTERS {
-            let report = run(entry.name, trouble, cluster, seed);
-            match (report.validity, promised) {
+            let report = run(entry.name, scenario, cluster, seed);
+            match (report.validity, guaranteed) {
                 (Validity::Valid, _) => {}
                 (_, false) => return Ok(()),
                 (validity, true) => {
                     return Err(format!(
-                        "{} promises to survive {}, but is {validity:?}:\n{}\nrun again: {}",
+                        "{} should tolerate {}, but is {validity:?}:\n{}\nreproduce: {}",
                         entry.name,
-                        trouble.name,
-                        story(&report),
-                        command(entry.name, trouble, cluster, seed)
+                        scenario.name,
+                        report_json(&report),
+                        command(entry.name, scenario, cluster, seed)
                     ));
                 }
             }
         }
     }
-    match promised {
+    match guaranteed {
         true => Ok(()),
         false => Err(format!(
-            "{} does not promise to survive {}, and yet did on every seed",
-            entry.name, trouble.name
+            "{} tolerated {} on every seed, but does not declare that guarantee",
+            entry.name, scenario.name
         )),
     }
 }
 
-fn all_hold(trouble: Trouble) {
-    let broken: Vec<String> = strategies()
-        .filter_map(|entry| holds(entry, trouble).err())
+fn check_all_strategies(scenario: Scenario) {
+    let failures: Vec<String> = strategies()
+        .filter_map(|entry| check_guarantee(entry, scenario).err())
         .collect();
-    assert!(broken.is_empty(), "{}", broken.join("\n\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 #[test]
-fn what_a_strategy_promises_in_calm_it_keeps_and_what_it_leaves_to_chance_fails() {
-    all_hold(CALM);
+fn delivery_guarantees_are_exact() {
+    check_all_strategies(FAULT_FREE);
 }
 
 #[test]
-fn a_strategy_reaches_everybody_through_loss_and_cuts_if_and_only_if_it_promises_to() {
-    all_hold(LOSS);
+fn loss_tolerance_guarantees_are_exact() {
+    check_all_strategies(LOSS);
 }
 
 #[test]
-fn what_was_acknowledged_survives_the_kill_of_everybody_if_and_only_if_it_is_promised() {
-    all_hold(KILL_AT_REST);
+fn durability_guarantees_are_exact() {
+    check_all_strategies(KILL_WHILE_IDLE);
 }
 
 #[test]
-fn a_strategy_survives_kills_amid_traffic_if_and_only_if_it_promises_to() {
-    all_hold(KILL);
+fn kill_tolerance_guarantees_are_exact() {
+    check_all_strategies(KILL);
 }
 
-/// A short run of real processes.
-fn live(entry: &NodeEntry) -> Result<(), String> {
+/// Checks a short live run of a strategy.
+fn check_live(entry: &NodeEntry) -> Result<(), String> {
     let target = Target::Builtin(entry.name.to_owned());
     let run = Run::new("broadcast", target).with(|options| {
         options.rate = Rate::PerSecond(40.0);
@@ -209,40 +214,39 @@ fn live(entry: &NodeEntry) -> Result<(), String> {
         options.recovery.timeout = Duration::from_secs(5);
     });
     let report = run.report();
-    // What is left to chance may be lost; nothing else may go wrong.
+    // A probabilistic strategy may lose values, but must have no other anomaly.
     let lost = |kind: &str| matches!(kind, "lost" | "never-read");
     let only_lost = report.anomalies.iter().all(|anomaly| lost(&anomaly.kind));
     match report.validity {
         Validity::Valid => Ok(()),
         Validity::Invalid if !entry.guarantees.reaches_all && only_lost => Ok(()),
-        _ => Err(format!("{}: {}", entry.name, story(&report))),
+        _ => Err(format!("{}: {}", entry.name, report_json(&report))),
     }
 }
 
 #[test]
-fn every_strategy_runs_as_real_processes() {
+fn every_strategy_runs_live() {
     let entries: Vec<&NodeEntry> = strategies().collect();
-    let broken: Vec<String> = std::thread::scope(|scope| {
-        let shares = entries.chunks(entries.len().div_ceil(4));
-        let threads: Vec<_> = shares
-            .map(|share| {
+    let failures: Vec<String> = std::thread::scope(|scope| {
+        let chunks = entries.chunks(entries.len().div_ceil(4));
+        let threads: Vec<_> = chunks
+            .map(|chunk| {
                 scope.spawn(|| {
-                    share
+                    chunk
                         .iter()
-                        .filter_map(|entry| live(entry).err())
+                        .filter_map(|entry| check_live(entry).err())
                         .collect::<Vec<_>>()
                 })
             })
             .collect();
-        let join =
-            |thread: std::thread::ScopedJoinHandle<Vec<String>>| thread.join().expect("no panic");
+        let join = |thread: std::thread::ScopedJoinHandle<Vec<String>>| thread.join().unwrap();
         threads.into_iter().flat_map(join).collect()
     });
-    assert!(broken.is_empty(), "{}", broken.join("\n\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
-/// How many messages the nodes send each other under such latencies.
-fn messages(name: &str, shape: LatencyShape, seed: u64) -> f64 {
+/// Returns the number of messages between nodes under the given latency distribution.
+fn message_count(name: &str, shape: LatencyShape, seed: u64) -> f64 {
     let run = Run::sim("broadcast", name).nodes(25).with(|options| {
         options.seed = Seed(seed);
         options.time_limit = Duration::from_secs(2);
@@ -252,19 +256,22 @@ fn messages(name: &str, shape: LatencyShape, seed: u64) -> f64 {
         };
         options.journal_messages = false;
     });
-    let figures = run.report().metrics;
-    figures.get("net.servers.msgs").expect("a figure").as_f64()
+    let metrics = run.report().metrics;
+    metrics
+        .get("net.servers.msgs")
+        .expect("a message count")
+        .as_f64()
 }
 
 #[test]
-fn messages_that_overtake_each_other_cause_no_storm_of_others() {
+fn reordering_does_not_amplify_traffic() {
     for entry in strategies() {
-        let in_order = messages(entry.name, LatencyShape::Constant, 1);
+        let in_order = message_count(entry.name, LatencyShape::Constant, 1);
         for seed in seeds() {
-            let mixed = messages(entry.name, LatencyShape::Exponential, seed);
+            let reordered = message_count(entry.name, LatencyShape::Exponential, seed);
             assert!(
-                mixed < 3.0 * in_order + 100.0,
-                "{}, seed {seed}: {mixed} instead of {in_order}",
+                reordered < 3.0 * in_order + 100.0,
+                "{}, seed {seed}: {reordered} instead of {in_order}",
                 entry.name
             );
         }

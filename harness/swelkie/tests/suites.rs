@@ -1,5 +1,4 @@
-//! Suites and sweeps as their users meet them: files, tables, exit statuses, what is
-//! left on disk; simulations and real processes.
+//! Command-line tests of suites and seed sweeps: output, exit statuses and retained files.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
@@ -7,9 +6,9 @@ use std::process::{Output, Stdio};
 
 use serde_json::Value;
 
-use crate::common::{self, command, eventually, nodes_directory, text};
+use crate::common::{self, command, eventually, nodes_directory, redact, text};
 
-/// `swelkie …` in a directory, its exit status, stdout and stderr.
+/// Runs `swelkie` in `directory` and returns its exit status, stdout and stderr.
 fn swelkie(directory: &Path, arguments: &[&str]) -> (i32, String, String) {
     let Output {
         status,
@@ -17,16 +16,16 @@ fn swelkie(directory: &Path, arguments: &[&str]) -> (i32, String, String) {
         stderr,
     } = common::swelkie(directory, arguments);
     (
-        status.code().expect("it exits"),
+        status.code().expect("swelkie should not die from a signal"),
         text(&stdout),
         text(&stderr),
     )
 }
 
-/// A directory with a suite in it.
+/// Returns a temporary directory that contains `text` as `ci.toml`.
 fn suite(text: &str) -> tempfile::TempDir {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(directory.path().join("ci.toml"), text).expect("written");
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("ci.toml"), text).unwrap();
     directory
 }
 
@@ -34,8 +33,8 @@ fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
 
-/// Takes out what belongs to one execution.
-fn same(mut value: Value) -> String {
+/// Serializes results without their `run` objects, which differ between executions.
+fn deterministic_json(mut value: Value) -> String {
     fn strip(value: &mut Value) {
         match value {
             Value::Object(fields) => {
@@ -50,16 +49,16 @@ fn same(mut value: Value) -> String {
     value.to_string()
 }
 
-/// `seed outcome` of every case of a rung.
-fn outcomes(suite: &Value, rung: &str) -> Vec<String> {
-    let rungs = suite["tests"].as_array().expect("rungs");
-    let rung = rungs.iter().find(|one| one["name"] == rung).expect(rung);
-    let cases = rung["runs"].as_array().expect("cases");
-    let line = |case: &Value| format!("{} {}", case["seed"], case["outcome"].as_str().unwrap());
-    cases.iter().map(line).collect()
+/// Returns `"SEED OUTCOME"` for each run of the named test.
+fn outcomes(suite: &Value, name: &str) -> Vec<String> {
+    let tests = suite["tests"].as_array().expect("tests");
+    let test = tests.iter().find(|test| test["name"] == name).expect(name);
+    let runs = test["runs"].as_array().expect("runs");
+    let line = |run: &Value| format!("{} {}", run["seed"], run["outcome"].as_str().unwrap());
+    runs.iter().map(line).collect()
 }
 
-const TROUBLE: &str = r#"
+const FAULT_SUITE: &str = r#"
 [suite]
 seed = 5
 [defaults]
@@ -70,13 +69,13 @@ time-limit = "5s"
 nemesis-interval = "1s"
 
 [[test]]
-name = "calm"
+name = "fault-free"
 [[test]]
 name = "kills"
 nemesis = ["kill", "partition"]
 seeds = "1..=12"
 [[test]]
-name = "too much for flood"
+name = "flood under partitions"
 builtin = "flood"
 nemesis = "partition"
 seeds = 6
@@ -84,10 +83,10 @@ repeat = 2
 "#;
 
 #[test]
-fn the_example_suite_of_the_built_in_nodes_passes() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+fn example_suite_passes() {
+    let directory = tempfile::tempdir().unwrap();
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suites/builtin.toml");
-    let file = file.to_str().expect("text");
+    let file = file.to_str().expect("UTF-8");
     let (status, out, err) = swelkie(directory.path(), &["suite", file]);
     assert_eq!(status, 0, "{out}\n{err}");
     assert!(
@@ -99,49 +98,48 @@ fn the_example_suite_of_the_built_in_nodes_passes() {
 }
 
 #[test]
-fn results_are_the_same_to_the_byte_for_any_number_of_jobs() {
-    let directory = suite(TROUBLE);
-    for more in [&[][..], &["--fail-fast"]] {
-        let told = ["1", "2", "5"].map(|jobs| {
-            let arguments = [&["suite", "ci.toml", "--json", "--jobs", jobs], more].concat();
+fn results_are_independent_of_job_count() {
+    let directory = suite(FAULT_SUITE);
+    for extra in [&[][..], &["--fail-fast"]] {
+        let results = ["1", "2", "5"].map(|jobs| {
+            let arguments = [&["suite", "ci.toml", "--json", "--jobs", jobs], extra].concat();
             let (status, out, err) = swelkie(directory.path(), &arguments);
             assert_eq!(status, 1, "{out}{err}");
-            same(json(&out))
+            deterministic_json(json(&out))
         });
-        assert_eq!(told[0], told[1], "{more:?}");
-        assert_eq!(told[0], told[2], "{more:?}");
+        assert_eq!(results[0], results[1], "{extra:?}");
+        assert_eq!(results[0], results[2], "{extra:?}");
     }
 }
 
 #[test]
-fn the_command_of_a_failed_case_repeats_it() {
-    let directory = suite(TROUBLE);
+fn printed_command_reproduces_failure() {
+    let directory = suite(FAULT_SUITE);
     let (_, out, _) = swelkie(directory.path(), &["suite", "ci.toml"]);
-    let again = out.lines().find_map(|line| line.strip_prefix("again"));
-    let words = shlex::split(again.expect(&out)).expect("a command");
+    let reproduce = out.lines().find_map(|line| line.strip_prefix("reproduce"));
+    let words = shlex::split(reproduce.expect(&out)).expect("a command");
     let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
-    let (status, repeated, _) = swelkie(directory.path(), &words);
-    assert_eq!(status, 1, "{repeated}");
+    let (status, rerun, _) = swelkie(directory.path(), &words);
+    assert_eq!(status, 1, "{rerun}");
     let first = out
         .lines()
         .find(|line| line.starts_with("first"))
         .expect(&out);
-    let story = first.split(": ").nth(1).expect(first);
+    let description = first.split(": ").nth(1).expect(first);
     assert!(
-        repeated.starts_with(&format!("INVALID: {story}\n")),
-        "{first}\n{repeated}"
+        rerun.starts_with(&format!("INVALID: {description}\n")),
+        "{first}\n{rerun}"
     );
 }
 
 #[test]
-fn real_processes_climb_and_the_broken_one_is_caught() {
+fn live_suite_meets_expectations() {
     let nodes = nodes_directory();
     let nodes = nodes.parent().expect("tests").display();
-    // The suite is not where the command is typed: paths are relative to the file.
+    // The suite is outside the working directory, to check that paths are relative to the file.
     let directory = suite("");
-    std::fs::create_dir(directory.path().join("ci")).expect("made");
-    std::os::unix::fs::symlink(nodes.to_string(), directory.path().join("ci/tests"))
-        .expect("linked");
+    std::fs::create_dir(directory.path().join("ci")).unwrap();
+    std::os::unix::fs::symlink(nodes.to_string(), directory.path().join("ci/tests")).unwrap();
     let text = r#"
         [suite]
         name = "gossip.py"
@@ -154,14 +152,14 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
         recovery = "5s"
         seeds = [3]
         [[test]]
-        name = "calm"
+        name = "fault-free"
         repeat = 2
         [[test]]
         name = "split"
-        needs = "calm"
+        needs = "fault-free"
         faults = "split.toml"
         [[test]]
-        name = "it only floods"
+        name = "flood only"
         bin = "tests/nodes/flood.py"
         faults = "split.toml"
         expect = { validity = "invalid", kind = "lost" }
@@ -173,7 +171,7 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
         init-timeout = "30s"
         expect = { validity = "invalid", kind = "crashed" }
     "#;
-    std::fs::write(directory.path().join("ci/suite.toml"), text).expect("written");
+    std::fs::write(directory.path().join("ci/suite.toml"), text).unwrap();
     let split = r#"
         [[fault]]
         kind = "partition"
@@ -181,14 +179,14 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
         at = "200ms"
         for = "500ms"
     "#;
-    std::fs::write(directory.path().join("ci/split.toml"), split).expect("written");
+    std::fs::write(directory.path().join("ci/split.toml"), split).unwrap();
     let arguments = ["suite", "ci/suite.toml", "--json", "--junit", "junit.xml"];
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 0, "{out}{err}");
-    let told = json(&out);
-    assert_eq!(outcomes(&told, "calm"), ["3 passed", "3 passed"]);
-    assert_eq!(outcomes(&told, "it only floods"), ["3 passed"]);
-    let command = &told["tests"][1]["runs"][0]["command"];
+    let results = json(&out);
+    assert_eq!(outcomes(&results, "fault-free"), ["3 passed", "3 passed"]);
+    assert_eq!(outcomes(&results, "flood only"), ["3 passed"]);
+    let command = &results["tests"][1]["runs"][0]["command"];
     let command = command.as_str().expect("a command");
     assert!(
         command.contains("--bin ci/tests/nodes/gossip.py"),
@@ -198,7 +196,7 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
     let read = |path: &str| std::fs::read_to_string(directory.path().join(path)).expect(command);
     assert_eq!(read(words.nth(1).expect(command)), read("ci/split.toml"));
 
-    let xml = std::fs::read_to_string(directory.path().join("junit.xml")).expect("written");
+    let xml = std::fs::read_to_string(directory.path().join("junit.xml")).unwrap();
     let document = roxmltree::Document::parse(&xml).expect("XML");
     let elements = |name| {
         let all = document.descendants();
@@ -208,14 +206,14 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
     let suites = elements("testsuite");
     let names: Vec<&str> = suites
         .iter()
-        .filter_map(|one| one.attribute("name"))
+        .filter_map(|suite| suite.attribute("name"))
         .collect();
     assert_eq!(
         names,
         [
-            "calm",
+            "fault-free",
             "split",
-            "it only floods",
+            "flood only",
             "arguments and environment"
         ]
     );
@@ -227,7 +225,7 @@ fn real_processes_climb_and_the_broken_one_is_caught() {
 }
 
 #[test]
-fn a_live_run_is_ended_when_the_budget_is_used_up_and_what_is_left_is_skipped() {
+fn exhausted_budget_cancels_and_skips_runs() {
     let directory = suite(&format!(
         r#"
         [suite]
@@ -246,25 +244,25 @@ fn a_live_run_is_ended_when_the_budget_is_used_up_and_what_is_left_is_skipped() 
     let arguments = ["suite", "ci.toml", "--json", "--junit", "junit.xml"];
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 2, "{out}{err}");
-    let told = json(&out);
-    assert_eq!(outcomes(&told, "long"), ["1 skipped", "2 skipped"]);
-    let story = |at: usize| {
-        told["tests"][0]["runs"][at]["description"]
+    let results = json(&out);
+    assert_eq!(outcomes(&results, "long"), ["1 skipped", "2 skipped"]);
+    let description = |index: usize| {
+        results["tests"][0]["runs"][index]["description"]
             .as_str()
             .unwrap()
     };
-    let why = "the suite's budget of 3s was used up";
+    let reason = "the suite's budget of 3s was exhausted";
     assert!(
-        story(0).starts_with(&format!("{why}; the run was ended after ")),
+        description(0).starts_with(&format!("{reason}; the run was canceled after ")),
         "{out}"
     );
-    assert_eq!(story(1), why);
-    let xml = std::fs::read_to_string(directory.path().join("junit.xml")).expect("written");
+    assert_eq!(description(1), reason);
+    let xml = std::fs::read_to_string(directory.path().join("junit.xml")).unwrap();
     assert_eq!(xml.matches("<skipped").count(), 2, "{xml}");
 }
 
 #[test]
-fn a_suite_that_is_interrupted_says_what_there_is() {
+fn interrupted_suite_reports_partial_results() {
     let directory = suite(&format!(
         r#"
         [defaults]
@@ -290,37 +288,39 @@ fn a_suite_that_is_interrupted_says_what_there_is() {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("it starts");
-        let mut lines = BufReader::new(child.stderr.take().expect("piped")).lines();
+            .expect("swelkie should start");
+        let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
         let passed = lines.find(|line| {
-            let line = line.as_ref().expect("text");
+            let line = line.as_ref().expect("UTF-8");
             line.starts_with("passed  quick")
         });
-        assert!(passed.is_some(), "the simulation is played first");
-        // The real run has its directory once it has begun.
-        let begun = || {
+        assert!(passed.is_some(), "the simulation should run first");
+        // The live run creates its directory when it starts.
+        let has_started = || {
             let runs = std::fs::read_dir(directory.path().join("store/broadcast"));
-            let history = |run: std::fs::DirEntry| run.path().join("nodes/n0").exists();
-            runs.is_ok_and(|mut runs| runs.any(|run| run.is_ok_and(history)))
+            let has_node_dir = |run: std::fs::DirEntry| run.path().join("nodes/n0").exists();
+            runs.is_ok_and(|mut runs| runs.any(|run| run.is_ok_and(has_node_dir)))
         };
-        eventually("the real run begins", begun);
+        eventually("the live run starts", has_started);
         let pid = rustix::process::Pid::from_child(&child);
-        rustix::process::kill_process(pid, signal).expect("sent");
+        rustix::process::kill_process(pid, signal).unwrap();
         let rest: Vec<String> = lines.map_while(Result::ok).collect();
         let mut out = String::new();
-        let stdout = child.stdout.as_mut().expect("piped");
-        stdout.read_to_string(&mut out).expect("text");
-        let status = child.wait().expect("it ends");
+        let stdout = child.stdout.as_mut().unwrap();
+        stdout.read_to_string(&mut out).expect("UTF-8");
+        let status = child.wait().expect("swelkie should exit");
         assert_eq!(status.code(), Some(expected), "{out}{rest:?}");
-        let told = json(&out);
-        assert_eq!(outcomes(&told, "quick").len(), 1);
-        assert_eq!(outcomes(&told, "long"), ["1 skipped", "2 skipped"]);
-        let story = told["tests"][1]["runs"][0]["description"].as_str().unwrap();
+        let results = json(&out);
+        assert_eq!(outcomes(&results, "quick").len(), 1);
+        assert_eq!(outcomes(&results, "long"), ["1 skipped", "2 skipped"]);
+        let description = results["tests"][1]["runs"][0]["description"]
+            .as_str()
+            .unwrap();
         assert!(
-            story.starts_with("the suite was interrupted (signal "),
-            "{story}"
+            description.starts_with("the suite was interrupted (signal "),
+            "{description}"
         );
-        std::fs::remove_dir_all(directory.path().join("store")).expect("removed");
+        std::fs::remove_dir_all(directory.path().join("store")).unwrap();
     }
 }
 
@@ -359,8 +359,11 @@ fn invalid_suites_get_one_located_error() {
         let directory = suite(&format!("{defaults}{test}"));
         let (status, out, err) = swelkie(directory.path(), &["suite", "ci.toml"]);
         assert_eq!((status, out.as_str()), (254, ""), "{test}\n{err}");
-        assert!(!directory.path().join("store").exists(), "nothing is run");
-        let path = directory.path().canonicalize().expect("it exists");
+        assert!(
+            !directory.path().join("store").exists(),
+            "nothing should run"
+        );
+        let path = directory.path().canonicalize().unwrap();
         errors.push(err.replace(path.to_str().expect("UTF-8"), "[DIR]"));
     }
     insta::assert_snapshot!(errors.join("\n"));
@@ -372,16 +375,15 @@ fn schedule_error_names_the_schedule_and_the_test() {
         "[[test]]\nname = \"a\"\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nfaults = \"faults.toml\"\n",
     );
     let schedule = "[[fault]]\nkind = \"kil\"\n";
-    std::fs::write(directory.path().join("faults.toml"), schedule).expect("written");
+    std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
     let (status, _, err) = swelkie(directory.path(), &["suite", "ci.toml"]);
     assert_eq!(status, 254);
-    assert!(err.contains("faults.toml:2:8"), "{err}");
-    assert!(err.ends_with("= note: in test `a`\n"), "{err}");
+    insta::assert_snapshot!(redact(&err));
 }
 
 /// Commands that run many tests, each with a fixed set of runs.
 const COMMANDS: [&str; 4] = [
-    "suite ci.toml --only calm kills",
+    "suite ci.toml --only fault-free kills",
     "test -w echo --builtin echo --sim --time-limit 1 --stress-count 5",
     "compare --builtin flood --builtin hub --node-count 3 --time-limit 1 --rate 5 --stress-count 2",
     "hunt -w echo --builtin echo --node-count 2 --time-limit 1 --rate 5 --stress-count 2",
@@ -394,7 +396,7 @@ fn run_with_reports(directory: &Path, line: &str) -> (Value, usize) {
     assert_ne!(status, 254, "{line}: {err}");
     let results = json(&out);
     assert_eq!(results["exit_status"], status, "{line}");
-    let xml = std::fs::read_to_string(directory.join("junit.xml")).expect("written");
+    let xml = std::fs::read_to_string(directory.join("junit.xml")).unwrap();
     let document = roxmltree::Document::parse(&xml).expect("XML");
     let cases = document
         .descendants()
@@ -404,7 +406,7 @@ fn run_with_reports(directory: &Path, line: &str) -> (Value, usize) {
 
 #[test]
 fn shards_add_up_for_every_command() {
-    let directory = suite(TROUBLE);
+    let directory = suite(FAULT_SUITE);
     // A hunt does not list its runs, so each of them counts as the name of its scenario.
     let runs = |results: &Value| {
         let mut runs = Vec::new();
@@ -416,9 +418,9 @@ fn shards_add_up_for_every_command() {
         runs
     };
     for line in COMMANDS {
-        let (whole, junit_cases) = run_with_reports(directory.path(), line);
-        assert_eq!(whole["exit_status"], 0, "{whole:#}");
-        let mut expected = runs(&whole);
+        let (unsharded, junit_cases) = run_with_reports(directory.path(), line);
+        assert_eq!(unsharded["exit_status"], 0, "{unsharded:#}");
+        let mut expected = runs(&unsharded);
         assert_eq!(
             junit_cases,
             if line.starts_with("hunt") {
@@ -442,7 +444,7 @@ fn shards_add_up_for_every_command() {
 
 #[test]
 fn empty_shard_does_not_pass() {
-    let directory = suite(TROUBLE);
+    let directory = suite(FAULT_SUITE);
     for line in COMMANDS {
         let line = format!("{line} --shard 99/99");
         let (results, _) = run_with_reports(directory.path(), &line);
@@ -456,7 +458,7 @@ fn empty_shard_does_not_pass() {
 
 #[test]
 fn shard_requires_a_seed_unless_the_suite_has_one() {
-    let directory = suite(TROUBLE);
+    let directory = suite(FAULT_SUITE);
     for (line, expected) in COMMANDS.into_iter().zip([0, 254, 254, 254]) {
         let line = format!("{line} --shard 1/2 --dry-run");
         let (status, _, err) = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
@@ -480,97 +482,75 @@ fn hunt_reports_each_cause_in_json_and_junit() {
 }
 
 #[test]
-fn rungs_are_chosen_by_name_and_a_dry_run_runs_nothing() {
-    let directory = suite(TROUBLE);
+fn dry_run_lists_selected_tests() {
+    let directory = suite(FAULT_SUITE);
     let (status, out, _) = swelkie(
         directory.path(),
         &["suite", "ci.toml", "--dry-run", "--only", "kills"],
     );
     assert_eq!(status, 0, "{out}");
-    assert!(
-        out.starts_with("kills: expected valid, seeds 1…12\n"),
-        "{out}"
-    );
-    assert!(
-        !out.contains("calm") && !directory.path().join("store").exists(),
-        "{out}"
-    );
+    assert!(!directory.path().join("store").exists(), "{out}");
     let (status, _, err) = swelkie(directory.path(), &["suite", "ci.toml", "--only", "kils"]);
-    assert_eq!(
-        (status, err.as_str()),
-        (
-            254,
-            "error: --only \"kils\": unknown test; did you mean \"kills\"? (the tests are calm, kills, too much for flood)\n"
-        )
-    );
+    assert_eq!(status, 254, "{err}");
+    insta::assert_snapshot!(redact(&format!("{out}\n{err}")));
 }
 
 #[test]
-fn a_sweep_goes_on_after_a_failure_and_groups_what_failed() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+fn sweep_continues_and_groups_failures() {
+    let directory = tempfile::tempdir().unwrap();
     let line = "test -w broadcast --builtin flood --sim --time-limit 5 --nemesis loss \
                 --seed 1 --stress-count 12";
     let arguments: Vec<&str> = line.split_whitespace().collect();
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 1, "{out}{err}");
-    let (_, told, _) = swelkie(directory.path(), &[&arguments[..], &["--json"]].concat());
-    let told = json(&told);
-    let failed = told["counts"]["failed"].as_u64().expect("a number");
+    let (_, results, _) = swelkie(directory.path(), &[&arguments[..], &["--json"]].concat());
+    let results = json(&results);
+    let failed = results["counts"]["failed"].as_u64().expect("a number");
     assert!(
         failed > 0 && failed < 12,
-        "the seeds were chosen to have both: {out}"
+        "some seeds should pass and some should fail: {out}"
     );
-    assert!(
-        out.starts_with(&format!(
-            "FAILED: broadcast: {} of 12 runs as expected (",
-            12 - failed
-        )),
-        "{out}"
-    );
-    assert!(
-        out.contains(&format!("{failed} of 12 runs: lost ×{failed} (seeds ")),
-        "{out}"
-    );
+    insta::assert_snapshot!(redact(&out));
     assert_eq!(err.matches("\nfailed  ").count() as u64, failed, "{err}");
-    let share = &told["tests"][0]["failure_rate"];
-    let number = |name: &str| share[name].as_f64().expect("a number");
+    let failure_rate = &results["tests"][0]["failure_rate"];
+    let number = |name: &str| failure_rate[name].as_f64().expect("a number");
     assert!(number("low") < number("estimate") && number("estimate") < number("high"));
-    // Each of them is the run of `swelkie test` with its seed.
-    let cases = told["tests"][0]["runs"].as_array().expect("cases");
-    let bad = cases
+    // Each run is equivalent to `swelkie test` with that seed.
+    let runs = results["tests"][0]["runs"].as_array().expect("runs");
+    let failed_run = runs
         .iter()
-        .find(|case| case["outcome"] == "failed")
-        .expect("one");
-    let again = bad["command"].as_str().expect("a command");
-    assert!(again.ends_with(&format!("--seed {}", bad["seed"])) && !again.contains("stress"));
-    let words = shlex::split(again).expect("a command");
-    let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
-    let (status, repeated, _) = swelkie(directory.path(), &words);
-    assert_eq!(status, 1);
-    let story = bad["description"].as_str().expect("text");
+        .find(|run| run["outcome"] == "failed")
+        .expect("a failed run");
+    let reproduce = failed_run["command"].as_str().expect("a command");
     assert!(
-        repeated.starts_with(&format!("INVALID: {story}\n")),
-        "{repeated}"
+        reproduce.ends_with(&format!("--seed {}", failed_run["seed"]))
+            && !reproduce.contains("stress")
+    );
+    let words = shlex::split(reproduce).expect("a command");
+    let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
+    let (status, rerun, _) = swelkie(directory.path(), &words);
+    assert_eq!(status, 1);
+    let description = failed_run["description"].as_str().expect("UTF-8");
+    assert!(
+        rerun.starts_with(&format!("INVALID: {description}\n")),
+        "{rerun}"
     );
 }
 
 #[test]
-fn a_sweep_over_time_ends_when_it_is_up() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+fn sweep_stops_after_stress_duration() {
+    let directory = tempfile::tempdir().unwrap();
     let line = "test -w broadcast --builtin flood --sim --time-limit 5 --seed 1 --no-store \
                 --stress-duration 1s";
     let arguments: Vec<&str> = line.split_whitespace().collect();
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 0, "{out}{err}");
     assert!(out.starts_with("Passed: "), "{out}");
-    assert_eq!(
-        std::fs::read_dir(directory.path()).expect("there").count(),
-        0
-    );
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }
 
-/// How many runs there are, and how many of them have messages.
-fn kept(directory: &Path) -> (usize, usize) {
+/// Returns the number of stored runs, and the number of those that kept their messages.
+fn count_stored_runs(directory: &Path) -> (usize, usize) {
     let runs = std::fs::read_dir(directory.join("store/broadcast")).expect("runs");
     let runs = runs.map(|run| run.expect("a run").path());
     let runs: Vec<_> = runs.filter(|run| !run.is_symlink()).collect();
@@ -588,17 +568,17 @@ fn kept(directory: &Path) -> (usize, usize) {
     for latest in ["store/latest", "store/broadcast/latest"] {
         assert!(directory.join(latest).join("results.json").exists());
     }
-    let whole = runs
+    let complete = runs
         .iter()
         .filter(|run| run.join("messages.jsonl").exists());
-    (runs.len(), whole.count())
+    (runs.len(), complete.count())
 }
 
 #[test]
-fn of_many_runs_only_those_that_failed_keep_their_records() {
+fn only_failed_runs_keep_records() {
     let sweep = "--seed 1 --stress-count 12 --jobs 4";
     let series = "--seed 1 --test-count 12 --jobs 1";
-    for (flags, runs, whole) in [
+    for (flags, runs, complete) in [
         (
             format!("{sweep} --nemesis partition --nemesis-interval 8"),
             12,
@@ -617,19 +597,23 @@ fn of_many_runs_only_those_that_failed_keep_their_records() {
         ("--seed 1".to_owned(), 1, Some(1)),
         ("--seed 1 --keep failed".to_owned(), 1, Some(0)),
     ] {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().unwrap();
         let line = format!("test -w broadcast --builtin flood --sim --time-limit 5 --json {flags}");
         let arguments: Vec<&str> = line.split_whitespace().collect();
         let (_, out, err) = swelkie(directory.path(), &arguments);
         let failed = || json(&out)["counts"]["failed"].as_u64().expect("a number") as usize;
-        let whole = whole.unwrap_or_else(failed);
-        assert_eq!(kept(directory.path()), (runs, whole), "{flags}\n{err}");
+        let complete = complete.unwrap_or_else(failed);
+        assert_eq!(
+            count_stored_runs(directory.path()),
+            (runs, complete),
+            "{flags}\n{err}"
+        );
     }
 }
 
 #[test]
-fn real_runs_that_are_valid_lose_their_logs_and_data_too() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+fn valid_live_runs_discard_logs_and_data() {
+    let directory = tempfile::tempdir().unwrap();
     let line = format!(
         "test -w broadcast --bin {}/gossip.py --node-count 2 --time-limit 1 --seed 1 --stress-count 2",
         nodes_directory().display()
@@ -637,7 +621,7 @@ fn real_runs_that_are_valid_lose_their_logs_and_data_too() {
     let arguments: Vec<&str> = line.split_whitespace().collect();
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 0, "{out}{err}");
-    assert_eq!(kept(directory.path()), (2, 0));
+    assert_eq!(count_stored_runs(directory.path()), (2, 0));
     let latest = std::fs::read_dir(directory.path().join("store/latest")).expect("a run");
     let mut names: Vec<_> = latest
         .map(|file| file.expect("a file").file_name())

@@ -1,4 +1,4 @@
-//! `swelkie lab threshold` as a user meets it.
+//! Command-line tests of `swelkie lab threshold`.
 
 use std::path::Path;
 use std::process::Output;
@@ -21,98 +21,64 @@ const SAMPLE: [&str; 8] = [
 ];
 
 #[test]
-fn the_smallest_fan_out_is_printed_beside_theory_and_the_same_command_knows_it() {
-    let directory = tempfile::tempdir().expect("a directory");
+fn prints_and_caches_minimum_fanout() {
+    let directory = tempfile::tempdir().unwrap();
     let first = threshold(directory.path(), &SAMPLE);
     let (out, err) = (text(&first.stdout), text(&first.stderr));
     assert_eq!(first.status.code(), Some(0), "{out}{err}");
-    let row = |nodes: &str| -> Vec<String> {
-        let row = out
-            .lines()
-            .find(|line| line.split_whitespace().next() == Some(nodes));
-        let row = row.unwrap_or_else(|| panic!("no row of {nodes} nodes: {out}"));
-        row.split_whitespace().map(str::to_owned).collect()
-    };
-    for (nodes, fanout, share) in [("5", "3", "75.0%"), ("10", "4", "44.4%")] {
-        let row = row(nodes);
-        assert_eq!(row[..4], [nodes, "0.9", fanout, share], "{out}");
-        assert!(row[4..].contains(&fanout.to_owned()), "in theory: {out}");
-    }
-    let kept = directory.path().join("store/lab/threshold-sample-fanout");
-    let notebook = std::fs::read(kept.join("thresholds.jsonl")).expect("a notebook");
-    assert!(kept.join("thresholds.csv").exists());
-    let again = threshold(directory.path(), &SAMPLE);
-    assert_eq!(text(&again.stdout), out);
-    let after = std::fs::read(kept.join("thresholds.jsonl")).expect("a notebook");
-    assert_eq!(after, notebook, "nothing was played again");
+    insta::assert_snapshot!(out);
+    let results_dir = directory.path().join("store/lab/threshold-sample-fanout");
+    let saved = std::fs::read(results_dir.join("thresholds.jsonl")).expect("saved results");
+    assert!(results_dir.join("thresholds.csv").exists());
+    let second = threshold(directory.path(), &SAMPLE);
+    assert_eq!(text(&second.stdout), out);
+    let after = std::fs::read(results_dir.join("thresholds.jsonl")).expect("saved results");
+    assert_eq!(after, saved, "no trial should be rerun");
 }
 
 #[test]
-fn too_few_trials_print_a_range_and_more_of_them_a_value() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let with = |trials: &str| {
+fn too_few_trials_give_a_range() {
+    let directory = tempfile::tempdir().unwrap();
+    let with_trials = |trials: &str| {
         let flags = "--builtin sample --vary fanout --target 0.99 --n 10 --trials";
         let flags: Vec<&str> = flags.split(' ').chain([trials]).collect();
         let output = threshold(directory.path(), &flags);
         assert_eq!(output.status.code(), Some(0));
         text(&output.stdout)
     };
-    let range = with("1300");
+    let range = with_trials("1300");
     assert!(range.contains('…'), "{range}");
-    assert!(!with("60000").contains('…'));
+    assert!(!with_trials("60000").contains('…'));
 }
 
 #[test]
-fn mistakes_are_answered_before_anything_is_played() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let sample = |vary: &str, more: &[&str]| {
-        let flags = [&["--builtin", "sample", "--vary", vary], more].concat();
+fn rejects_invalid_arguments_before_running() {
+    let directory = tempfile::tempdir().unwrap();
+    let sample = |vary: &str, extra: &[&str]| {
+        let flags = [&["--builtin", "sample", "--vary", vary], extra].concat();
         threshold(directory.path(), &flags)
     };
-    for (output, expected) in [
-        (sample("fanot", &[]), "did you mean `fanout`?"),
-        (
-            sample("among", &[]),
-            "there is no count or share of `sample` `among` (known: fanout, share)",
+    let outputs = [
+        sample("fanot", &[]),
+        sample("among", &[]),
+        sample("fanout", &["--target", "1"]),
+        sample("fanout", &["--n", "5,x"]),
+        sample("fanout", &["--n", "1"]),
+        sample("fanout", &["--trials", "0"]),
+        sample("fanout", &["--resolution", "0.1"]),
+        sample("share", &["--resolution", "2"]),
+        sample("fanout", &["--topology", "blob"]),
+        sample("fanout", &["--faults", "none.toml"]),
+        threshold(
+            directory.path(),
+            &["--builtin", "sample:fanout=3", "--vary", "fanout"],
         ),
-        (
-            sample("fanout", &["--target", "1"]),
-            "invalid value `1` for `target`\n |\n = note: expected a probability",
-        ),
-        (
-            sample("fanout", &["--n", "5,x"]),
-            "invalid value `x` for `nodes`\n |\n = note: expected an integer",
-        ),
-        (sample("fanout", &["--n", "1"]), "needs at least 2 nodes"),
-        (
-            sample("fanout", &["--trials", "0"]),
-            "0 trials cannot establish",
-        ),
-        (
-            sample("fanout", &["--resolution", "0.1"]),
-            "`resolution` applies only to fractions",
-        ),
-        (sample("share", &["--resolution", "2"]), "`resolution` is 2"),
-        (sample("fanout", &["--topology", "blob"]), "topology"),
-        (
-            sample("fanout", &["--faults", "none.toml"]),
-            "cannot read none.toml",
-        ),
-        (
-            threshold(
-                directory.path(),
-                &["--builtin", "sample:fanout=3", "--vary", "fanout"],
-            ),
-            "sets `fanout`, which --vary seeks",
-        ),
-        (
-            threshold(directory.path(), &["--builtin", "echo", "--vary", "fanout"]),
-            "`echo` `fanout`",
-        ),
-    ] {
-        let shown = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(254), "{shown}");
-        assert!(shown.contains(expected), "{expected}\n{shown}");
-    }
+        threshold(directory.path(), &["--builtin", "echo", "--vary", "fanout"]),
+    ];
+    let errors = outputs.map(|output| {
+        assert_eq!(output.status.code(), Some(254), "{output:?}");
+        text(&output.stderr)
+    });
+    insta::assert_snapshot!(errors.join("\n"));
     assert!(!directory.path().join("store").exists());
 }

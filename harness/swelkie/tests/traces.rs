@@ -1,4 +1,4 @@
-//! Traces of built-in nodes, and the node that is worth one.
+//! Tests of `--trace`, and of the `shared-file` node, whose file I/O makes a useful trace.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,7 +8,7 @@ use swelkie::options::{Binary, Target, TraceFormat};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, story};
+use crate::common::{Run, report_json};
 
 fn live(workload: &str, spec: &str) -> Run {
     Run::new(workload, Target::Builtin(spec.to_owned())).with(|options| {
@@ -17,7 +17,7 @@ fn live(workload: &str, spec: &str) -> Run {
     })
 }
 
-fn under_kills(run: Run) -> Run {
+fn with_faults(run: Run) -> Run {
     run.with(|options| {
         options.nemesis = vec!["kill".to_owned(), "partition".to_owned()];
         options.nemesis_interval = Duration::from_millis(500);
@@ -25,26 +25,26 @@ fn under_kills(run: Run) -> Run {
 }
 
 fn text(run: &Run, name: &str) -> String {
-    String::from_utf8(run.bytes(name)).expect("text")
+    String::from_utf8(run.bytes(name)).expect("UTF-8")
 }
 
-/// Every tag that is opened is closed, in order; quotes are closed, entities known.
+/// Asserts that tags are properly nested and that the quotes in each tag are balanced.
 fn assert_is_xml(text: &str) {
     let mut open = Vec::new();
     let mut rest = text;
-    while let Some(begin) = rest.find('<') {
-        rest = &rest[begin..];
+    while let Some(start) = rest.find('<') {
+        rest = &rest[start..];
         if let Some(data) = rest.strip_prefix("<![CDATA[") {
-            rest = &data[data.find("]]>").expect("CDATA ends") + 3..];
+            rest = &data[data.find("]]>").expect("CDATA should be terminated") + 3..];
             continue;
         }
-        let end = rest.find('>').expect("a tag ends");
+        let end = rest.find('>').expect("the tag should be terminated");
         let tag = &rest[1..end];
         rest = &rest[end + 1..];
         assert_eq!(tag.matches('"').count() % 2, 0, "<{tag}>");
         match tag.as_bytes()[0] {
             b'?' | b'!' => {}
-            b'/' => assert_eq!(open.pop(), Some(&tag[1..]), "of {open:?}"),
+            b'/' => assert_eq!(open.pop(), Some(&tag[1..]), "open tags: {open:?}"),
             _ if tag.ends_with('/') => {}
             _ => open.push(tag.split_whitespace().next().expect("a name")),
         }
@@ -53,7 +53,7 @@ fn assert_is_xml(text: &str) {
 }
 
 #[test]
-fn nodes_that_share_a_file_keep_their_promises_however_they_do_it() {
+fn shared_file_is_valid_in_every_mode() {
     for spec in [
         "shared-file",
         "shared-file:sync=yes",
@@ -61,34 +61,44 @@ fn nodes_that_share_a_file_keep_their_promises_however_they_do_it() {
         "shared-file:access=new,sync=yes",
     ] {
         for workload in ["broadcast", "g-set"] {
-            let report = under_kills(live(workload, spec)).report();
+            let report = with_faults(live(workload, spec)).report();
             assert_eq!(
                 report.validity,
                 Validity::Valid,
                 "{spec}: {}",
-                story(&report)
+                report_json(&report)
             );
-            let messages = report.metrics.get("net.servers.msgs").expect("counted");
-            assert_eq!(messages.as_f64(), 0.0, "they need no messages");
+            let messages = report
+                .metrics
+                .get("net.servers.msgs")
+                .expect("a message count");
+            assert_eq!(
+                messages.as_f64(),
+                0.0,
+                "the nodes should not exchange messages"
+            );
         }
     }
 }
 
 #[test]
-fn a_new_run_begins_with_an_empty_file_and_the_path_is_in_the_environment() {
+fn shared_file_starts_empty_in_each_run() {
     let run = live("broadcast", "shared-file");
     for _ in 0..2 {
         let report = run.report();
-        assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
         let lines = text(&run, "shared/shared.jsonl").lines().count();
-        let broadcasts = report.metrics.get("ops.broadcast.ok").expect("counted");
+        let broadcasts = report
+            .metrics
+            .get("ops.broadcast.ok")
+            .expect("an operation count");
         assert_eq!(lines, broadcasts.as_f64() as usize);
     }
 }
 
 #[test]
-fn a_flame_graph_names_the_spans_of_all_nodes() {
-    let run = under_kills(live("broadcast", "shared-file:sync=yes"))
+fn flame_graph_covers_all_nodes() {
+    let run = with_faults(live("broadcast", "shared-file:sync=yes"))
         .with(|options| options.trace = Some(TraceFormat::Flame));
     let report = run.report();
     let svg = text(&run, "flame.svg");
@@ -106,7 +116,7 @@ fn a_flame_graph_names_the_spans_of_all_nodes() {
         assert!(
             svg.contains(&format!("{span} (")),
             "{span}: {}",
-            story(&report)
+            report_json(&report)
         );
     }
     assert!(!svg.contains("idle ("));
@@ -121,17 +131,17 @@ fn a_flame_graph_names_the_spans_of_all_nodes() {
 }
 
 #[test]
-fn a_chrome_trace_has_events_of_every_node_in_the_time_of_the_run() {
-    let run = under_kills(live("broadcast", "flood-retry"))
+fn chrome_trace_covers_all_nodes() {
+    let run = with_faults(live("broadcast", "flood-retry"))
         .with(|options| options.trace = Some(TraceFormat::Chrome));
     let report = run.report();
     let json: serde_json::Value = serde_json::from_slice(&run.bytes("trace.json")).expect("JSON");
     let events = json["traceEvents"].as_array().expect("a list");
-    let of = |event: &&serde_json::Value| event["ph"] == "B";
-    let nodes: BTreeSet<u64> = (events.iter().filter(of))
+    let is_span_start = |event: &&serde_json::Value| event["ph"] == "B";
+    let nodes: BTreeSet<u64> = (events.iter().filter(is_span_start))
         .filter_map(|event| event["pid"].as_u64())
         .collect();
-    assert_eq!(nodes, (1..=5).collect(), "{}", story(&report));
+    assert_eq!(nodes, (1..=5).collect(), "{}", report_json(&report));
     let names = events
         .iter()
         .filter(|event| event["name"] == "process_name");
@@ -139,13 +149,13 @@ fn a_chrome_trace_has_events_of_every_node_in_the_time_of_the_run() {
         .filter_map(|event| event["args"]["name"].as_str())
         .collect();
     assert_eq!(names, ["n0", "n1", "n2", "n3", "n4"]);
-    let lives: BTreeSet<u64> = events
+    let incarnations: BTreeSet<u64> = events
         .iter()
         .filter_map(|event| event["tid"].as_u64())
         .collect();
     assert!(
-        lives.contains(&2),
-        "a node was killed and traced again: {lives:?}"
+        incarnations.contains(&2),
+        "a restarted node should be traced: {incarnations:?}"
     );
     let end = report.milestones.end.nanos() as f64 / 1e3;
     let times: Vec<f64> = events
@@ -157,31 +167,24 @@ fn a_chrome_trace_has_events_of_every_node_in_the_time_of_the_run() {
 }
 
 #[test]
-fn what_cannot_be_traced_or_simulated_is_refused_with_the_reason() {
-    let refused = |run: Run| run.options.run().expect_err("refused").to_string();
+fn rejects_incompatible_options() {
+    let error_message = |run: Run| {
+        run.options
+            .run()
+            .expect_err("the options should be rejected")
+            .to_string()
+    };
     let flame = |run: Run| run.with(|options| options.trace = Some(TraceFormat::Flame));
     let binary = Target::Binary(Binary {
         program: Path::new("/bin/cat").into(),
         ..Binary::default()
     });
-    let text = refused(flame(Run::new("echo", binary)));
-    assert!(
-        text.starts_with("--trace flame does not go with --bin"),
-        "{text}"
-    );
-    let text = refused(flame(Run::sim("broadcast", "flood")));
-    assert!(
-        text.starts_with("--trace flame does not go with --sim"),
-        "{text}"
-    );
-    let text = refused(flame(live("echo", "echo")).with(|options| options.no_store = true));
-    assert!(
-        text.starts_with("--trace flame does not go with --no-store"),
-        "{text}"
-    );
-    let text = refused(Run::sim("broadcast", "shared-file:sync=yes"));
-    assert!(
-        text.starts_with("--sim does not go with --builtin shared-file"),
-        "{text}"
-    );
+    let errors = [
+        flame(Run::new("echo", binary)),
+        flame(Run::sim("broadcast", "flood")),
+        flame(live("echo", "echo")).with(|options| options.no_store = true),
+        Run::sim("broadcast", "shared-file:sync=yes"),
+    ]
+    .map(error_message);
+    insta::assert_snapshot!(errors.join("\n"));
 }

@@ -1,5 +1,4 @@
-//! Stores of transactions, right and wrong ones, through the command line. All in virtual time:
-//! what is found is found every time.
+//! Command-line tests of the transactional workloads, with correct and buggy stores.
 
 use std::process::Output;
 
@@ -7,22 +6,22 @@ use crate::common::{nodes_directory, program};
 
 const WORKLOADS: [&str; 2] = ["txn-list-append", "txn-rw-register"];
 
-/// Five virtual seconds in which transactions overlap.
-fn test(workload: &str, node: &str, more: &str) -> Output {
+/// Runs a 5 s simulation with concurrent transactions.
+fn simulate(workload: &str, node: &str, flags: &str) -> Output {
     let script = nodes_directory().join("transactions.py");
-    let node = node.replace("SCRIPT", script.to_str().expect("text"));
+    let node = node.replace("SCRIPT", script.to_str().expect("UTF-8"));
     let line = format!(
-        "test -w {workload} --sim --no-store --seed 1 --time-limit 5 --rate 100 --concurrency 12 --latency 3 {more} {node}"
+        "test -w {workload} --sim --no-store --seed 1 --time-limit 5 --rate 100 --concurrency 12 --latency 3 {flags} {node}"
     );
     program()
         .args(line.split_whitespace())
         .output()
-        .expect("it starts")
+        .expect("swelkie should start")
 }
 
-/// The exit status and the verdict.
-fn verdict(workload: &str, node: &str, more: &str) -> (Option<i32>, String) {
-    let output = test(workload, node, more);
+/// Returns the exit status and the first line of the summary.
+fn verdict(workload: &str, node: &str, flags: &str) -> (Option<i32>, String) {
+    let output = simulate(workload, node, flags);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let line = text.lines().next().unwrap_or_default().to_owned();
     assert!(
@@ -34,13 +33,13 @@ fn verdict(workload: &str, node: &str, more: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-fn strangers_stores_are_valid_if_and_only_if_no_update_gets_lost() {
+fn external_stores_fail_on_lost_updates() {
     for workload in WORKLOADS {
         for (node, valid) in [
             ("--node-count 1 --bin SCRIPT memory", true),
             ("--node-count 3 --bin SCRIPT cas", true),
-            ("--node-count 3 --bin SCRIPT careless", false),
-            // Each node has a database of its own.
+            ("--node-count 3 --bin SCRIPT blind-write", false),
+            // Each node has its own database.
             ("--node-count 2 --bin SCRIPT memory", false),
         ] {
             let (status, verdict) = verdict(workload, node, "");
@@ -54,7 +53,7 @@ fn strangers_stores_are_valid_if_and_only_if_no_update_gets_lost() {
 }
 
 #[test]
-fn a_store_keeps_the_models_that_it_claims_under_faults_and_no_stronger_one() {
+fn builtin_stores_satisfy_only_their_models() {
     for workload in WORKLOADS {
         for (node, models, valid) in [
             ("txn", "strict-serializable", true),
@@ -80,23 +79,17 @@ fn a_store_keeps_the_models_that_it_claims_under_faults_and_no_stronger_one() {
 }
 
 #[test]
-fn a_lost_update_is_told_with_the_transactions_that_show_it() {
-    let output = test("txn-rw-register", "--builtin broken-lost-update", "");
+fn lost_update_lists_its_transactions() {
+    let output = simulate("txn-rw-register", "--builtin broken-lost-update", "");
     let text = String::from_utf8_lossy(&output.stdout);
-    let mut lines = text
+    let lines = text
         .lines()
         .skip_while(|line| !line.starts_with("  lost-update: T"));
-    let story = lines.next().unwrap_or_else(|| panic!("{text}"));
-    assert!(story.contains("and then wrote the key"), "{story}");
-    let (one, other) = (lines.next().unwrap(), lines.next().unwrap());
-    assert!(
-        one.contains("[\"w\",") && other.contains("[\"w\","),
-        "{one}\n{other}"
-    );
+    insta::assert_snapshot!(lines.take(3).collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
-fn a_recorded_history_is_judged_by_the_models_that_are_asked_for() {
+fn check_uses_requested_models() {
     // Two transactions that each miss the other's write.
     let history = r#"
 {"process":0,"type":"invoke","f":"txn","value":[["r",1,null],["w",2,1]]}
@@ -128,25 +121,28 @@ fn a_recorded_history_is_judged_by_the_models_that_are_asked_for() {
 }
 
 #[test]
-fn a_reply_that_changes_the_transaction_is_malformed_and_says_where() {
+fn reply_that_alters_transaction_is_malformed() {
     let node = "--node-count 1 --bin python3 -- -c";
     let script = r#"
 import json, sys
 for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
-    answer = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     if body["type"] == "txn":
-        answer["txn"] = [["r", key, 7] for _, key, _ in body["txn"]]
-    print(json.dumps({"src": "n0", "dest": message["src"], "body": answer}), flush=True)
+        reply["txn"] = [["r", key, 7] for _, key, _ in body["txn"]]
+    print(json.dumps({"src": "n0", "dest": message["src"], "body": reply}), flush=True)
 "#;
-    let line = "test -w txn-list-append --no-store --time-limit 1 --rate 20 --recovery 0";
+    let line = "test -w txn-list-append --sim --seed 1 --no-store --json --time-limit 1 --rate 20 --recovery 0";
     let output = (program()
         .args(line.split(' '))
         .args(node.split(' '))
         .arg(script))
     .output();
-    let text = String::from_utf8(output.expect("it starts").stdout).expect("text");
-    assert!(text.starts_with("INVALID"), "{text}");
-    assert!(text.contains("came back as [\"r\","), "{text}");
+    let stdout = output.expect("swelkie should start").stdout;
+    let report = swelkie_store::report::Report::from_json(&stdout).expect("a report");
+    assert_eq!(report.validity, swelkie_checkers::Validity::Invalid);
+    let violation = &report.violations[0];
+    assert_eq!(violation.kind, "malformed-reply");
+    insta::assert_snapshot!(violation.description);
 }

@@ -7,7 +7,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, story, text};
+use crate::common::{Run, report_json, text};
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments).with(|options| {
@@ -23,32 +23,32 @@ fn unresponsive(arguments: &[&str]) -> Run {
     simulated("echo", "unresponsive.py", arguments).nodes(2)
 }
 
-fn expect(run: &Run, validity: Validity, causes: &[&str]) -> Report {
+fn assert_verdict(run: &Run, validity: Validity, causes: &[&str]) -> Report {
     let report = run.report();
     let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
     assert_eq!(
         (report.validity, &*keys),
         (validity, causes),
         "{}",
-        story(&report)
+        report_json(&report)
     );
     report
 }
 
 #[test]
-fn node_is_asked_until_recovery_ends() {
-    expect(&unresponsive(&["recovers"]), Validity::Valid, &[]);
+fn node_is_probed_until_recovery_ends() {
+    assert_verdict(&unresponsive(&["recovers"]), Validity::Valid, &[]);
 }
 
 #[test]
 fn reply_from_another_node_counts() {
-    expect(&unresponsive(&["forwards"]), Validity::Valid, &[]);
+    assert_verdict(&unresponsive(&["forwards"]), Validity::Valid, &[]);
 }
 
 #[test]
 fn node_that_responds_to_peers_is_unavailable() {
     for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
-        expect(
+        assert_verdict(
             &unresponsive(&["responds", pongs]),
             Validity::Unknown,
             &["unavailable"],
@@ -57,10 +57,10 @@ fn node_that_responds_to_peers_is_unavailable() {
 }
 
 #[test]
-fn node_that_only_sends_on_a_timer_is_silent() {
+fn timer_only_node_is_unresponsive() {
     for mode in ["ignores", "stops"] {
         for pongs in ["tagged", "untagged", "wrapped"] {
-            expect(
+            assert_verdict(
                 &unresponsive(&[mode, pongs]),
                 Validity::Invalid,
                 &["unresponsive"],
@@ -70,14 +70,14 @@ fn node_that_only_sends_on_a_timer_is_silent() {
 }
 
 #[test]
-fn traceback_of_a_silent_node_is_quoted() {
+fn traceback_of_unresponsive_node_is_quoted() {
     for sim in [true, false] {
         let run = unresponsive(&["panics"]).with(|options| {
             options.sim = sim;
             options.time_limit = Duration::from_secs(2);
             options.recovery.timeout = Duration::from_secs(1);
         });
-        let report = expect(&run, Validity::Invalid, &["unresponsive"]);
+        let report = assert_verdict(&run, Validity::Invalid, &["unresponsive"]);
         let text = &report.anomalies[0].text;
         assert!(
             text.contains("ValueError: worker") && !text.contains('\x07'),
@@ -100,7 +100,7 @@ fn failed_final_reads_are_retried() {
             let run = simulated(workload, "flaky_reads.py", &[workload, code])
                 .nodes(1)
                 .with(|options| options.recovery.fixed = fixed);
-            expect(&run, Validity::Valid, &[]);
+            assert_verdict(&run, Validity::Valid, &[]);
             let history = text(&run.bytes("history.jsonl"));
             let last: serde_json::Value =
                 serde_json::from_str(history.lines().last().unwrap()).unwrap();

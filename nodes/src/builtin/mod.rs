@@ -7,7 +7,7 @@
 //! | [`counter`] | g-counter, pn-counter | counter CRDTs |
 //! | [`kafka`] | kafka | logs in `lin-kv`, appended by compare-and-set |
 //! | [`transactions`] | txn-list-append, txn-rw-register | compare-and-set of one `lin-kv` value |
-//! | [`shared_file`] | broadcast, g-set | one locked file; the only node that does its own I/O |
+//! | `shared_file` | broadcast, g-set | one locked file; the only node that does its own I/O |
 //! | [`proxy`] | lin-kv | forwards requests to the `lin-kv` service |
 //! | [`raft`] | lin-kv | Raft consensus |
 //! | [`circulate`] | echo | a load generator for benchmarks |

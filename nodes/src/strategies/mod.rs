@@ -2,13 +2,13 @@
 //!
 //! | family | approach |
 //! |---|---|
-//! | [`anti_entropy`] | periodically reconcile the set of rumors with a peer |
+//! | `anti_entropy` | periodically reconcile the set of rumors with a peer |
 //! | [`flood`] | forward each new rumor to all neighbors |
 //! | [`lifetime`] | let rumors expire, or contact nodes outside the neighborhood |
 //! | [`rumor`] | rumor mongering: spread a rumor until losing interest in it |
 //! | [`sample`] | forward to a random sample of peers |
 //! | [`hierarchy`] | route through a hierarchy of team leaders |
-//! | [`shared_with`] | store which peers each rumor has been shared with |
+//! | `shared_with` | store which peers each rumor has been shared with |
 //! | [`state`] | carry a hop limit or a visited list in the message |
 //! | [`tree`] | broadcast along a tree: a hub, or Plumtree |
 //!

@@ -14,7 +14,7 @@
 //! ```
 //!
 //! The binary may be a user's test executable, whose `main` Swelkie does not control. A constructor
-//! that runs before `main` therefore checks [`ENVIRONMENT`] and runs the supervisor if it is set.
+//! that runs before `main` therefore runs the supervisor if `SWELKIE_SUPERVISOR` is set.
 
 mod channel;
 mod guard;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::{excerpt, excerpt_of_prefix};
 use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
@@ -173,7 +173,7 @@ impl Engine {
                 prefix,
                 len,
             } if self.fleet.is_current(node, incarnation) => {
-                let snippet = excerpt(&prefix, 120);
+                let snippet = excerpt_of_prefix(&prefix, len, 120);
                 let description = format!("{len} bytes without a trailing newline: `{snippet}`");
                 let partial_line = &mut self.fleet.node_mut(node).partial_line;
                 // The same line may be reported again as it grows, so keep the original time.
@@ -446,7 +446,7 @@ impl Engine {
         too_long: bool,
     ) {
         let name = &self.config.nodes[node];
-        let snippet = excerpt(prefix, 120);
+        let snippet = excerpt_of_prefix(prefix, len, 120);
         if too_long {
             self.violations.record(ViolationKind::LineTooLong, node, now, || {
                 format!("{name} wrote a line of {len} bytes, which exceeds the length limit and was discarded: `{snippet}`")

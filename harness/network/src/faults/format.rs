@@ -2,7 +2,7 @@
 //!
 //! These types are the only list of keys. They are deserialized by [`parse`](super::parse),
 //! serialized by [`to_toml`](super::to_toml), and their doc comments are the descriptions in the
-//! [JSON Schema](super::schema). To add a key, add a field. If the key is valid only for some kinds
+//! [JSON Schema](super::schema()). To add a key, add a field. If the key is valid only for some kinds
 //! of fault, also list it in their specs in `kinds.rs`.
 //!
 //! Some tables repeat the same fields because `#[serde(flatten)]` discards source locations and

@@ -21,7 +21,7 @@ use crate::{Endpoint, EndpointSet, LinkFault, Links};
 /// `header` becomes the leading comment, and typically gives the workload, seed and command.
 /// `outcome` maps the index of a fault to a comment on its result, such as `dropped 312 messages`.
 ///
-/// [`parse`](super::parse) and [`resolve`](super::resolve) restore the same schedule and network
+/// [`parse`](super::parse) and [`resolve`](super::resolve()) restore the same schedule and network
 /// for any seed, given the same nodes and services and at least the same time limit.
 #[must_use]
 pub fn to_toml(

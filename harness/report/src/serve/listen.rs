@@ -78,7 +78,7 @@ impl Listen {
 pub(super) fn advice(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
-            ": another program listens there; use another port, or 0 for a free one"
+            ": another program is listening on it; use another port, or 0 for a free one"
         }
         io::ErrorKind::PermissionDenied => ": use port 1024 or above",
         io::ErrorKind::AddrNotAvailable => ": this machine does not have that address",

@@ -19,7 +19,7 @@ test("server lists a live run and links its report", { timeout: 120000 }, async 
     await page.goto(url);
     await page.getByText("No runs yet").waitFor();
     start("test", "-w", "broadcast", "--builtin", "flood", "--time-limit", "8", "--rate", "20", "--seed", "1", "-q");
-    await page.locator("td", { hasText: "in progress" }).waitFor();
+    await page.getByRole("cell", { name: "in progress", exact: true }).waitFor();
     await page.locator("td a").click();
     const live = page.locator("#live", { hasText: "messages" });
     const before = await live.innerText();

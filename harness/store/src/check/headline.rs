@@ -1,6 +1,7 @@
 //! The headline of a valid verdict, which states what was checked.
 
-use rustc_hash::FxHashSet;
+use std::collections::BTreeSet;
+
 use swelkie_checkers::set::Rules;
 use swelkie_checkers::{History, Outcome, Validity, Value, Verdict};
 use swelkie_protocol::text::{counted, grouped};
@@ -124,7 +125,7 @@ pub(crate) fn describe_valid(
 /// Describes a valid broadcast or g-set history, or returns `None` if no add was acknowledged.
 fn describe_set(history: &History, rules: &Rules, reads: FinalReads) -> Option<String> {
     // The pooled checker reports no `acknowledged-count`, and no metric covers audiences.
-    let acknowledged: FxHashSet<_> = (history.operations.iter())
+    let acknowledged: BTreeSet<_> = (history.operations.iter())
         .filter(|operation| operation.f == rules.add && operation.outcome == Outcome::Ok)
         .filter_map(|operation| match operation.input {
             Value::Interned(value) => Some(value),

@@ -75,7 +75,7 @@ impl Propagation {
             (0..self.added.id_bound() as ValueId).find_map(slowest_node)?;
         let in_flight = self.arrivals.time_in_flight(value, node);
         Some(format!(
-            "{} reached the last node, {}, after {}: {}, {} in flight, {} waiting",
+            "value {} reached the last node, {}, after {}: {}, {} in flight, {} waiting",
             short(history.values.text(value)),
             history.nodes[node].name,
             short_duration(latency),

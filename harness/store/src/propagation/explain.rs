@@ -203,14 +203,15 @@ pub(crate) fn is_responsible(fault: &FaultRecord, path: &Path, endpoint: &Endpoi
             .any(|(since, until)| overlaps(fault, since, until))
 }
 
-/// Formats faults as `partition-1 (<summary>, 1.250 s to 3.000 s, affected 40)`.
+/// Formats faults as `partition-1 (<summary>, 1.250 s to 3.000 s, affected 40 messages)`.
 pub(crate) fn format_faults(faults: &[&FaultRecord]) -> String {
     let format_fault = |fault: &&FaultRecord| {
         let (name, summary) = (escape(&fault.name), escape(&fault.summary));
         let start = fault.start.map_or(0, Time::nanos);
         let end = fault.end.map(Time::nanos);
         let end = end.map_or_else(|| "the end".to_owned(), timestamp);
-        let (start, affected) = (timestamp(start), fault.affected);
+        let start = timestamp(start);
+        let affected = fault.describe_affected();
         format!("{name} ({summary}, {start} to {end}, affected {affected})")
     };
     list(
@@ -241,9 +242,9 @@ fn format_path(steps: &[&Arrival]) -> String {
 /// Describes the messages with the value that were sent to an endpoint since its last arrival.
 fn describe_inbound(endpoint: &EndpointState) -> String {
     let (name, drops) = (endpoint.name.as_str(), &endpoint.dropped);
-    let (since, again) = match endpoint.latest {
-        Some(_) => (" after it received the value", " again"),
-        None => ("", ""),
+    let since = match endpoint.latest {
+        Some(_) => format!(" after the last delivery to {name}"),
+        None => String::new(),
     };
     let reasons = drops
         .iter()
@@ -255,13 +256,13 @@ fn describe_inbound(endpoint: &EndpointState) -> String {
         many => format!("{many} messages containing it were dropped ({reasons})"),
     };
     let outcome = match (dropped.is_empty(), endpoint.in_flight) {
-        (true, 0) => format!("no message containing it was sent{again}"),
+        (true, 0) => "no message containing it was sent".to_owned(),
         (true, 1) => "1 message containing it is still in flight".to_owned(),
         (true, in_flight) => format!("{in_flight} messages containing it are still in flight"),
         (false, 0) => dropped,
         (false, in_flight) => format!("{dropped}, {in_flight} still in flight"),
     };
-    format!("to {name}{since}: {outcome}")
+    format!("to {name}: {outcome}{since}")
 }
 
 /// Formats a group of drops as `blocked by partition-1 at 1.310 s and 1.412 s`.

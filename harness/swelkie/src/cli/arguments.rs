@@ -19,14 +19,14 @@ use crate::options::{Keep, Options, Target};
 use crate::suite::Seeds;
 
 /// Returns the default directory of stored runs.
-pub fn default_store() -> String {
+pub(crate) fn default_store() -> String {
     let defaults = Options::new("", Target::Builtin(String::new()));
     defaults.store.display().to_string()
 }
 
 /// The arguments of `swelkie test`.
 #[derive(Args, Clone, Debug)]
-pub struct TestArguments {
+pub(crate) struct TestArguments {
     #[command(flatten)]
     pub options: TestOptions,
     /// Run up to N seeds, and stop at the first run that is not valid
@@ -40,7 +40,7 @@ pub struct TestArguments {
 
 impl TestArguments {
     /// Returns the seeds starting at `first` if the arguments request a sweep.
-    pub fn sweep_seeds(&self, first: u64) -> Option<Seeds> {
+    pub(crate) fn sweep_seeds(&self, first: u64) -> Option<Seeds> {
         let counted = Seeds::Consecutive {
             first,
             count: Some(self.test_count as u64),
@@ -55,7 +55,7 @@ impl TestArguments {
 
 /// The flags that `test`, `suite`, `compare` and `hunt` share.
 #[derive(Args, Clone, Debug)]
-pub struct RunnerArguments {
+pub(crate) struct RunnerArguments {
     /// Run N simulations in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = values::count, help_heading = SWEEPS, hide_short_help = true)]
     jobs: Option<usize>,
@@ -85,7 +85,7 @@ pub struct RunnerArguments {
 
 impl RunnerArguments {
     /// Returns the number of parallel simulations.
-    pub fn jobs(&self) -> usize {
+    pub(crate) fn jobs(&self) -> usize {
         self.jobs.unwrap_or_else(cores)
     }
 
@@ -93,7 +93,7 @@ impl RunnerArguments {
     ///
     /// # Errors
     /// Returns an error if `--shard` is used without a seed.
-    pub fn base_seed(&self, given: Option<u64>) -> Result<u64> {
+    pub(crate) fn base_seed(&self, given: Option<u64>) -> Result<u64> {
         match (given, self.shard) {
             (Some(seed), _) => Ok(seed),
             (None, None) => Ok(random_seed()),
@@ -108,7 +108,7 @@ impl RunnerArguments {
 /// The treatment of reads that contain a value twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum DuplicateRule {
+pub(crate) enum DuplicateRule {
     /// Report duplicates as an anomaly
     Forbid,
     /// Accept duplicates
@@ -139,7 +139,7 @@ impl From<KeepRule> for Keep {
 
 /// The CI system to report to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum CiRule {
+pub(crate) enum CiRule {
     /// Detect the system from the environment
     Auto,
     /// GitHub Actions
@@ -153,7 +153,7 @@ pub enum CiRule {
 /// The format of a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum TraceRule {
+pub(crate) enum TraceRule {
     /// Write a flame graph
     Flame,
     /// Write trace events for ui.perfetto.dev

@@ -21,7 +21,7 @@ use super::values::{self, NameParser};
 use super::{lists, print, terminal};
 
 /// The text at the end of `swelkie check --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or Jepsen's EDN
   swelkie check -w kafka store/latest/history.jsonl          recheck the history of a stored run
@@ -32,7 +32,7 @@ An invoke is followed by an ok, fail or info event of the same process.";
 
 /// The arguments of `swelkie check`.
 #[derive(Args, Clone, Debug)]
-pub struct CheckArguments {
+pub(crate) struct CheckArguments {
     /// Check the history against this workload
     #[arg(short = 'w', long, value_name = "NAME", value_parser = NameParser { known: lists::known_workloads, check: lists::check_workload })]
     workload: String,
@@ -91,7 +91,7 @@ impl CheckArguments {
 }
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
-pub fn run(arguments: &CheckArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
     let options = arguments.options().map_err(usage_error)?;
     let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
     let initial = arguments.initial_value.as_ref();
@@ -101,7 +101,10 @@ pub fn run(arguments: &CheckArguments) -> Result<u8> {
             workload.name()
         );
     }
-    let name = terminal::display_name(&arguments.file.to_string_lossy());
+    let name = match &*arguments.file.to_string_lossy() {
+        "-" => "<stdin>".to_owned(),
+        path => terminal::display_name(path),
+    };
     let mut input: Box<dyn Read> = match arguments.file.to_str() {
         Some("-") => Box::new(io::stdin().lock()),
         _ => Box::new(

@@ -18,7 +18,7 @@ use super::test_options::{OUTPUT, Setting, TARGET, TestOptions, value};
 use crate::suite::{self, Ranking, Seeds};
 
 /// The text at the end of `swelkie compare --help`.
-pub const EXAMPLES: &str = concat!(
+pub(crate) const EXAMPLES: &str = concat!(
     "\
 Examples:
   swelkie compare --all --sort median
@@ -43,7 +43,7 @@ const SCOREBOARD: &str = "scoreboard";
     mut_args(hide_overridden_defaults(SCOREBOARD)),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
 )]
-pub struct CompareArguments {
+pub(crate) struct CompareArguments {
     /// Compare every dissemination strategy, and show what each is good for
     #[arg(long, help_heading = TARGET)]
     all: bool,
@@ -61,7 +61,7 @@ pub struct CompareArguments {
 }
 
 /// Runs every node and prints the ranking. Returns the exit status.
-pub fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8> {
     let flags = &arguments.test.runner;
     let suite = arguments.suite(&command[0])?;
     if flags.dry_run {

@@ -15,7 +15,7 @@ use super::arguments::TestArguments;
 use super::{print, terminal};
 
 /// The text at the end of `swelkie doctor --help`.
-pub const NOTES: &str = "\
+pub(crate) const NOTES: &str = "\
 Without a subcommand, simulates a small node and reports the result. Does not modify the system.
 
 Exit status: 0 simulation is deterministic, 1 it is only partly deterministic, 255 it is unavailable.";
@@ -47,7 +47,7 @@ without --sim, still work.
 
 /// The arguments of `swelkie doctor`.
 #[derive(Args, Debug)]
-pub struct DoctorArguments {
+pub(crate) struct DoctorArguments {
     #[command(subcommand)]
     command: Option<DoctorCommand>,
 }
@@ -60,7 +60,7 @@ enum DoctorCommand {
 }
 
 /// Runs the requested check. Returns the exit status.
-pub fn run(arguments: &DoctorArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &DoctorArguments) -> Result<u8> {
     match &arguments.command {
         None => check_machine(),
         Some(DoctorCommand::Audit(test)) => audit::run(test),

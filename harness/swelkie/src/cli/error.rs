@@ -7,7 +7,7 @@ use crate::options::UsageError;
 use crate::run::RunError;
 
 /// The exit status for invalid arguments or input files, or a program that cannot be started.
-pub const EXIT_USAGE: u8 = 254;
+pub(crate) const EXIT_USAGE: u8 = 254;
 
 /// The exit status for a failure of Swelkie itself.
 pub const EXIT_INTERNAL: u8 = 255;
@@ -18,7 +18,7 @@ pub const EXIT_INTERNAL: u8 = 255;
 struct UserError(anyhow::Error);
 
 /// Marks `error` as one that the user can fix.
-pub fn usage_error(error: impl Into<anyhow::Error>) -> anyhow::Error {
+pub(crate) fn usage_error(error: impl Into<anyhow::Error>) -> anyhow::Error {
     UserError(error.into()).into()
 }
 
@@ -31,7 +31,7 @@ macro_rules! bail_usage {
 pub(super) use bail_usage;
 
 /// Returns the exit status for `error`.
-pub fn exit_status(error: &anyhow::Error) -> u8 {
+pub(crate) fn exit_status(error: &anyhow::Error) -> u8 {
     let is_usage = error.chain().any(|cause| {
         cause.is::<UserError>()
             || cause.is::<UsageError>()
@@ -43,7 +43,7 @@ pub fn exit_status(error: &anyhow::Error) -> u8 {
 /// Formats `error` and its causes, separated by colons.
 ///
 /// Unlike `{:#}`, skips a cause that the message already includes, as many library errors do.
-pub fn error_message(error: &anyhow::Error) -> String {
+pub(crate) fn error_message(error: &anyhow::Error) -> String {
     let mut message = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
         if !message.contains(&cause) {

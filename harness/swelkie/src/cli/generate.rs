@@ -12,7 +12,7 @@ use super::{Cli, print_bytes, suite};
 
 /// The subcommands of `swelkie generate`.
 #[derive(Subcommand, Debug)]
-pub enum Artifact {
+pub(crate) enum Artifact {
     /// Print a JSON Schema for editors
     Schema {
         /// The kind of file that the schema describes
@@ -31,7 +31,7 @@ pub enum Artifact {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-pub enum SchemaFile {
+pub(crate) enum SchemaFile {
     /// A fault schedule
     Faults,
     /// A suite
@@ -39,7 +39,7 @@ pub enum SchemaFile {
 }
 
 /// Prints the artifact to stdout.
-pub fn run(artifact: &Artifact) -> Result<u8> {
+pub(crate) fn run(artifact: &Artifact) -> Result<u8> {
     let output = match artifact {
         Artifact::Schema { file } => schema(*file).into_bytes(),
         Artifact::Completions { shell } => completions(*shell),

@@ -29,7 +29,7 @@ use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker};
 use crate::suite::{self, Results, RunOutcome, RunResult, Seeds, TestCase, Watcher};
 
 /// The text at the end of `swelkie hunt --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie hunt -w broadcast --bin ./my-node
   swelkie hunt -w lin-kv --bin ./my_node.py --budget 5m --nemesis partition
@@ -53,7 +53,7 @@ const SCENARIOS: &str = "hunt";
     mut_arg("no_store", |argument| argument.hide(true)),
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
-pub struct HuntArguments {
+pub(crate) struct HuntArguments {
     /// Limit the total time for searching and shrinking; a bare number means seconds
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = values::positive_seconds)]
     budget: Duration,
@@ -64,7 +64,7 @@ pub struct HuntArguments {
 }
 
 /// Runs a hunt. Returns the exit status.
-pub fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8> {
     let (flags, program) = (&arguments.runner, &command[0]);
     if arguments.options.no_store.is_some() || arguments.options.keep.is_some() {
         bail_usage!(

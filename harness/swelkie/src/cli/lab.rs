@@ -22,7 +22,7 @@ use swelkie_lab::experiment::shard::Shard;
 use swelkie_lab::experiment::shipped;
 
 /// The text at the end of `swelkie lab --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie lab my-experiment.toml
   swelkie lab run demers rounds
@@ -36,7 +36,7 @@ Exit status: 0 done, 1 a result disagrees with its expected value, 2 too few tri
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-pub struct LabArguments {
+pub(crate) struct LabArguments {
     #[command(subcommand)]
     command: Option<LabCommand>,
     /// The experiment file, in TOML
@@ -48,7 +48,7 @@ pub struct LabArguments {
 
 /// The flags that `lab run` and `lab merge` share.
 #[derive(Args, Clone, Debug, Default)]
-pub struct ExperimentFlags {
+pub(crate) struct ExperimentFlags {
     /// Store results in this directory; rerunning an interrupted command resumes it
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
@@ -68,7 +68,7 @@ pub struct ExperimentFlags {
 
 /// The flags of commands that run experiments.
 #[derive(Args, Clone, Debug, Default)]
-pub struct RunFlags {
+pub(crate) struct RunFlags {
     #[command(flatten)]
     common: ExperimentFlags,
     /// Discard stored results and rerun everything
@@ -109,7 +109,7 @@ enum LabCommand {
 }
 
 /// Runs the requested subcommand. Returns the exit status.
-pub fn run(arguments: &LabArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &LabArguments) -> Result<u8> {
     match &arguments.command {
         Some(LabCommand::Run { names, flags }) => execute::run_all(load_all(names)?, flags),
         Some(LabCommand::Merge { names, common }) => merge::merge_all(load_all(names)?, common),

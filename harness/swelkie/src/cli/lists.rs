@@ -14,7 +14,7 @@ use super::values::NameParser;
 
 /// The subcommands of `swelkie list`.
 #[derive(Subcommand, Debug)]
-pub enum Topic {
+pub(crate) enum Topic {
     /// List the built-in nodes
     Nodes,
     /// List the gossip strategies and their parameters
@@ -36,7 +36,7 @@ pub enum Topic {
 }
 
 /// Prints the list to stdout.
-pub fn run(topic: &Topic) -> Result<u8> {
+pub(crate) fn run(topic: &Topic) -> Result<u8> {
     match topic {
         Topic::Nodes => print(&nodes()),
         Topic::Strategies => print(&strategies()),
@@ -48,13 +48,13 @@ pub fn run(topic: &Topic) -> Result<u8> {
 }
 
 /// Returns the name and summary of every workload.
-pub fn known_workloads() -> Vec<(&'static str, &'static str)> {
+pub(crate) fn known_workloads() -> Vec<(&'static str, &'static str)> {
     let entries = workloads::WORKLOADS.iter();
     entries.map(|entry| (entry.name, entry.summary)).collect()
 }
 
 /// Checks that `name` is a known workload.
-pub fn check_workload(name: &str) -> Result<()> {
+pub(crate) fn check_workload(name: &str) -> Result<()> {
     if workloads::WORKLOADS.iter().any(|entry| entry.name == name) {
         return Ok(());
     }
@@ -63,7 +63,7 @@ pub fn check_workload(name: &str) -> Result<()> {
 }
 
 /// Returns the names of all workloads, separated by commas.
-pub fn workload_names() -> String {
+pub(crate) fn workload_names() -> String {
     let names: Vec<&str> = known_workloads()
         .iter()
         .map(|workload| workload.0)
@@ -72,24 +72,24 @@ pub fn workload_names() -> String {
 }
 
 /// Returns the help text of `--workload`.
-pub fn workload_help() -> String {
+pub(crate) fn workload_help() -> String {
     format!("Run this workload: {}", workload_names())
 }
 
 /// Returns the name and summary of every built-in node.
-pub fn known_nodes() -> Vec<(&'static str, &'static str)> {
+pub(crate) fn known_nodes() -> Vec<(&'static str, &'static str)> {
     let entries = nodes::entries();
     entries.map(|entry| (entry.name, entry.summary)).collect()
 }
 
 /// Checks that `spec` names a built-in node with valid parameters.
-pub fn check_node(spec: &str) -> Result<()> {
+pub(crate) fn check_node(spec: &str) -> Result<()> {
     nodes::resolve(spec)?;
     Ok(())
 }
 
 /// Returns the name and description of every fault kind.
-pub fn known_faults() -> Vec<(&'static str, &'static str)> {
+pub(crate) fn known_faults() -> Vec<(&'static str, &'static str)> {
     FaultKind::ALL
         .into_iter()
         .map(|kind| (kind.name(), kind.doc()))
@@ -97,7 +97,7 @@ pub fn known_faults() -> Vec<(&'static str, &'static str)> {
 }
 
 /// Checks that `name` is a known fault kind.
-pub fn check_fault(name: &str) -> Result<()> {
+pub(crate) fn check_fault(name: &str) -> Result<()> {
     if FaultKind::parse(name).is_some() {
         return Ok(());
     }
@@ -110,7 +110,7 @@ pub fn check_fault(name: &str) -> Result<()> {
 }
 
 /// Returns the built-in nodes for `workload`, except buggy nodes, separated by commas.
-pub fn nodes_for(workload: &str) -> String {
+pub(crate) fn nodes_for(workload: &str) -> String {
     let entries = nodes::entries();
     let matching = entries.filter(|entry| !entry.hidden && entry.workloads.contains(&workload));
     let names: Vec<&str> = matching.map(|entry| entry.name).collect();
@@ -138,7 +138,7 @@ fn guide_section(page: &'static str, name: Option<&str>) -> &'static str {
 }
 
 /// Returns a few built-in nodes for `workload`, for messages in which a full list is too long.
-pub fn example_nodes_for(workload: &str) -> String {
+pub(crate) fn example_nodes_for(workload: &str) -> String {
     const MAX_LISTED: usize = 4;
     let entries = nodes::entries().filter(|entry| entry.workloads.contains(&workload));
     let mut names: Vec<&str> = entries

@@ -18,7 +18,7 @@ const LOCAL: &str = "nodes run as local processes";
 
 /// The ignored Maelstrom flags that were passed on the command line.
 #[derive(Clone, Debug, Default)]
-pub struct MaelstromFlags {
+pub(crate) struct MaelstromFlags {
     /// One warning per flag.
     pub warnings: Vec<String>,
 }

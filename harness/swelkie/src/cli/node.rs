@@ -6,13 +6,13 @@ use swelkie_nodes::{registry, stdio};
 use super::error::usage_error;
 
 /// The text at the end of `swelkie node --help`.
-pub const NOTES: &str = "\
+pub(crate) const NOTES: &str = "\
 A node persists its state in $SWELKIE_DATA/<node id>/, or not at all if SWELKIE_DATA is unset.
 Swelkie sets the variable. For kill tests under Maelstrom, set it to a new directory for each run:
   SWELKIE_DATA=$(mktemp -d) maelstrom test -w broadcast --nemesis kill --bin \"$(command -v swelkie)\" -- node flood-retry";
 
 /// Runs the node until stdin is closed.
-pub fn run(spec: &str) -> Result<u8> {
+pub(crate) fn run(spec: &str) -> Result<u8> {
     let node = registry::build(spec).map_err(usage_error)?;
     stdio::run(node)?;
     Ok(0)

@@ -13,7 +13,7 @@ const MAX_LISTED_NODES: usize = 25;
 
 /// Formats a resolved plan for the terminal.
 #[must_use]
-pub fn format_plan(plan: &Plan) -> String {
+pub(crate) fn format_plan(plan: &Plan) -> String {
     let mut out = SummaryWriter::new(false);
     let summary = &plan.summary;
     out.fact("workload", &summary.workload);

@@ -14,11 +14,11 @@ use super::signals::Signals;
 use crate::plan::Plan;
 use crate::run::Watcher;
 
-pub use line::ProgressLine;
-pub use suite::SuiteProgress;
+pub(crate) use line::ProgressLine;
+pub(crate) use suite::SuiteProgress;
 
 /// The progress display of a single run.
-pub struct RunProgress {
+pub(crate) struct RunProgress {
     line: ProgressLine,
     signals: Signals,
     nodes: usize,
@@ -27,7 +27,7 @@ pub struct RunProgress {
 
 impl RunProgress {
     /// Prints the opening line of the run. The run is interrupted when one of `signals` arrives.
-    pub fn new(plan: &Plan, quiet: bool, signals: Signals) -> RunProgress {
+    pub(crate) fn new(plan: &Plan, quiet: bool, signals: Signals) -> RunProgress {
         let summary = &plan.summary;
         let line = ProgressLine::new(quiet);
         line.info(&opening_line(summary));
@@ -40,7 +40,7 @@ impl RunProgress {
     }
 
     /// Removes the status line.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.line.clear();
     }
 }

@@ -22,7 +22,7 @@ use crate::options::{Binary, Options, Target};
 use crate::replay::{self, RecordedInput};
 
 /// The text at the end of `swelkie replay --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie replay --node n3                          replay the latest run with the tested program
   swelkie replay --node n3 -- gdbserver :1234 ./my-node
@@ -33,7 +33,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The arguments of `swelkie replay`.
 #[derive(Args, Clone, Debug)]
-pub struct ReplayArguments {
+pub(crate) struct ReplayArguments {
     /// The directory of the run
     #[arg(default_value = "store/latest")]
     run: PathBuf,
@@ -56,7 +56,7 @@ pub struct ReplayArguments {
 }
 
 /// Replays the input of a node. Returns the exit status.
-pub fn run(arguments: &ReplayArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ReplayArguments) -> Result<u8> {
     let recording = read_recording(arguments)?;
     if recording.without_body > 0 {
         anstream::eprintln!(

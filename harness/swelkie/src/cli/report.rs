@@ -18,7 +18,7 @@ use super::runs::{self, RunSelector};
 use super::{print, terminal, values};
 
 /// The text at the end of `swelkie report --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie report --open                      open the latest run's report.html in a browser
   swelkie report --from 5s --to 8s --out part.html
@@ -33,7 +33,7 @@ A run's history and journal are JSON lines, which jq and DuckDB read directly:
 
 /// The arguments of `swelkie report`.
 #[derive(Args, Clone, Debug)]
-pub struct ReportArguments {
+pub(crate) struct ReportArguments {
     #[command(flatten)]
     selection: RunSelector,
     /// Write a Perfetto trace instead of HTML: a process per node, an arrow per message
@@ -74,7 +74,7 @@ impl ReportArguments {
 }
 
 /// Writes the report or the trace. Returns the exit status.
-pub fn run(arguments: &ReportArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ReportArguments) -> Result<u8> {
     let window = arguments.window()?;
     let directory = arguments.selection.directory()?;
     let archive = runs::open_run(&directory)?;

@@ -19,7 +19,7 @@ use super::error::bail_usage;
 use super::{print, terminal};
 
 /// A collector of test cases that writes the CI reports.
-pub struct Reporter {
+pub(crate) struct Reporter {
     provider: Provider,
     junit: Option<PathBuf>,
     results: Results,
@@ -35,7 +35,7 @@ impl Reporter {
     ///
     /// # Errors
     /// Returns an error if the JUnit file cannot be written.
-    pub fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter> {
+    pub(crate) fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter> {
         let reporter = Reporter {
             provider: provider(arguments.ci),
             junit: arguments.junit.clone(),
@@ -54,12 +54,12 @@ impl Reporter {
     }
 
     /// Returns `true` if a CI report includes every case, even those that passed.
-    pub fn needs_all_cases(&self) -> bool {
+    pub(crate) fn needs_all_cases(&self) -> bool {
         self.junit.is_some() || self.provider == Provider::GitHub
     }
 
     /// Wraps the output of a run in a collapsible section, if the CI system supports them.
-    pub fn fold_output(&self, case: &Case, text: &str) -> String {
+    pub(crate) fn fold_output(&self, case: &Case, text: &str) -> String {
         let id = format!("{}.{}", case.class, self.results.cases.len() + 1);
         let title = format!("{} · {}: {}", case.class, case.name, case.headline());
         let has_warnings = case
@@ -78,7 +78,7 @@ impl Reporter {
     ///
     /// The JUnit file is rewritten whenever the number of cases doubles, so it holds at least half
     /// of the cases if this process is killed.
-    pub fn add(&mut self, mut case: Case) {
+    pub(crate) fn add(&mut self, mut case: Case) {
         if self.junit.is_none() && self.provider == Provider::Other {
             return;
         }
@@ -90,14 +90,14 @@ impl Reporter {
     }
 
     /// Replaces the collected cases with `cases`, and writes the final reports.
-    pub fn finish_with(mut self, cases: Vec<Case>) {
+    pub(crate) fn finish_with(mut self, cases: Vec<Case>) {
         self.results.cases.clear();
         cases.into_iter().for_each(|case| self.add(case));
         self.finish();
     }
 
     /// Writes the final reports.
-    pub fn finish(self) {
+    pub(crate) fn finish(self) {
         warn_on_error(self.write_junit());
         let annotations = ci::annotations(self.provider, &self.results);
         let written = match self.to_stderr {

@@ -20,7 +20,7 @@ use super::{print, shrink, terminal};
 use crate::suite::{self, Results, RunResult, SuiteLimits, SuiteState, TestCase, Watcher};
 
 /// The tests that a command runs.
-pub struct Suite {
+pub(crate) struct Suite {
     pub name: String,
     pub tests: Vec<TestCase>,
     /// The time limit for all tests together.
@@ -29,7 +29,7 @@ pub struct Suite {
 
 impl Suite {
     /// Creates a suite without a budget. With `--shard`, it contains only the runs of that shard.
-    pub fn new(
+    pub(crate) fn new(
         name: impl Into<String>,
         mut tests: Vec<TestCase>,
         arguments: &RunnerArguments,
@@ -47,7 +47,7 @@ impl Suite {
     }
 
     /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
-    pub fn dry_run(&self) -> Result<u8> {
+    pub(crate) fn dry_run(&self) -> Result<u8> {
         let mut text = String::new();
         for test in self.tests.iter().filter(|test| !test.is_empty()) {
             let plan = test.options.plan()?;
@@ -97,7 +97,7 @@ fn describe_runs(test: &TestCase) -> String {
 }
 
 /// Runs a [`Suite`] and reports its results.
-pub struct Runner<'a> {
+pub(crate) struct Runner<'a> {
     suite: &'a Suite,
     arguments: &'a RunnerArguments,
     reporter: Reporter,
@@ -114,7 +114,7 @@ pub struct Runner<'a> {
 impl<'a> Runner<'a> {
     /// Creates the JUnit file, if requested, and installs the signal handlers.
     #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-    pub fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>> {
+    pub(crate) fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>> {
         Ok(Runner {
             suite,
             arguments,
@@ -128,7 +128,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the suite.
-    pub fn run(&mut self, mut progress: SuiteProgress) -> Vec<RunResult> {
+    pub(crate) fn run(&mut self, mut progress: SuiteProgress) -> Vec<RunResult> {
         let limits = SuiteLimits {
             jobs: self.arguments.jobs(),
             budget: self.suite.budget,
@@ -146,7 +146,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the suite with a custom executor. The runs are not reported to CI individually.
-    pub fn run_with(
+    pub(crate) fn run_with(
         &self,
         executor: &dyn suite::Executor,
         watcher: &mut dyn Watcher,
@@ -162,17 +162,17 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns the signal that interrupted the command, if any.
-    pub fn signal(&self) -> Option<i32> {
+    pub(crate) fn signal(&self) -> Option<i32> {
         self.signals.received()
     }
 
     /// Returns the wall time since the runner was created.
-    pub fn elapsed(&self) -> Duration {
+    pub(crate) fn elapsed(&self) -> Duration {
         self.start.elapsed()
     }
 
     /// Groups the completed `runs` by test and computes the exit status.
-    pub fn results<'r>(&self, runs: &'r [RunResult]) -> Results<'r>
+    pub(crate) fn results<'r>(&self, runs: &'r [RunResult]) -> Results<'r>
     where
         'a: 'r,
     {
@@ -181,7 +181,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Prints the output of `json` with `--json`, and the output of `write` otherwise.
-    pub fn print(
+    pub(crate) fn print(
         &self,
         json: impl FnOnce() -> Value,
         write: impl FnOnce(&mut SummaryWriter),
@@ -197,7 +197,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Prints `results` as JSON or with `write`. With `--quiet`, a pass prints only the warnings.
-    pub fn print_results(
+    pub(crate) fn print_results(
         &self,
         results: &Results,
         write: impl FnOnce(&mut SummaryWriter, &Results),
@@ -211,7 +211,7 @@ impl<'a> Runner<'a> {
 
     /// Writes the CI reports with one case per run, then shrinks the first invalid run if
     /// requested. Returns the exit status.
-    pub fn finish(self, results: &Results) -> Result<u8> {
+    pub(crate) fn finish(self, results: &Results) -> Result<u8> {
         let cases = results
             .runs()
             .filter_map(|run| suite::ci_case(&self.suite.tests[run.test], run))
@@ -231,7 +231,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Writes the CI reports with these cases.
-    pub fn finish_with(self, cases: Vec<ci::Case>) {
+    pub(crate) fn finish_with(self, cases: Vec<ci::Case>) {
         self.reporter.finish_with(cases);
     }
 }

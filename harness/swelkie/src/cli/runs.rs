@@ -15,7 +15,7 @@ const MAX_LISTED: usize = 5;
 
 /// The arguments that select a stored run.
 #[derive(Args, Clone, Debug)]
-pub struct RunSelector {
+pub(crate) struct RunSelector {
     /// The run: a directory, a name from `swelkie show --list`, or a unique prefix of a name
     /// [default: the latest run]
     run: Option<String>,
@@ -29,7 +29,7 @@ impl RunSelector {
     ///
     /// # Errors
     /// Returns an error if no run matches, several runs match, or the run cannot be read.
-    pub fn open(&self) -> Result<Archive> {
+    pub(crate) fn open(&self) -> Result<Archive> {
         open_run(&self.directory()?)
     }
 
@@ -37,7 +37,7 @@ impl RunSelector {
     ///
     /// # Errors
     /// Returns an error if no run matches or several runs match.
-    pub fn directory(&self) -> Result<PathBuf> {
+    pub(crate) fn directory(&self) -> Result<PathBuf> {
         find_run(self.run.as_deref(), &self.store)
     }
 }
@@ -102,7 +102,7 @@ fn not_found(run: &str, store: &Path, names: &[String]) -> anyhow::Error {
 }
 
 /// Opens the run in `directory`.
-pub fn open_run(directory: &Path) -> Result<Archive> {
+pub(crate) fn open_run(directory: &Path) -> Result<Archive> {
     Archive::open(directory).map_err(usage_error)
 }
 

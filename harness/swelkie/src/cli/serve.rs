@@ -15,7 +15,7 @@ use super::error::{bail_usage, usage_error};
 use super::terminal;
 
 /// The text at the end of `swelkie serve --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie serve --open
   swelkie serve --store /shared/store --listen 8000
@@ -25,7 +25,7 @@ The URL contains an access token. Requests without it are rejected, even from th
 
 /// The arguments of `swelkie serve`.
 #[derive(Args, Clone, Debug)]
-pub struct ServeArguments {
+pub(crate) struct ServeArguments {
     /// Serve the runs in this directory, which need not exist yet
     #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]
     store: PathBuf,
@@ -39,7 +39,7 @@ pub struct ServeArguments {
 }
 
 /// Serves the store until the process is terminated.
-pub fn run(arguments: &ServeArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ServeArguments) -> Result<u8> {
     let store = &arguments.store;
     if store.exists() && !store.is_dir() {
         bail_usage!(

@@ -15,7 +15,7 @@ use super::{print, terminal};
 use list::ListArguments;
 
 /// The text at the end of `swelkie show --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie show                                    the latest run
   swelkie show broadcast/2026-11-22T12 --all      the run with this name prefix, with all evidence
@@ -27,7 +27,7 @@ Examples:
 
 /// The arguments of `swelkie show`.
 #[derive(Args, Clone, Debug)]
-pub struct ShowArguments {
+pub(crate) struct ShowArguments {
     #[command(flatten)]
     selection: RunSelector,
     /// Show all evidence, faults and arrivals
@@ -57,7 +57,7 @@ pub struct ShowArguments {
 }
 
 /// Prints the requested view. Returns the exit status.
-pub fn run(arguments: &ShowArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ShowArguments) -> Result<u8> {
     let display = Terminal {
         width: terminal::stdout_width().unwrap_or(100),
         color: terminal::color_on_stdout(),

@@ -23,7 +23,7 @@ use crate::input::InputFile;
 use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker, cause_keys};
 
 /// The text at the end of `swelkie shrink --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie shrink
   swelkie shrink broadcast/2026-11-22T12-18-54-1 --budget 5m
@@ -38,7 +38,7 @@ const SCHEDULE: &str = "minimized.toml";
 
 /// The arguments of `swelkie shrink`.
 #[derive(Args, Clone, Debug)]
-pub struct ShrinkArguments {
+pub(crate) struct ShrinkArguments {
     #[command(flatten)]
     selection: RunSelector,
     /// Limit the time spent shrinking; a bare number means seconds
@@ -47,12 +47,12 @@ pub struct ShrinkArguments {
 }
 
 /// Shrinks the selected run. Returns the exit status.
-pub fn run(arguments: &ShrinkArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ShrinkArguments) -> Result<u8> {
     shrink(&arguments.selection.open()?, arguments.budget)
 }
 
 /// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
-pub fn shrink_after_run(directory: &Path, status: u8) -> Result<u8> {
+pub(crate) fn shrink_after_run(directory: &Path, status: u8) -> Result<u8> {
     print("\n")?;
     match shrink(&runs::open_run(directory)?, Duration::from_secs(60))? {
         interrupted @ (130 | 143) => Ok(interrupted),
@@ -126,7 +126,7 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
 }
 
 /// A failing run, and the smallest run found that fails with the same cause.
-pub struct ShrinkResult {
+pub(crate) struct ShrinkResult {
     pub original: FailingRun,
     pub minimized: FailingRun,
     reason: String,
@@ -144,7 +144,11 @@ impl fmt::Display for ShrinkResult {
 
 impl ShrinkResult {
     /// Shrinks `original`, showing progress on `line`.
-    pub fn find(original: FailingRun, shrinker: &Shrinker, line: &ProgressLine) -> ShrinkResult {
+    pub(crate) fn find(
+        original: FailingRun,
+        shrinker: &Shrinker,
+        line: &ProgressLine,
+    ) -> ShrinkResult {
         let minimized = shrinker.shrink(original.clone(), &mut |current| {
             line.set_status(|| format!("{} runs: {current}", shrinker.runs()));
         });
@@ -158,14 +162,14 @@ impl ShrinkResult {
     }
 
     /// Returns the seed of the minimized run.
-    pub fn seed(&self) -> u64 {
+    pub(crate) fn seed(&self) -> u64 {
         self.minimized.setup.options.seed.0
     }
 
     /// Returns the options of the minimized run, given the `original` options.
     ///
     /// If the run has faults or latency, they are written to the file `schedule`.
-    pub fn options(&self, original: &TestOptions, schedule: &Path) -> Result<TestOptions> {
+    pub(crate) fn options(&self, original: &TestOptions, schedule: &Path) -> Result<TestOptions> {
         let setup = &self.minimized.setup;
         if setup.needs_schedule() {
             let reason = &self.reason;

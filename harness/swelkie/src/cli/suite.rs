@@ -20,10 +20,10 @@ use super::runner::Runner;
 use super::test_options::TestOptions;
 use crate::suite;
 
-pub use file::{SuiteFile, hide_overridden_defaults, schema};
+pub(crate) use file::{SuiteFile, hide_overridden_defaults, schema};
 
 /// The text at the end of `swelkie suite --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 A suite is a TOML file. Its keys are the options of `swelkie test`, and flags override them:
 
   [suite]
@@ -62,7 +62,7 @@ Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 2
 
 /// The arguments of `swelkie suite`.
 #[derive(Args, Clone, Debug)]
-pub struct SuiteArguments {
+pub(crate) struct SuiteArguments {
     /// A TOML file, or the name of a built-in suite such as glomers/3d
     #[arg(value_name = "SUITE")]
     file: PathBuf,
@@ -80,7 +80,7 @@ pub struct SuiteArguments {
 }
 
 /// Runs a suite. Returns the exit status.
-pub fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8> {
     let suite = assemble(arguments, &command[0])?;
     if arguments.runner.dry_run {
         return suite.dry_run();

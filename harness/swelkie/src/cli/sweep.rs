@@ -11,7 +11,7 @@ use super::terminal;
 use crate::suite::{self, Seeds};
 
 /// Runs one test with many seeds. Returns the exit status.
-pub fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8> {
+pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8> {
     let name = arguments.options.workload_name();
     let (test, plan) = arguments.options.to_test(&name, seeds, program)?;
     let suite = Suite::new(name, vec![test], &arguments.runner);

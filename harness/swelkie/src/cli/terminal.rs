@@ -17,7 +17,7 @@ use swelkie_report::summary::SummaryWriter;
 use super::Color;
 
 /// Sets the color mode for all later output.
-pub fn set_color(color: Color) {
+pub(crate) fn set_color(color: Color) {
     match color {
         // anstream checks the terminal, NO_COLOR, CLICOLOR and CLICOLOR_FORCE.
         Color::Auto => {}
@@ -27,19 +27,19 @@ pub fn set_color(color: Color) {
 }
 
 /// Returns `true` if stdout should be colored.
-pub fn color_on_stdout() -> bool {
+pub(crate) fn color_on_stdout() -> bool {
     AutoStream::choice(&std::io::stdout()) != ColorChoice::Never
 }
 
 /// Returns `true` if stderr is a terminal and the process is not running in CI.
-pub fn is_stderr_interactive() -> bool {
+pub(crate) fn is_stderr_interactive() -> bool {
     use std::io::IsTerminal as _;
     let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty() && value != "false");
     std::io::stderr().is_terminal() && !in_ci
 }
 
 /// Prints an error to stderr, in the style of clap.
-pub fn print_error(message: &str) {
+pub(crate) fn print_error(message: &str) {
     let bold_red = AnsiColor::Red.on_default().bold();
     // A rendered diagnostic already starts with the prefix.
     let message = message.strip_prefix("error: ").unwrap_or(message);
@@ -47,14 +47,14 @@ pub fn print_error(message: &str) {
 }
 
 /// Prints a warning to stderr.
-pub fn warn(text: &str) {
+pub(crate) fn warn(text: &str) {
     let text = swelkie_protocol::text::printable(text);
     let yellow = AnsiColor::Yellow.on_default();
     anstream::eprintln!("{} {text}", paint("warning:", yellow));
 }
 
 /// Prints warnings that may contain text from nodes to stderr.
-pub fn warn_all(warnings: &[String]) {
+pub(crate) fn warn_all(warnings: &[String]) {
     for warning in warnings {
         warn(&swelkie_report::summary::safe(warning));
     }
@@ -65,12 +65,12 @@ fn paint(text: impl Display, style: Style) -> String {
 }
 
 /// Escapes and truncates an untrusted name for display.
-pub fn display_name(text: &str) -> String {
+pub(crate) fn display_name(text: &str) -> String {
     swelkie_protocol::text::excerpt(text.as_bytes(), 64)
 }
 
 /// Opens a file in a browser, without waiting for the browser to exit.
-pub fn open_in_browser(file: &Path) -> Result<()> {
+pub(crate) fn open_in_browser(file: &Path) -> Result<()> {
     let mut browser = Command::new("xdg-open");
     browser.arg(file).stdin(Stdio::null());
     browser.stdout(Stdio::null()).stderr(Stdio::null());
@@ -82,7 +82,7 @@ pub fn open_in_browser(file: &Path) -> Result<()> {
 }
 
 /// Returns the width of stdout: `COLUMNS` if set, else the terminal's, or `None` for a pipe.
-pub fn stdout_width() -> Option<usize> {
+pub(crate) fn stdout_width() -> Option<usize> {
     let configured = std::env::var("COLUMNS")
         .ok()
         .and_then(|columns| columns.parse().ok());
@@ -93,12 +93,12 @@ pub fn stdout_width() -> Option<usize> {
 }
 
 /// Creates a summary writer that wraps at the width of stdout.
-pub fn summary_writer(color: bool) -> SummaryWriter {
+pub(crate) fn summary_writer(color: bool) -> SummaryWriter {
     SummaryWriter::new(color).with_width(stdout_width().unwrap_or(usize::MAX))
 }
 
 /// Returns `true` if the locale is UTF-8 or unset.
-pub fn supports_unicode() -> bool {
+pub(crate) fn supports_unicode() -> bool {
     let locales =
         ["LC_ALL", "LC_CTYPE", "LANG"].map(|name| std::env::var(name).unwrap_or_default());
     is_unicode(locales.iter().map(String::as_str))
@@ -118,7 +118,7 @@ fn is_unicode<'a>(mut locales: impl Iterator<Item = &'a str>) -> bool {
 const SPINNER_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs `work`. If it takes over a second, shows `label` with a spinner, or once in a log.
-pub fn with_spinner<T>(label: &str, work: impl FnOnce() -> T) -> T {
+pub(crate) fn with_spinner<T>(label: &str, work: impl FnOnce() -> T) -> T {
     let (done, waiting) = mpsc::channel::<()>();
     thread::scope(|scope| {
         scope.spawn(move || {

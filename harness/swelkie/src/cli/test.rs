@@ -20,7 +20,7 @@ use super::test_options::{TestOptions, value};
 use super::{print, shrink, sweep, terminal};
 
 /// The text at the end of `swelkie test --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie test -w broadcast --bin ./my-node --time-limit 20 --latency 100 --nemesis partition,kill
   swelkie test -w broadcast --builtin flood --sim --nemesis partition --test-count 100
@@ -29,7 +29,7 @@ Examples:
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 usage error, 255 internal error, 130 or 143 interrupted.";
 
 /// Executes a single run or a sweep. Returns the exit status.
-pub fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8> {
     let seed = arguments.runner.base_seed(value(&arguments.options.seed))?;
     arguments
         .maelstrom
@@ -97,7 +97,7 @@ fn maelstrom_verdict_line(status: u8) -> &'static str {
 }
 
 /// Plans a single run of `swelkie test`.
-pub fn plan(test: &TestOptions, program: &OsStr, seed: u64) -> Result<Plan> {
+pub(crate) fn plan(test: &TestOptions, program: &OsStr, seed: u64) -> Result<Plan> {
     let mut options = test.resolve(seed)?;
     options.command = test.command_with_stored_inputs(program, &options)(seed);
     Ok(options.plan()?)
@@ -129,6 +129,6 @@ fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> 
 }
 
 /// Returns a random seed that is short enough to type.
-pub fn random_seed() -> u64 {
+pub(crate) fn random_seed() -> u64 {
     RandomState::new().hash_one("seed") % 1_000_000_000
 }

@@ -10,7 +10,7 @@ mod reproduce;
 mod resolve;
 mod setting;
 mod suite_keys;
-pub mod syntax;
+pub(crate) mod syntax;
 
 use std::ffi::{OsStr, OsString};
 use std::num::NonZeroU32;
@@ -27,17 +27,17 @@ use super::arguments::{DuplicateRule, KeepRule, TraceRule};
 use super::lists;
 use crate::options::TopologyChoice;
 
-pub use setting::{ParseError, Setting, value};
-pub use suite_keys::{ExpectKey, SeedsKey};
+pub(crate) use setting::{ParseError, Setting, value};
+pub(crate) use suite_keys::{ExpectKey, SeedsKey};
 
-pub const TARGET: &str = "Node under test";
+pub(crate) const TARGET: &str = "Node under test";
 const NODES: &str = "Nodes";
 const OPERATIONS: &str = "Operations";
 const NETWORK: &str = "Network";
 const FAULTS: &str = "Faults";
 const VERDICT: &str = "Verdict";
-pub const OUTPUT: &str = "Output";
-pub const SWEEPS: &str = "Sweeps";
+pub(crate) const OUTPUT: &str = "Output";
+pub(crate) const SWEEPS: &str = "Sweeps";
 const LIMITS: &str = "Limits";
 
 /// The options of a test.
@@ -51,7 +51,7 @@ const LIMITS: &str = "Limits";
 #[command(mut_args(allow_negative_numbers))]
 #[merge(strategy = merge::option::overwrite_none)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct TestOptions {
+pub(crate) struct TestOptions {
     /// Run this workload
     #[arg(short, long, value_name = "NAME", hide_possible_values = true, help = lists::workload_help(), help_heading = TARGET)]
     pub workload: Option<Setting<syntax::Workload>>,
@@ -374,7 +374,7 @@ impl TestOptions {
     ///
     /// An option also overrides its alternative. For example, `builtin` overrides a default `bin`.
     #[must_use]
-    pub fn or(&self, defaults: &TestOptions) -> TestOptions {
+    pub(crate) fn or(&self, defaults: &TestOptions) -> TestOptions {
         let mut defaults = defaults.clone();
         if self.bin.is_some() || self.builtin.is_some() {
             (defaults.bin, defaults.builtin) = (None, None);
@@ -391,7 +391,7 @@ impl TestOptions {
     }
 
     /// Converts paths that are relative to `directory` into paths from the current directory.
-    pub fn rebase_paths(&mut self, directory: &Path) {
+    pub(crate) fn rebase_paths(&mut self, directory: &Path) {
         if directory.as_os_str().is_empty() {
             return;
         }

@@ -362,18 +362,39 @@ fn per_node_programs_are_validated() {
         panic!("expected a program");
     };
     assert_eq!(binary.programs["b"], PathBuf::from("/y=z"));
-    insta::assert_snapshot!(error_for("-w echo --nodes a,b --bin a=./x"), @"");
-    insta::assert_snapshot!(error_for("-w echo --node-count 2 --bin ./x --bin n7=./y"), @"");
-    insta::assert_snapshot!(error_for("-w echo --bin ./x --bin ./y"), @"");
+    insta::assert_snapshot!(error_for("-w echo --nodes a,b --bin a=./x"), @"
+    no program for node b
+    help: pass --bin b=PATH for this node, or --bin PATH for all remaining nodes
+    ");
+    insta::assert_snapshot!(error_for("-w echo --node-count 2 --bin ./x --bin n7=./y"), @"
+    --bin n7=./y: unknown node `n7` (the nodes are n0, n1)
+    help: if this is a file name, write ./n7=./y
+    ");
+    insta::assert_snapshot!(error_for("-w echo --bin ./x --bin ./y"), @"
+    --bin specifies two programs for all nodes: ./x and ./y
+    help: use NODE=PATH to set the program of one node
+    ");
 }
 
 #[test]
 fn missing_and_conflicting_options_are_rejected() {
-    insta::assert_snapshot!(error_for("--builtin flood"), @"");
-    insta::assert_snapshot!(error_for("-w broadcast"), @"");
-    insta::assert_snapshot!(rejected("--bin ./x"), @"");
-    insta::assert_snapshot!(rejected("--wrap strace"), @"");
-    insta::assert_snapshot!(rejected("--latency-sd 3"), @"");
+    insta::assert_snapshot!(error_for("--builtin flood"), @"
+    no workload specified; pass -w with one of echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register
+    help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv
+    ");
+    insta::assert_snapshot!(error_for("-w broadcast"), @"
+    nothing to test
+    help: pass your program with --bin ./my-node, or a built-in node with --builtin (flood, flood-retry, shared-file, full-set, …; see `swelkie list strategies`)
+    ");
+    insta::assert_snapshot!(rejected("--bin ./x"), @"
+    --bin cannot be used with --builtin
+    help: to mix nodes, start the built-in node as a program: --bin n0=swelkie … -- node flood
+    ");
+    insta::assert_snapshot!(rejected("--wrap strace"), @"
+    --wrap cannot be used with --builtin, which takes its parameters in its spec (see `swelkie list nodes`)
+    help: start the built-in node as a program: --bin swelkie -- node flood
+    ");
+    insta::assert_snapshot!(rejected("--latency-sd 3"), @"--latency-sd applies only to normal and lognormal latency, but --latency-dist is constant");
 }
 
 #[test]
@@ -392,7 +413,20 @@ fn invalid_values_are_rejected() {
         "--env A",
         "--wrap \"strace '-f\"",
     ];
-    insta::assert_snapshot!(lines.map(rejected).join("\n"), @"");
+    insta::assert_snapshot!(lines.map(rejected).join("\n"), @r#"
+    invalid value '0' for '--node-count <N>': expected a number of nodes from 1 to 100000
+    invalid value '-3' for '--node-count <N>': expected a number of nodes from 1 to 100000
+    invalid value '-1' for '--rate <HZ>': expected operations per second, such as 10 or 0.5 (0 for only final reads), or `max` for no limit
+    invalid value '0' for '--concurrency <CLIENTS>': expected a positive number of clients, such as 10, or `2n` for two per node
+    invalid value '20x' for '--time-limit <TIME>': "x" in "20x" is not a unit of time; expected a duration such as "250ms", "1.5s" or "1m30s" (units: h, m, s, ms, us, ns)
+    invalid value '0' for '--nemesis-interval <TIME>': expected a positive duration
+    invalid value '1' for '--latency-alpha <ALPHA>': expected a tail index greater than 1, such as 2.5 (otherwise the mean is infinite)
+    invalid value '1XiB' for '--queue-limit <SIZE>': "1XiB" is not a size; expected a size above 0, such as "500B", "1KB" or "64KiB"
+    invalid value 'x' for '--seed <N>': expected an integer from 0 to 18446744073709551615
+    invalid value '2%0' for '--availability <FRACTION>': "2%0" is not a fraction; expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`
+    invalid value 'A' for '--env <KEY=VALUE>': expected KEY=VALUE, such as RUST_LOG=debug
+    invalid value 'strace '-f' for '--wrap <COMMAND>': expected a shell command with balanced quotes, such as 'strace -f'
+    "#);
 }
 
 #[test]
@@ -404,7 +438,13 @@ fn mistyped_names_get_suggestions() {
         "-w broadcast --builtin flood --nemesis partition,kil",
         "-w broadcast --builtin flood --latency-dist expnential",
     ];
-    insta::assert_snapshot!(lines.map(error_for).join("\n"), @"");
+    insta::assert_snapshot!(lines.map(error_for).join("\n"), @r#"
+    invalid value 'brodcast' for '--workload <NAME>': unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register)
+    invalid value 'flod' for '--builtin <SPEC>': unknown built-in node `flod`: did you mean `flood`? (known: echo, unique-ids, g-counter, pn-counter, lin-kv-proxy, raft, kafka, txn, shared-file, full-set, set-hash, bloom, merkle, scuttlebutt, flood, flood-forever, own-file, flood-retry, g-set, sample, sample-rounds, gossip, views, rumor, leader, expiring, strangers, shared-with, hop-limit, visited, hub, hub-acked, plumtree)
+    invalid value 'grdi' for '--topology <SHAPE>': unknown topology `grdi`; did you mean `grid`? (expected one of: line, grid, tree, tree3, tree4, total, ring, star, random-regular(4), small-world(4,0.1), scale-free(2)); for a custom topology, pass a path that ends in .json
+    invalid value 'kil' for '--nemesis <KINDS>': unknown fault kind; did you mean `kill`? (expected one of partition, one-way, hold, loss, duplicate, reorder, latency, slow, bandwidth, kill, stop, pause, restart, power, clock)
+    --latency-dist expnential: unknown distribution "expnential"; expected constant, uniform, exponential, normal, lognormal or pareto; did you mean "exponential"?
+    "#);
     let error = options("-w broadcast --builtin flood --node-conut 3").unwrap_err();
     assert!(error.to_string().contains("'--node-count'"), "{error}");
 }

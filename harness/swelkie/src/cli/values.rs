@@ -23,29 +23,29 @@ use crate::options::{Concurrency, TopologyChoice};
 const MAX_NODES: usize = 100_000;
 
 /// Parses a duration. A bare number means seconds.
-pub fn seconds(text: &str) -> Result<Duration, UnitError> {
+pub(crate) fn seconds(text: &str) -> Result<Duration, UnitError> {
     parse_duration(text, Some(Unit::Seconds))
 }
 
 /// Parses a positive duration. A bare number means seconds.
-pub fn positive_seconds(text: &str) -> Result<Duration> {
+pub(crate) fn positive_seconds(text: &str) -> Result<Duration> {
     let duration = seconds(text)?;
     ensure!(!duration.is_zero(), "expected a positive duration");
     Ok(duration)
 }
 
 /// Parses a duration. A bare number means milliseconds.
-pub fn millis(text: &str) -> Result<Duration, UnitError> {
+pub(crate) fn millis(text: &str) -> Result<Duration, UnitError> {
     parse_duration(text, Some(Unit::Millis))
 }
 
 /// Parses a latency, such as `5ms` or `5ms exponential`. A bare number means milliseconds.
-pub fn latency(text: &str) -> Result<Latency, UnitError> {
+pub(crate) fn latency(text: &str) -> Result<Latency, UnitError> {
     Latency::parse(text, Some(Unit::Millis))
 }
 
 /// Parses a number of operations per second, or `max`.
-pub fn rate(text: &str) -> Result<Rate> {
+pub(crate) fn rate(text: &str) -> Result<Rate> {
     if text == "max" {
         return Ok(Rate::Max);
     }
@@ -59,7 +59,7 @@ pub fn rate(text: &str) -> Result<Rate> {
 }
 
 /// Parses a total number of clients, such as `10`, or a number per node, such as `2n`.
-pub fn concurrency(text: &str) -> Result<Concurrency> {
+pub(crate) fn concurrency(text: &str) -> Result<Concurrency> {
     let (digits, per_node) = match text.strip_suffix('n') {
         Some(digits) => (digits, true),
         None => (text, false),
@@ -75,7 +75,7 @@ pub fn concurrency(text: &str) -> Result<Concurrency> {
 }
 
 /// Parses one node name of a comma-separated list. Rejects a number, which is likely a count.
-pub fn node_name(text: &str) -> Result<String> {
+pub(crate) fn node_name(text: &str) -> Result<String> {
     match parse_digits(text) {
         Some(count) => bail!("expected node names; for {count} nodes, use --node-count {count}"),
         None => Ok(text.trim().to_owned()),
@@ -83,38 +83,38 @@ pub fn node_name(text: &str) -> Result<String> {
 }
 
 /// Parses a number of nodes.
-pub fn node_count(text: &str) -> Result<usize> {
+pub(crate) fn node_count(text: &str) -> Result<usize> {
     parse_digits(text)
         .filter(|count| (1..=MAX_NODES).contains(count))
         .with_context(|| format!("expected a number of nodes from 1 to {MAX_NODES}"))
 }
 
 /// Parses a positive integer.
-pub fn count(text: &str) -> Result<usize> {
+pub(crate) fn count(text: &str) -> Result<usize> {
     parse_digits(text)
         .filter(|&count| count > 0)
         .context("expected a positive integer")
 }
 
 /// Parses the size of a group of nodes or teams.
-pub fn group_size(text: &str) -> Result<u32> {
+pub(crate) fn group_size(text: &str) -> Result<u32> {
     let size = count(text)?;
     u32::try_from(size).map_err(|_| anyhow!("expected at most {}", u32::MAX))
 }
 
 /// Parses the priority of a value.
-pub fn priority(text: &str) -> Result<Priority> {
+pub(crate) fn priority(text: &str) -> Result<Priority> {
     Priority::parse(text.trim()).context("expected urgent, normal or bulk")
 }
 
 /// Parses the sensitivity of a value.
-pub fn sensitivity(text: &str) -> Result<Sensitivity> {
+pub(crate) fn sensitivity(text: &str) -> Result<Sensitivity> {
     Sensitivity::parse(text.trim())
         .context("expected team, department, everyone, or a level from 1 to 255")
 }
 
 /// Parses the name of a consistency model.
-pub fn model(text: &str) -> Result<ModelName, UnknownModel> {
+pub(crate) fn model(text: &str) -> Result<ModelName, UnknownModel> {
     match text.trim() {
         "linearizable" => Ok(ModelName::Linearizable),
         name => Model::from_name(name).map(ModelName::Transactional),
@@ -123,7 +123,7 @@ pub fn model(text: &str) -> Result<ModelName, UnknownModel> {
 
 /// An entry of `--consistency-models`.
 #[derive(Clone, Copy, Debug)]
-pub enum ModelName {
+pub(crate) enum ModelName {
     /// The model that `lin-kv` always checks.
     Linearizable,
     /// An isolation level.
@@ -134,7 +134,7 @@ pub enum ModelName {
 ///
 /// # Errors
 /// Returns an error if `linearizable` is requested of a workload that does not check it.
-pub fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model>> {
+pub(crate) fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model>> {
     let level = |name: &ModelName| match *name {
         ModelName::Transactional(model) => Some(Ok(model)),
         ModelName::Linearizable if workload == "lin-kv" => None,
@@ -147,13 +147,13 @@ pub fn isolation_levels(names: &[ModelName], workload: &str) -> Result<Vec<Model
 }
 
 /// Parses a seed.
-pub fn seed(text: &str) -> Result<u64> {
+pub(crate) fn seed(text: &str) -> Result<u64> {
     text.parse()
         .map_err(|_| anyhow!("expected an integer from 0 to {}", u64::MAX))
 }
 
 /// Parses the tail index of a Pareto distribution.
-pub fn alpha(text: &str) -> Result<f64> {
+pub(crate) fn alpha(text: &str) -> Result<f64> {
     let alpha = text
         .parse()
         .ok()
@@ -164,7 +164,7 @@ pub fn alpha(text: &str) -> Result<f64> {
 }
 
 /// Parses the name of a shape, or the path of a JSON file.
-pub fn topology(text: &str) -> Result<TopologyChoice> {
+pub(crate) fn topology(text: &str) -> Result<TopologyChoice> {
     if text == "-" || topology::is_file(text) {
         return Ok(TopologyChoice::File(InputFile::shared(text)));
     }
@@ -173,7 +173,7 @@ pub fn topology(text: &str) -> Result<TopologyChoice> {
 }
 
 /// Parses an environment variable, written as `KEY=VALUE`.
-pub fn variable(text: OsString) -> Result<(OsString, OsString)> {
+pub(crate) fn variable(text: OsString) -> Result<(OsString, OsString)> {
     match split_assignment(&text) {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => bail!("expected KEY=VALUE, such as RUST_LOG=debug"),
@@ -182,7 +182,7 @@ pub fn variable(text: OsString) -> Result<(OsString, OsString)> {
 
 /// A value of `--bin`: the program of all nodes, or of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
+pub(crate) struct Program {
     /// The node, such as `n0` in `n0=./old`, or `None` for all nodes.
     pub node: Option<String>,
     /// The path of the program.
@@ -190,7 +190,7 @@ pub struct Program {
 }
 
 /// Parses `PATH` or `NODE=PATH`. A file named `n0=x` must be written as `./n0=x`.
-pub fn program(text: OsString) -> Result<Program> {
+pub(crate) fn program(text: OsString) -> Result<Program> {
     let named = split_assignment(&text).filter(|(node, _)| !node.as_bytes().contains(&b'/'));
     let (node, path) = match named {
         Some((node, path)) => (Some(node.to_string_lossy().into_owned()), path),
@@ -214,7 +214,7 @@ fn split_assignment(text: &OsStr) -> Option<(&OsStr, &OsStr)> {
 }
 
 /// Splits a command into words as a shell does, such as `strace -f -o 'a file'`.
-pub fn shell_words(text: OsString) -> Result<Vec<OsString>> {
+pub(crate) fn shell_words(text: OsString) -> Result<Vec<OsString>> {
     let words = shlex::bytes::split(text.as_bytes()).filter(|words| !words.is_empty());
     let words =
         words.context("expected a shell command with balanced quotes, such as 'strace -f'")?;
@@ -231,7 +231,7 @@ fn parse_digits(text: &str) -> Option<usize> {
 /// The list appears in help and completions. Validation is left to `check`, whose errors are more
 /// helpful than clap's.
 #[derive(Clone)]
-pub struct NameParser {
+pub(crate) struct NameParser {
     /// A function that returns the known names and their descriptions.
     pub known: fn() -> Vec<(&'static str, &'static str)>,
     /// A function that validates a name.

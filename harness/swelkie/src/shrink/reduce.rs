@@ -15,7 +15,7 @@ type Reduction = fn(&FailingRun) -> Vec<Setup>;
 
 /// Returns the reductions for the cause `reason`. The most effective come first, because they
 /// speed up all later attempts.
-pub fn reductions(reason: &str) -> Vec<Reduction> {
+pub(crate) fn reductions(reason: &str) -> Vec<Reduction> {
     let mut reductions: Vec<Reduction> = vec![
         remove_faults,
         remove_nodes,

@@ -8,7 +8,7 @@ use swelkie_protocol::units::exact_duration;
 use super::{SuiteLimits, TestCase};
 
 /// The cancellation state of a suite, shared by all worker threads.
-pub struct Cancellation<'a> {
+pub(crate) struct Cancellation<'a> {
     pub limits: &'a SuiteLimits<'a>,
     start: Instant,
     /// Set once the suite's budget is exhausted.
@@ -17,7 +17,7 @@ pub struct Cancellation<'a> {
 
 impl<'a> Cancellation<'a> {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub fn start(limits: &'a SuiteLimits<'a>) -> Cancellation<'a> {
+    pub(crate) fn start(limits: &'a SuiteLimits<'a>) -> Cancellation<'a> {
         Cancellation {
             limits,
             start: Instant::now(),
@@ -34,7 +34,7 @@ impl<'a> Cancellation<'a> {
     }
 
     /// Returns the reason why the suite must stop, if any.
-    pub fn stop_reason(&self) -> Option<String> {
+    pub(crate) fn stop_reason(&self) -> Option<String> {
         if let Some(signal) = (self.limits.stop)() {
             return Some(format!("the suite was interrupted (signal {signal})"));
         }
@@ -47,7 +47,7 @@ impl<'a> Cancellation<'a> {
     ///
     /// `is_expired` is `true` if the run must end for a reason of its own, such as its test's
     /// budget.
-    pub fn signal(&self, is_expired: bool) -> Option<i32> {
+    pub(crate) fn signal(&self, is_expired: bool) -> Option<i32> {
         (self.limits.stop)().or_else(|| (is_expired || self.is_expired()).then_some(SIGTERM))
     }
 }
@@ -56,7 +56,7 @@ impl<'a> Cancellation<'a> {
 const SIGTERM: i32 = 15;
 
 /// Returns the skip reason for a test that exhausted its budget.
-pub fn budget_exhausted(test: &TestCase, budget: Duration) -> String {
+pub(crate) fn budget_exhausted(test: &TestCase, budget: Duration) -> String {
     format!(
         "`{}` exhausted its budget of {}",
         test.name,

@@ -62,7 +62,7 @@ impl fmt::Display for Expectation {
 }
 
 /// Returns the name of a verdict as used in suite files.
-pub fn validity_name(validity: Validity) -> &'static str {
+pub(crate) fn validity_name(validity: Validity) -> &'static str {
     match validity {
         Validity::Valid => "valid",
         Validity::Invalid => "invalid",

@@ -17,7 +17,7 @@ pub enum RunOrder {
 
 /// A run that is ready to be executed.
 #[derive(Clone, Copy, Debug)]
-pub struct Job {
+pub(crate) struct Job {
     /// The index of the test in the suite.
     pub test: usize,
     /// The seed of the run.
@@ -31,7 +31,7 @@ pub struct Job {
 }
 
 /// The runs of a wave that have not started yet.
-pub struct RunQueue<'a> {
+pub(crate) struct RunQueue<'a> {
     tests: &'a [TestCase],
     wave: Vec<QueuedTest>,
     /// The indices in `wave` of the tests that may have runs left. The first one is next.
@@ -52,7 +52,7 @@ struct QueuedTest {
 }
 
 impl<'a> RunQueue<'a> {
-    pub fn new(tests: &'a [TestCase], wave: &[usize], run_order: RunOrder) -> RunQueue<'a> {
+    pub(crate) fn new(tests: &'a [TestCase], wave: &[usize], run_order: RunOrder) -> RunQueue<'a> {
         let queued = |&test: &usize| QueuedTest {
             test,
             started: 0,
@@ -70,13 +70,13 @@ impl<'a> RunQueue<'a> {
     }
 
     /// Stops handing out runs.
-    pub fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.closed = true;
     }
 
     /// Takes the next run, or returns `None` if the wave is exhausted or the queue is closed.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub fn next(&mut self) -> Option<Job> {
+    pub(crate) fn next(&mut self) -> Option<Job> {
         while !self.closed
             && let Some(&index) = self.pending.front()
         {
@@ -114,7 +114,7 @@ impl<'a> RunQueue<'a> {
     }
 
     /// Returns the skip reason if the test was cut short by its own budget.
-    pub fn skip_reason(&self, test: usize) -> Option<String> {
+    pub(crate) fn skip_reason(&self, test: usize) -> Option<String> {
         let queued = self.wave.iter().find(|queued| queued.test == test)?;
         let test = &self.tests[queued.test];
         let budget = test.budget.filter(|_| queued.is_expired)?;

@@ -22,12 +22,12 @@ use crate::run::{self, RunError};
 /// The maximum number of full reports of failed runs to keep, unless all reports are requested.
 const MAX_KEPT_REPORTS: u64 = 200;
 
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// An event sent from a worker to the scheduler.
-pub enum WorkerEvent {
+pub(crate) enum WorkerEvent {
     /// A run finished. The number is its position in the wave's start order.
     Finished(u64, Box<RunResult>),
     /// A live run made progress.
@@ -37,7 +37,7 @@ pub enum WorkerEvent {
 }
 
 /// The state shared by all worker threads of a wave.
-pub struct Worker<'a, 'r> {
+pub(crate) struct Worker<'a, 'r> {
     pub tests: &'a [TestCase],
     pub executor: &'a dyn Executor,
     pub queue: &'a Mutex<RunQueue<'r>>,
@@ -48,7 +48,7 @@ pub struct Worker<'a, 'r> {
 
 impl Worker<'_, '_> {
     /// Executes runs until the queue is empty or the suite is canceled.
-    pub fn work(&self, sender: &Sender<WorkerEvent>) {
+    pub(crate) fn work(&self, sender: &Sender<WorkerEvent>) {
         while self.cancellation.signal(false).is_none() && !self.executor.is_finished() {
             let Some(job) = lock(self.queue).next() else {
                 return;

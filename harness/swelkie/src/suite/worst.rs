@@ -21,7 +21,7 @@ pub struct Worst {
 
 /// The direction in which a metric gets worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Worse {
+pub(crate) enum Worse {
     /// Higher is worse, as for latency.
     Higher,
     /// Lower is worse, as for availability.
@@ -29,7 +29,7 @@ pub enum Worse {
 }
 
 /// Returns the metrics that are tracked for runs with these options.
-pub fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
+pub(crate) fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
     let mut tracked: Vec<(String, Worse)> = Vec::new();
     let mut track = |name: &str, direction| {
         if !tracked.iter().any(|(known, _)| known == name) {

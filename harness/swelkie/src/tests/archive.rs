@@ -136,10 +136,10 @@ fn operations_and_propagation_are_read_back() {
 fn directory_without_a_run_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let error = Archive::open(directory.path()).expect_err("the directory is empty");
-    insta::assert_snapshot!(error.to_string().replace(&*directory.path().to_string_lossy(), "DIR"), @"");
+    insta::assert_snapshot!(error.to_string().replace(&*directory.path().to_string_lossy(), "DIR"), @"DIR/results.json: No such file or directory (os error 2); expected a run directory, such as store/latest (`swelkie show --list` lists runs)");
     std::fs::write(directory.path().join("results.json"), "{}").unwrap();
     let error = Archive::open(directory.path()).expect_err("`{}` is not a report");
-    insta::assert_snapshot!(error.to_string().replace(&*directory.path().to_string_lossy(), "DIR"), @"");
+    insta::assert_snapshot!(error.to_string().replace(&*directory.path().to_string_lossy(), "DIR"), @"DIR/results.json: invalid results file: missing field `version` at line 1 column 2");
 }
 
 #[test]

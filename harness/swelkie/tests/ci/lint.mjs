@@ -1,4 +1,4 @@
-// Has actionlint read workflows: lint.mjs TOOLS FILE…
+// Lints workflows with actionlint. Usage: lint.mjs TOOLS FILE…
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -8,10 +8,10 @@ const require = createRequire(join(tools, "package.json"));
 const { createLinter } = await import(require.resolve("actionlint").replace(/\.cjs$/, ".mjs"));
 const lint = await createLinter();
 
-// It has to find what is wrong before its silence means anything.
+// Sanity check: the linter must reject a broken workflow.
 const broken = "on: push\njobs:\n  a:\n    runs-on: ubuntu-latest\n    steps:\n      - run: echo ${{ nothing.at }}\n";
 if (lint(broken, "broken.yml").length === 0) {
-  console.error("actionlint finds nothing wrong with a broken workflow");
+  console.error("actionlint accepted a broken workflow");
   process.exit(1);
 }
 let failed = false;

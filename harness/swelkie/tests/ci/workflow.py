@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Runs the shell steps of the reusable workflow as a runner would: workflow.py SWELKIE
+"""Runs the shell steps of the reusable workflow as a runner would. Usage: workflow.py SWELKIE
 
-The building of Swelkie itself is replaced by a link to the given binary, the actions by
-what they leave behind. Reads the little YAML there is by indentation.
+The Swelkie build is replaced by a symlink to the given binary, and each action by the files
+that it would create. The YAML is simple enough to parse by indentation.
 """
 import os
 import re
@@ -17,7 +17,7 @@ workflow = (root / ".github/workflows/swelkie.yml").read_text()
 
 
 def script(name):
-    """The `run:` of a step."""
+    """Returns the `run:` script of a step."""
     step = workflow.split(f"- name: {name}\n", 1)[1].split("\n      - name:")[0]
     run = step.split("        run: ", 1)[1]
     if not run.startswith("|\n"):
@@ -27,7 +27,7 @@ def script(name):
 
 
 def run(name, cwd, **env):
-    # What `shell: bash` stands for.
+    # The command that GitHub uses for `shell: bash`.
     command = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", script(name)]
     return subprocess.run(command, cwd=cwd, env={**os.environ, **env}, capture_output=True, text=True)
 
@@ -59,7 +59,7 @@ with tempfile.TemporaryDirectory() as temporary:
     built = run("Build the nodes", checkout / "sub", BUILD=build, NODES=str(root), **env)
     assert built.returncode == 0, built
     failed = run("Build the nodes", checkout / "sub", BUILD="false\ntrue", **env)
-    assert failed.returncode != 0, "the first command that fails ends the step"
+    assert failed.returncode != 0, "a failing command must abort the step"
 
     arguments = "test -w echo --bin './my-node' --node-count 2 --time-limit 1 --seed 1"
     valid = run("Test the nodes", checkout / "sub", ARGUMENTS=arguments + " -- good", **env)
@@ -74,4 +74,4 @@ with tempfile.TemporaryDirectory() as temporary:
     found = run("Test the nodes", checkout / "sub", ARGUMENTS=hunt, **env)
     assert found.returncode == 1, found
     assert 'name="lost/lost-on-restart"' in (checkout / "swelkie-junit.xml").read_text()
-print("the workflow's shell steps do what they say")
+print("the workflow's shell steps passed")

@@ -1,4 +1,4 @@
-//! A run's files, read back as somebody without our code would read them.
+//! Parses the files of a run independently of the store crate, as a third-party tool would.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,12 +10,12 @@ use serde_json::value::RawValue;
 use swelkie_network::faults::{self, Participants, Schedule};
 use swelkie_protocol::{NodeId, Seed};
 
-/// The client that speaks `init` and `topology`.
+/// The client that sends `init` and `topology`.
 pub(crate) const CONTROL: &str = "c0";
 
 /// One line of `messages.jsonl`.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct MessageRecord {
     pub time: u64,
     pub event: String,
     pub id: u64,
@@ -28,7 +28,7 @@ pub(crate) struct Record {
 
 /// One line of `history.jsonl`.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Line {
+pub(crate) struct HistoryEntry {
     pub time: u64,
     pub process: serde_json::Value,
     #[serde(rename = "type")]
@@ -44,97 +44,102 @@ pub(crate) struct Line {
     pub fault: Option<String>,
 }
 
-impl Line {
-    pub(crate) fn of_nemesis(&self) -> bool {
+impl HistoryEntry {
+    pub(crate) fn is_nemesis(&self) -> bool {
         self.process == "nemesis"
     }
 }
 
-/// A message and what became of it.
+/// A message and its outcomes.
 #[derive(Debug)]
 pub(crate) struct Message {
     pub id: u64,
-    pub at: u64,
+    pub sent_at: u64,
     pub src: String,
     pub dest: String,
     pub kind: String,
     pub msg_id: Option<u64>,
     pub in_reply_to: Option<u64>,
-    /// The size of its body in bytes.
+    /// Body size in bytes.
     pub size: usize,
-    /// By which fault it was duplicated.
+    /// Name of the fault that duplicated the message, if any.
     pub duplicated: Option<String>,
-    pub fates: Vec<MessageOutcome>,
+    pub outcomes: Vec<MessageOutcome>,
 }
 
 impl Message {
-    /// Whether neither end is a client.
+    /// Returns `true` if neither endpoint is a client.
     pub(crate) fn between_servers(&self) -> bool {
         !is_client(&self.src) && !is_client(&self.dest)
     }
 
-    /// Whether both ends are nodes called n and a number.
+    /// Returns `true` if both endpoints are nodes (`n0`, `n1`, …), not clients or services.
     pub(crate) fn between_nodes(&self) -> bool {
         self.src.starts_with('n') && self.dest.starts_with('n')
     }
 
-    /// When it was delivered, once or twice.
+    /// Returns the delivery times; a duplicated message can have two.
     pub(crate) fn deliveries(&self) -> impl Iterator<Item = u64> {
-        let delivered = self.fates.iter().filter(|fate| fate.reason.is_none());
-        delivered.map(|fate| fate.at)
+        let delivered = self
+            .outcomes
+            .iter()
+            .filter(|outcome| outcome.reason.is_none());
+        delivered.map(|outcome| outcome.time)
     }
 
-    /// How often it was dropped for this reason.
-    pub(crate) fn drops(&self, why: &str) -> usize {
+    /// Returns the number of copies that were dropped for `reason`.
+    pub(crate) fn drops(&self, reason: &str) -> usize {
         let drops = self
-            .fates
+            .outcomes
             .iter()
-            .filter(|fate| fate.reason.as_deref() == Some(why));
+            .filter(|outcome| outcome.reason.as_deref() == Some(reason));
         drops.count()
     }
 }
 
-/// The end of a message's way, or of its copy's.
+/// The delivery or drop of one copy of a message.
 #[derive(Debug)]
 pub(crate) struct MessageOutcome {
-    pub at: u64,
-    /// Why it was dropped; none if it was delivered.
+    pub time: u64,
+    /// The drop reason, or `None` if the copy was delivered.
     pub reason: Option<String>,
     pub fault: Option<String>,
 }
 
-/// What a run left on disk.
-pub(crate) struct Files {
-    pub records: Vec<Record>,
-    pub lines: Vec<Line>,
+/// The parsed files of a run.
+pub(crate) struct RunFiles {
+    pub records: Vec<MessageRecord>,
+    pub history: Vec<HistoryEntry>,
     pub schedule: Schedule,
     pub results: serde_json::Value,
-    /// By id.
+    /// Messages by ID.
     pub messages: BTreeMap<u64, Message>,
-    /// When operations began.
+    /// Time at which operations started, in nanoseconds.
     pub zero: u64,
     pub nodes: Vec<String>,
 }
 
-impl Files {
+impl RunFiles {
     /// Reads the directory of a run.
-    pub(crate) fn read(directory: &Path) -> Files {
+    pub(crate) fn read(directory: &Path) -> RunFiles {
         let text = |name: &str| {
             let file = directory.join(name);
             std::fs::read_to_string(&file).unwrap_or_else(|err| panic!("{}: {err}", file.display()))
         };
         let results: serde_json::Value =
-            serde_json::from_str(&text("results.json")).expect("results.json is JSON");
-        let nodes = results["plan"]["nodes"].as_array().expect("the nodes");
+            serde_json::from_str(&text("results.json")).expect("results.json is not valid JSON");
+        let nodes = results["plan"]["nodes"]
+            .as_array()
+            .expect("missing plan.nodes");
         let nodes: Vec<String> = nodes
             .iter()
-            .map(|name| name.as_str().expect("text").to_owned())
+            .map(|name| name.as_str().expect("node name is not a string").to_owned())
             .collect();
-        let records: Vec<Record> = lines(&text("messages.jsonl"));
-        Files {
-            messages: messages(&records),
-            lines: lines(&text("history.jsonl")),
-            schedule: schedule(
+        let records: Vec<MessageRecord> = parse_lines(&text("messages.jsonl"));
+        RunFiles {
+            messages: collect_messages(&records),
+            history: parse_lines(&text("history.jsonl")),
+            schedule: parse_schedule(
                 &text("faults.toml"),
                 &nodes,
                 results["plan"]["time_limit_s"].as_f64(),
@@ -146,20 +151,20 @@ impl Files {
         }
     }
 
-    /// A figure in the unit it is written in; 0 if it is not there.
-    pub(crate) fn figure(&self, name: &str) -> f64 {
+    /// Returns a metric in the unit of `results.json`, or 0 if it is absent.
+    pub(crate) fn metric(&self, name: &str) -> f64 {
         self.results["metrics"][name].as_f64().unwrap_or(0.0)
     }
 
-    /// A time of the schedule as a time of the run.
-    pub(crate) fn at(&self, since_zero: Duration) -> u64 {
+    /// Converts an offset in the schedule to a run timestamp in nanoseconds.
+    pub(crate) fn timestamp(&self, since_zero: Duration) -> u64 {
         self.zero + since_zero.as_nanos() as u64
     }
 
-    /// The operations that clients invoked before recovery: what and with which argument.
+    /// Returns the function and argument of each operation invoked before recovery.
     pub(crate) fn generated(&self) -> Vec<(String, String)> {
         let invoked = self
-            .lines
+            .history
             .iter()
             .filter(|line| line.kind == "invoke" && !line.recovery);
         invoked
@@ -167,7 +172,7 @@ impl Files {
             .collect()
     }
 
-    /// Deliveries to a node in the order of the file.
+    /// Returns the deliveries to `node` with their times, in journal order.
     pub(crate) fn delivered_to(&self, node: &str) -> Vec<(u64, &Message)> {
         let deliveries = self
             .records
@@ -179,7 +184,7 @@ impl Files {
             .collect()
     }
 
-    /// Messages between nodes, in the order of sending.
+    /// Returns the messages between nodes, in send order.
     pub(crate) fn gossip(&self) -> impl Iterator<Item = &Message> {
         self.messages
             .values()
@@ -187,23 +192,23 @@ impl Files {
     }
 }
 
-/// Whether this is the name of a client.
+/// Returns `true` if `name` is a client ID.
 pub(crate) fn is_client(name: &str) -> bool {
     let digits = name.strip_prefix('c');
     digits.is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-fn lines<T: DeserializeOwned>(text: &str) -> Vec<T> {
+fn parse_lines<T: DeserializeOwned>(text: &str) -> Vec<T> {
     assert!(
         text.is_empty() || text.ends_with('\n'),
-        "the last line is whole"
+        "the last line is incomplete"
     );
     let parse =
         |line: &str| serde_json::from_str(line).unwrap_or_else(|err| panic!("{err}: {line}"));
     text.lines().map(parse).collect()
 }
 
-fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
+fn collect_messages(records: &[MessageRecord]) -> BTreeMap<u64, Message> {
     #[derive(Deserialize)]
     struct Head {
         #[serde(rename = "type", default)]
@@ -215,19 +220,19 @@ fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
     let mut messages = BTreeMap::new();
     for record in records {
         if record.event == "send" {
-            let body = record.body.as_ref().expect("bodies are kept").get();
-            let head: Head = serde_json::from_str(body).expect("a body");
+            let body = record.body.as_ref().expect("send record has no body").get();
+            let head: Head = serde_json::from_str(body).expect("invalid message body");
             let message = Message {
                 id: record.id,
-                at: record.time,
-                src: record.src.clone().expect("a sender"),
-                dest: record.dest.clone().expect("a destination"),
+                sent_at: record.time,
+                src: record.src.clone().expect("send record has no src"),
+                dest: record.dest.clone().expect("send record has no dest"),
                 kind: head.kind,
                 msg_id: number(head.msg_id),
                 in_reply_to: number(head.in_reply_to),
                 size: body.len(),
                 duplicated: None,
-                fates: Vec::new(),
+                outcomes: Vec::new(),
             };
             assert!(
                 messages.insert(record.id, message).is_none(),
@@ -240,10 +245,10 @@ fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
         let message = message
             .unwrap_or_else(|| panic!("{} of id {} before it was sent", record.event, record.id));
         if record.event == "duplicate" {
-            message.duplicated = Some(record.fault.clone().expect("the fault"));
+            message.duplicated = Some(record.fault.clone().expect("duplicate record has no fault"));
         } else {
-            message.fates.push(MessageOutcome {
-                at: record.time,
+            message.outcomes.push(MessageOutcome {
+                time: record.time,
                 reason: record.reason.clone(),
                 fault: record.fault.clone(),
             });
@@ -252,7 +257,7 @@ fn messages(records: &[Record]) -> BTreeMap<u64, Message> {
     messages
 }
 
-fn schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule {
+fn parse_schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule {
     let services = swelkie_engine::services::all();
     let cluster = Participants {
         nodes: nodes
@@ -263,7 +268,7 @@ fn schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule {
             .iter()
             .map(|service| NodeId::from(service.name()))
             .collect(),
-        time_limit: Duration::from_secs_f64(limit.expect("a time limit")),
+        time_limit: Duration::from_secs_f64(limit.expect("missing plan.time_limit_s")),
     };
     let file = faults::parse("faults.toml", text).unwrap_or_else(|err| panic!("{err}"));
     faults::resolve(&file, &cluster, Seed(0))

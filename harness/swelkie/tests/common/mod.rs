@@ -1,9 +1,9 @@
-//! What the integration tests share: options with a store of their own, and the
-//! node programs under `tests/nodes`.
-#![allow(dead_code, reason = "each test file uses its part")]
+//! Helpers shared by the integration tests: isolated runs, the `swelkie` binary, and the node
+//! programs under `tests/nodes`.
+#![allow(dead_code, reason = "some helpers are unused on some platforms")]
 
 pub(crate) mod files;
-pub(crate) mod laws;
+pub(crate) mod invariants;
 pub(crate) mod runtimes;
 
 use std::ffi::OsString;
@@ -16,7 +16,7 @@ use swelkie::options::{Binary, Options, Target};
 use swelkie_network::node_names;
 use swelkie_store::report::Report;
 
-/// A run that keeps its files in a temporary directory.
+/// A test run whose store is in a temporary directory.
 pub(crate) struct Run {
     pub options: Options,
     directory: tempfile::TempDir,
@@ -24,25 +24,25 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn new(workload: &str, target: Target) -> Run {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("failed to create a temporary directory");
         let mut options = Options::new(workload, target);
         options.store = directory.path().join("store");
         options.time_limit = Duration::from_secs(20);
-        // Few tests look at the page, and drawing it is most of a short run in a debug build.
+        // Few tests need the HTML report, and rendering it dominates a short debug run.
         options.report = false;
-        // Most tests are not about what nodes do after they have agreed.
+        // Few tests depend on what nodes do after they have converged.
         options.agreement = Some(Duration::ZERO);
         Run { options, directory }
     }
 
-    /// A simulation of built-in nodes.
+    /// Creates a simulation of the built-in node `spec`.
     pub(crate) fn sim(workload: &str, spec: &str) -> Run {
         let mut run = Run::new(workload, Target::Builtin(spec.to_owned()));
         run.options.sim = true;
         run
     }
 
-    /// Real processes of a program under `tests/nodes`, for a short time.
+    /// Creates a short live run of a program under `tests/nodes`.
     pub(crate) fn script(workload: &str, script: &str, args: &[&str]) -> Run {
         let binary = Binary {
             program: nodes_directory().join(script),
@@ -65,26 +65,29 @@ impl Run {
         self
     }
 
-    /// Runs it. Whatever the nodes do, the files keep every law.
+    /// Executes the run and asserts that its files satisfy every invariant.
     pub(crate) fn report(&self) -> Report {
-        let report = self.unchecked();
+        let report = self.report_unchecked();
         if self.options.journal_messages
-            && let Err(broken) = laws::check(&self.files())
+            && let Err(violation) = invariants::check(&self.files())
         {
             let schedule = String::from_utf8_lossy(&self.bytes("faults.toml")).into_owned();
-            panic!("{broken}\n{:?}\n--faults:\n{schedule}", self.options);
+            panic!("{violation}\n{:?}\n--faults:\n{schedule}", self.options);
         }
         report
     }
 
-    /// Runs it without a look at its files.
-    pub(crate) fn unchecked(&self) -> Report {
+    /// Executes the run without checking the invariants of its files.
+    pub(crate) fn report_unchecked(&self) -> Report {
         let report = self.options.run().unwrap_or_else(|err| panic!("{err}"));
-        assert!(self.file("results.json").exists(), "results are on disk");
+        assert!(
+            self.file("results.json").exists(),
+            "results.json is missing"
+        );
         report
     }
 
-    /// A file of the newest run.
+    /// Returns the path of a file of the latest run.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.options.store.join("latest").join(name)
     }
@@ -97,23 +100,23 @@ impl Run {
         self.directory.path()
     }
 
-    /// The files of the newest run.
-    pub(crate) fn files(&self) -> files::Files {
-        files::Files::read(&self.options.store.join("latest"))
+    /// Parses the files of the latest run.
+    pub(crate) fn files(&self) -> files::RunFiles {
+        files::RunFiles::read(&self.options.store.join("latest"))
     }
 
-    /// Puts a schedule into a file and has the run carry it out.
+    /// Writes a fault schedule to a file and configures the run to use it.
     pub(crate) fn schedule(mut self, toml: &str) -> Run {
         let file = self.directory.path().join("faults.toml");
-        std::fs::write(&file, toml).expect("a file");
+        std::fs::write(&file, toml).expect("failed to write the schedule");
         self.options.faults = Some(swelkie::InputFile::new(file));
         self
     }
 }
 
-/// The program as a log sees it: no terminal, no colours, no CI system.
+/// Returns a command for the `swelkie` binary with no terminal, colors or CI environment.
 pub(crate) fn program() -> Command {
-    let mut program = bounded(Command::new(env!("CARGO_BIN_EXE_swelkie")));
+    let mut program = with_timeout(Command::new(env!("CARGO_BIN_EXE_swelkie")));
     for variable in [
         "CLICOLOR_FORCE",
         "COLUMNS",
@@ -129,55 +132,103 @@ pub(crate) fn program() -> Command {
     program
 }
 
-/// `swelkie …` in a directory.
+/// Returns a command that runs `swelkie` with `arguments` in `directory`.
 pub(crate) fn command(directory: &Path, arguments: &[&str]) -> Command {
     let mut command = program();
     command.args(arguments).current_dir(directory);
     command
 }
 
-/// What comes of it.
+/// Runs `swelkie` with `arguments` in `directory` and returns its output.
 pub(crate) fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
     let output = command(directory, arguments).output();
-    output.expect("the program starts")
+    output.expect("failed to start swelkie")
 }
 
-/// What a process wrote.
+/// Decodes process output, replacing invalid UTF-8.
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Should the process hang, the system ends it after five minutes: so long does a test
-/// wait for it, or for what it writes, at most.
-pub(crate) fn bounded(mut command: Command) -> Command {
+/// Replaces machine-dependent parts of `text` with placeholders, for use in snapshots.
+///
+/// Covers temporary directories, the binary and repository paths, run timestamps and wall-clock
+/// durations. A duration is recognized by the words before it, so virtual times are kept. Line
+/// wrapping and column widths still depend on the original text.
+pub(crate) fn redact(text: &str) -> String {
+    const DURATION: &str = r"[\d.]+ ?(?:ns|µs|ms|s|min|m|h)(?: ?[\d.]+ ?(?:ms|s|min|m))*\b";
+
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    let repository = repository
+        .and_then(Path::to_str)
+        .expect("invalid repository path");
+    let mut text = text
+        .replace(env!("CARGO_BIN_EXE_swelkie"), "[swelkie]")
+        .replace(&format!("{repository}/"), "[repo]/");
+    let temp_dir = std::env::temp_dir();
+    let temp_dir = regex_lite::escape(temp_dir.to_string_lossy().trim_end_matches('/'));
+    for (pattern, placeholder) in [
+        (format!(r"{temp_dir}/\.tmp\w{{6}}"), "[tmp]"),
+        (
+            r"\d{4}-?\d\d-?\d\d[T ]\d\d[:-]?\d\d(?:[:-]?\d\d)?(?:\.\d+)?Z?".to_owned(),
+            "[timestamp]",
+        ),
+        (
+            format!(
+                r"(simulated in|\btook|canceled after|\b(?:runs?|tests?|trials?|seeds?) in)\s+{DURATION}"
+            ),
+            "$1 [duration]",
+        ),
+        (
+            format!(r"(as expected[^(\n]*)\({DURATION}\)"),
+            "$1([duration])",
+        ),
+    ] {
+        let pattern = regex_lite::Regex::new(&pattern).expect("invalid pattern");
+        text = pattern.replace_all(&text, placeholder).into_owned();
+    }
+
+    // In suite tables, the last column holds wall times and is right-aligned.
+    let table = regex_lite::Regex::new(r"(?m)^test .* time\n(?:.+\n)*").expect("invalid pattern");
+    let cell = regex_lite::Regex::new(&format!(r"(?m)  +(?:time|{DURATION})$"));
+    let cell = cell.expect("invalid pattern");
+    let redact_column =
+        |table: &regex_lite::Captures<'_>| cell.replace_all(&table[0], "  [time]").into_owned();
+    table.replace_all(&text, redact_column).into_owned()
+}
+
+/// Makes the process receive `SIGALRM` after five minutes, so that a hang cannot block a test
+/// forever.
+pub(crate) fn with_timeout(mut command: Command) -> Command {
     let alarm = || {
-        // SAFETY: alarm(2) takes a number and touches no memory.
+        // SAFETY: alarm(2) takes an integer and accesses no memory.
         unsafe { libc::alarm(300) };
         Ok(())
     };
-    // SAFETY: between fork and exec a process may call alarm(2), which lasts beyond exec.
+    // SAFETY: alarm(2) is async-signal-safe, so it may be called between fork and exec. The
+    // alarm is preserved across exec.
     unsafe { command.pre_exec(alarm) };
     command
 }
 
-/// Waits for a condition; panics after a while.
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+/// Polls `condition` until it holds. Panics after about a minute.
+pub(crate) fn eventually(description: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..12_000 {
         if condition() {
             return;
         }
         std::thread::sleep(Duration::from_millis(5));
     }
-    panic!("{what}: not within a minute");
+    panic!("timed out after a minute waiting for: {description}");
 }
 
 pub(crate) fn nodes_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes")
 }
 
-/// What a failing test prints so that a person can see the run again.
-pub(crate) fn story(report: &Report) -> String {
+/// Formats a report as JSON for assertion messages, omitting the per-link statistics.
+pub(crate) fn report_json(report: &Report) -> String {
     let mut report = report.clone();
     report.links.clear();
-    serde_json::to_string_pretty(&report).expect("reports serialise")
+    serde_json::to_string_pretty(&report).expect("failed to serialize the report")
 }

@@ -1,9 +1,9 @@
-//! Nodes in many languages, and how each is made ready to run. For tests and benchmarks.
+//! Builds test nodes written in various languages. Shared by tests and benchmarks.
 
 use std::path::Path;
 use std::process::Command;
 
-/// The same node in each runtime, under `tests/nodes/ticking`.
+/// Implementations of the same timer-driven node, under `tests/nodes/ticking`.
 pub(crate) const TICKING: [&str; 12] = [
     "node.c",
     "node.rs",
@@ -19,10 +19,12 @@ pub(crate) const TICKING: [&str; 12] = [
     "tokio/Cargo.toml",
 ];
 
-/// The command line of a node under `tests/nodes`, built in `directory`; none if its runtime is not here.
+/// Builds a node under `tests/nodes` in `directory` and returns its command line.
+///
+/// Returns `None` if the toolchain is not installed.
 pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
     let source = format!("{}/tests/nodes/{name}", env!("CARGO_MANIFEST_DIR"));
-    let (build, run) = match name.rsplit('.').next().expect("an ending") {
+    let (build, run) = match name.rsplit('.').next().expect("missing file extension") {
         "c" => ("cc -O1 -w -pthread -o node SOURCE", "HERE/node"),
         "cpp" => ("c++ -O1 -w -pthread -o node SOURCE", "HERE/node"),
         "rs" => ("rustc --edition 2024 -O -o node SOURCE", "HERE/node"),
@@ -32,10 +34,10 @@ pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
         ),
         "go" => ("go build -o node SOURCE", "HERE/node"),
         "java" => ("javac -d . SOURCE", "java -cp HERE Node"),
-        // The interpreter itself: a version manager's script takes longer than a run.
+        // Resolve the real interpreter: a version manager's shim takes longer than a run.
         "py" => (
             "python3 -c print(__import__('sys').executable)",
-            "SAID SOURCE",
+            "STDOUT SOURCE",
         ),
         "pl" => ("perl -v", "perl SOURCE"),
         "js" => ("node -v", "node SOURCE"),
@@ -43,21 +45,21 @@ pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
         "exs" => ("elixir -v", "elixir SOURCE"),
         other => panic!("no runtime for {other}"),
     };
-    let words = |line: &str, said: &str| -> Vec<String> {
-        let word = |word| match word {
+    let expand = |line: &str, build_stdout: &str| -> Vec<String> {
+        let expand_word = |expand_word| match expand_word {
             "SOURCE" => source.clone(),
-            "SAID" => said.trim().to_owned(),
-            _ => word.replace("HERE", directory.to_str().expect("text")),
+            "STDOUT" => build_stdout.trim().to_owned(),
+            _ => expand_word.replace("HERE", directory.to_str().expect("path is not UTF-8")),
         };
-        line.split(' ').map(word).collect()
+        line.split(' ').map(expand_word).collect()
     };
-    let build = words(build, "");
+    let build = expand(build, "");
     let built = Command::new(&build[0])
         .args(&build[1..])
         .current_dir(directory)
         .output();
     let Ok(built) = built else {
-        println!("not tested: {name} needs {}", build[0]);
+        println!("skipped: {name} needs {}", build[0]);
         return None;
     };
     assert!(
@@ -65,5 +67,5 @@ pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
         "{}",
         String::from_utf8_lossy(&built.stderr)
     );
-    Some(words(run, &String::from_utf8_lossy(&built.stdout)))
+    Some(expand(run, &String::from_utf8_lossy(&built.stdout)))
 }

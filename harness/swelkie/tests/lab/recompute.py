@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Figures of the laboratory, computed once more without its code.
+"""Computes exact values of lab metrics, independently of the lab's code.
 
-    recompute.py everybody < question.json
+    recompute.py FUNCTION < parameters.json
 
-Each function below answers one kind of question: JSON comes in, figures by their names
-go out as JSON. Nothing is drawn: where the laboratory draws, all cases are gone through.
-Only the standard library is used.
+Calls one of the functions below with the parameters on stdin and prints the metrics as a JSON
+object. Where the lab samples randomly, this script enumerates every case. It uses only the
+standard library.
 """
 
 import heapq
@@ -15,99 +15,109 @@ import math
 import sys
 
 
-def flood(question, stopped, cut):
-    """When each node learns a rumor that everybody passes on once, to all neighbours but
-    the one that told it; a kill (`stopped`: from, until) takes what a node knew. `cut` is one side of a partition."""
-    links, latency = question["links"], question["latency"]
-    begin, end = question["from"], question["until"] or math.inf
-    down = lambda node, at: node in stopped and begin <= at < end
-    knows, queue = {}, [(question["at"], 0, None)]
+def flood(params, killed, partitioned):
+    """Returns the time at which each node learns a rumor that is flooded from node 0.
+
+    Each node forwards the rumor once, to every neighbor except the sender. During the fault, the
+    nodes in `killed` are down and lose their state, and those in `partitioned` are separated
+    from the rest.
+    """
+    links, latency = params["links"], params["latency"]
+    start, end = params["from"], params["until"] or math.inf
+    is_down = lambda node, time: node in killed and start <= time < end
+    learned, queue = {}, [(params["start"], 0, None)]
     while queue:
-        at, node, teller = heapq.heappop(queue)
-        forgot = node in stopped and knows.get(node, at) < begin <= at
-        if down(node, at) or node in knows and not forgot:
+        time, node, sender = heapq.heappop(queue)
+        lost_state = node in killed and learned.get(node, time) < start <= time
+        if is_down(node, time) or node in learned and not lost_state:
             continue
-        knows[node] = at
-        for peer in set(links[node]) - {teller}:
-            arrives = at + latency
-            if (node in cut) == (peer in cut) or not begin <= arrives < end:
-                heapq.heappush(queue, (arrives, peer, node))
-    return {node: at for node, at in knows.items() if node not in stopped or at >= begin}
+        learned[node] = time
+        for peer in set(links[node]) - {sender}:
+            arrival = time + latency
+            if (node in partitioned) == (peer in partitioned) or not start <= arrival < end:
+                heapq.heappush(queue, (arrival, peer, node))
+    return {node: time for node, time in learned.items() if node not in killed or time >= start}
 
 
-def everybody(question):
-    """Who hears of one broadcast at n0 if a fault hits some nodes, any as likely as others."""
-    nodes = range(len(question["links"]))
-    cases = list(itertools.combinations(nodes, question["hit"]))
-    sums = {"everybody": 0, "not-taken": 0, "coverage": 0}
+def flood_with_fault(params):
+    """Averages the metrics of one broadcast over every set of nodes that the fault can affect."""
+    nodes = range(len(params["links"]))
+    cases = list(itertools.combinations(nodes, params["affected"]))
+    sums = {"reached-all": 0, "rejected": 0, "coverage": 0}
     times = []
-    for hit in map(set, cases):
-        kill = question["kind"] == "kill"
-        knows = flood(question, hit if kill else set(), set() if kill else hit)
-        audience = [n for n in nodes if not kill or question["until"] or n not in hit]
-        reached = [knows[n] for n in audience if n in knows]
-        sums["everybody"] += len(reached) == len(audience)
+    for affected in map(set, cases):
+        kill = params["kind"] == "kill"
+        learned = flood(params, affected if kill else set(), set() if kill else affected)
+        audience = [n for n in nodes if not kill or params["until"] or n not in affected]
+        reached = [learned[n] for n in audience if n in learned]
+        sums["reached-all"] += len(reached) == len(audience)
         sums["coverage"] += len(reached) / len(audience)
-        sums["not-taken"] += kill and 0 in hit and question["from"] <= question["at"] and (
-            not question["until"] or question["at"] < question["until"])
+        sums["rejected"] += kill and 0 in affected and params["from"] <= params["start"] and (
+            not params["until"] or params["start"] < params["until"])
         if len(reached) == len(audience):
-            times.append(max(reached) - question["at"])
-    figures = {name: total / len(cases) for name, total in sums.items()}
+            times.append(max(reached) - params["start"])
+    metrics = {name: total / len(cases) for name, total in sums.items()}
     if times:
-        figures["time-100"] = sum(times) / len(times)
-    return figures
+        metrics["time-100"] = sum(times) / len(times)
+    return metrics
 
 
-def fanout(question):
-    """Everybody hears if each passes on once to `fanout` different others: nodes that know
-    are gone through one by one, and any others are as likely to be told."""
-    n, fanout = question["nodes"], question["fanout"]
-    know, everybody = {1: 1.0}, 0.0
-    for told in range(1, n + 1):
+def fixed_fanout(params):
+    """Returns the probability of reaching all nodes if each forwards to `fanout` random peers.
+
+    Informed nodes send one at a time. `informed` is the distribution of their number.
+    """
+    n, fanout = params["nodes"], params["fanout"]
+    informed, reached_all = {1: 1.0}, 0.0
+    for senders in range(1, n + 1):
         after = {}
-        for k, p in know.items():
+        for k, p in informed.items():
             for new in range(min(fanout, n - k) + 1):
                 ways = math.comb(n - k, new) * math.comb(k - 1, fanout - new)
                 after[k + new] = after.get(k + new, 0) + p * ways / math.comb(n - 1, fanout)
-        # Who knows has told all it will, and nobody is left to tell more.
-        ended = after.pop(told, 0)
-        know, everybody = after, everybody + (ended if told == n else 0)
-    return {"everybody": everybody}
+        # The rumor dies out once every informed node has sent.
+        died_out = after.pop(senders, 0)
+        informed, reached_all = after, reached_all + (died_out if senders == n else 0)
+    return {"reached-all": reached_all}
 
 
-def share(question):
-    """The same if each tells each with probability `share`: a random graph is connected
-    (Gilbert 1959)."""
-    q, connected = 1 - question["share"], [0.0]
-    for n in range(1, question["nodes"] + 1):
-        parts = (math.comb(n - 1, k - 1) * connected[k] * q ** (k * (n - k)) for k in range(1, n))
-        connected.append(1 - sum(parts))
-    return {"everybody": connected[-1]}
+def link_probability(params):
+    """Returns the probability of reaching all nodes if each link is used with `probability`.
+
+    This equals the probability that a random graph is connected (Gilbert 1959).
+    """
+    q, connected = 1 - params["probability"], [0.0]
+    for n in range(1, params["nodes"] + 1):
+        terms = (math.comb(n - 1, k - 1) * connected[k] * q ** (k * (n - k)) for k in range(1, n))
+        connected.append(1 - sum(terms))
+    return {"reached-all": connected[-1]}
 
 
-def coins(question):
-    """A coin for each node but n0 decides whether it tells its neighbours."""
-    links, share = question["links"], question["share"]
-    everybody = coverage = half = most = 0.0
-    for heads in itertools.product([False, True], repeat=len(links) - 1):
-        chance = math.prod(share if head else 1 - share for head in heads)
-        know, tell = {0}, [0]
-        while tell:
-            new = set(links[tell.pop()]) - know
-            know |= new
-            tell += [node for node in new if heads[node - 1]]
-        everybody += chance * (len(know) == len(links))
-        coverage += chance * len(know) / len(links)
-        half += chance * (2 * len(know) >= len(links))
-        most += chance * (10 * len(know) >= 9 * len(links))
-    return {"everybody": everybody, "coverage": coverage, "reached-50": half, "reached-90": most}
+def node_probability(params):
+    """Returns the metrics if each node other than the origin forwards with `probability`."""
+    links, probability = params["links"], params["probability"]
+    metrics = {"reached-all": 0.0, "coverage": 0.0, "reached-50": 0.0, "reached-90": 0.0}
+    for forwards in itertools.product([False, True], repeat=len(links) - 1):
+        weight = math.prod(probability if forward else 1 - probability for forward in forwards)
+        informed, senders = {0}, [0]
+        while senders:
+            new = set(links[senders.pop()]) - informed
+            informed |= new
+            senders += [node for node in new if forwards[node - 1]]
+        metrics["reached-all"] += weight * (len(informed) == len(links))
+        metrics["coverage"] += weight * len(informed) / len(links)
+        metrics["reached-50"] += weight * (2 * len(informed) >= len(links))
+        metrics["reached-90"] += weight * (10 * len(informed) >= 9 * len(links))
+    return metrics
 
 
-def rounds(question):
-    """Down a line each waits for its next round: half of one, if rounds have nothing to do
-    with each other."""
-    hop = question["interval"] / 2 + question["latency"]
-    return {"time-100": question["hops"] * hop}
+def rounds(params):
+    """Returns the mean time to cross a line of nodes that gossip in unsynchronized rounds.
+
+    At each hop, the rumor waits half an interval on average for the next round.
+    """
+    hop = params["interval"] / 2 + params["latency"]
+    return {"time-100": params["hops"] * hop}
 
 
 if __name__ == "__main__":

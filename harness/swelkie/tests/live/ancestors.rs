@@ -15,7 +15,7 @@ fn echo(directory: &Path, mode: &str, extra_args: &[&str]) -> Command {
         .args(["--node-count", "1", "--no-report"])
         .args(extra_args)
         .arg("--bin")
-        .arg(nodes_directory().join("above.pl"))
+        .arg(nodes_directory().join("signal_ancestors.pl"))
         .args(["--", mode])
         .env("TMPDIR", directory.join("tmp"))
         .current_dir(directory);
@@ -50,7 +50,7 @@ fn assert_children_exited(directory: &Path) {
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn harness_stall_is_reported_without_timeouts() {
     let directory = tempfile::tempdir().unwrap();
-    let (status, output) = run(directory.path(), "away");
+    let (status, output) = run(directory.path(), "suspend");
     assert_eq!(status, 0, "{output}");
     assert!(output.contains("the harness stalled for 1."), "{output}");
 }

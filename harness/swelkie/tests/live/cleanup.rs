@@ -15,7 +15,7 @@ use swelkie_engine::Input;
 use swelkie_protocol::Time;
 
 use super::script::*;
-use crate::common::{bounded, eventually};
+use crate::common::{eventually, with_timeout};
 
 /// A node that ignores EOF and SIGTERM. It starts three children: one in its process group, one in
 /// a new session, and one that is double-forked with an empty environment. It then prints the four
@@ -81,7 +81,7 @@ struct Harness {
 fn spawn_harness(catches_signals: bool) -> Harness {
     let dir = tempfile::tempdir().unwrap();
     // A test runner in the background may ignore SIGINT, and children would inherit that.
-    let mut command = bounded(Command::new("env"));
+    let mut command = with_timeout(Command::new("env"));
     command
         .arg("--default-signal")
         .arg(std::env::current_exe().unwrap())

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broadcast node that knows nothing of teams: it tells whoever the message says may know."""
+"""A broadcast node that sends each value to the nodes in its `audience`, or to all nodes."""
 import json
 import sys
 
@@ -32,9 +32,9 @@ for line in sys.stdin:
         seen.append(message)
         for node in message.get("audience", node_ids):
             if node != node_id:
-                send(node, {"type": "tell", "message": message})
+                send(node, {"type": "gossip", "message": message})
         reply(msg, {"type": "broadcast_ok"})
     elif kind == "read":
         reply(msg, {"type": "read_ok", "messages": seen})
-    elif kind == "tell":
+    elif kind == "gossip":
         seen.append(body["message"])

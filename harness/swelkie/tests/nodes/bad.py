@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""An echo node that misbehaves in one way, named by its first argument.
+"""An echo node that misbehaves in the way that its first argument selects.
 
-    bad.py MODE        every mode answers init and echo as far as the mode lets it
+Apart from that misbehavior, it replies correctly to `init` and `echo`.
 """
 import json
 import os
@@ -17,14 +17,14 @@ echoes = 0
 out = sys.stdout.buffer
 
 
-def raw(data):
+def write_raw(data):
     out.write(data)
     out.flush()
 
 
 def send(dest, body, src=None):
     message = {"src": src or node_id, "dest": dest, "body": body}
-    raw(json.dumps(message).encode() + b"\n")
+    write_raw(json.dumps(message).encode() + b"\n")
 
 
 def reply(request, body):
@@ -33,14 +33,14 @@ def reply(request, body):
 
 
 def misbehave(msg):
-    """Called at every echo, before the answer; true if the answer shall not follow."""
+    """Runs before the reply to each echo request. Returns True to suppress the reply."""
     global echoes
     echoes += 1
     body = msg["body"]
     first = echoes == 1
     if mode == "crash" and echoes == 2:
         print("Traceback: \x1b[31mboom\x1b[0m\x1b[2J\n", file=sys.stderr)
-        # As Go does, which shows all goroutines after some mistakes.
+        # Imitates Go, which dumps every goroutine after some fatal errors.
         for number in range(20_000):
             print(f"goroutine {number} [running]:\nmain.f()\n\t/srv/a.go:1\n", file=sys.stderr)
         sys.stderr.flush()
@@ -50,29 +50,29 @@ def misbehave(msg):
     elif mode == "segfault" and echoes == 2:
         os.kill(os.getpid(), signal.SIGSEGV)
     elif mode == "text" and first:
-        raw(b"debug: got an echo\n")
+        write_raw(b"debug: got an echo\n")
     elif mode == "blank" and first:
-        raw(b"\n")
+        write_raw(b"\n")
     elif mode == "incomplete-line" and echoes == 2:
-        raw(b'{"src": "n0", "de')
+        write_raw(b'{"src": "n0", "de')
         os._exit(0)
     elif mode == "no-newline" and echoes > 1:
-        answer = {"type": "echo_ok", "echo": body["echo"], "in_reply_to": body["msg_id"]}
-        raw(json.dumps({"src": node_id, "dest": msg["src"], "body": answer}).encode())
+        response = {"type": "echo_ok", "echo": body["echo"], "in_reply_to": body["msg_id"]}
+        write_raw(json.dumps({"src": node_id, "dest": msg["src"], "body": response}).encode())
         return True
     elif mode == "two-objects":
-        one = json.dumps({"src": node_id, "dest": msg["src"], "body": {"type": "x"}})
-        raw(one.encode() + one.encode() + b"\n")
+        encoded = json.dumps({"src": node_id, "dest": msg["src"], "body": {"type": "x"}})
+        write_raw(encoded.encode() * 2 + b"\n")
     elif mode == "invalid-utf8" and first:
-        raw(b'{"src": "n0", "dest": "c1", "body": {"a": "\xff\xfe"}}\n')
+        write_raw(b'{"src": "n0", "dest": "c1", "body": {"a": "\xff\xfe"}}\n')
     elif mode == "nul" and first:
-        raw(b'{"src": "n0\x00", "dest": "c1", "body": {}}\n')
+        write_raw(b'{"src": "n0\x00", "dest": "c1", "body": {}}\n')
     elif mode == "long-line" and first:
         for _ in range(100):
-            raw(b"x" * 1_000_000)
-        raw(b"\n")
+            write_raw(b"x" * 1_000_000)
+        write_raw(b"\n")
     elif mode == "deep" and first:
-        raw(b'{"src":"n0","dest":"c1","body":{"type":"echo_ok","echo":' + b"[" * 200_000 + b"]" * 200_000
+        write_raw(b'{"src":"n0","dest":"c1","body":{"type":"echo_ok","echo":' + b"[" * 200_000 + b"]" * 200_000
             + b',"in_reply_to":' + str(body["msg_id"]).encode() + b"}}\n")
     elif mode == "unknown-destination" and first:
         send("n99\x1b[31m", {"type": "hello"})
@@ -112,7 +112,7 @@ def misbehave(msg):
         body = {"pad": "x" * 100_000}
         line = json.dumps({"src": node_id, "dest": peers[0], "body": body}).encode() + b"\n"
         while True:
-            raw(line)
+            write_raw(line)
     elif mode == "slow-reader":
         time.sleep(0.05)
     return False
@@ -121,7 +121,7 @@ def misbehave(msg):
 if mode == "exit-at-once":
     print("no such option: --frobnicate", file=sys.stderr)
     sys.exit(7)
-if mode in ("stubborn",):
+if mode == "ignore-sigterm":
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
 
 for line in sys.stdin.buffer:
@@ -130,11 +130,11 @@ for line in sys.stdin.buffer:
     if body.get("type") == "init":
         node_id = body["node_id"]
         peers = [peer for peer in body["node_ids"] if peer != node_id] or [node_id]
-        if mode == "silent":
+        if mode == "ignore-init":
             print("waiting for nothing", file=sys.stderr, flush=True)
             continue
         if mode == "no-newline-after-init":
-            raw(b'{"src": "n0", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 1}}')
+            write_raw(b'{"src": "n0", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 1}}')
             continue
         if mode == "wrong-init":
             reply(msg, {"type": "hello_ok"})
@@ -143,7 +143,7 @@ for line in sys.stdin.buffer:
             send(msg["src"], {"type": "init_ok"})
             continue
         if mode == "dict-init":
-            raw(f"{dict(src=node_id, dest='c0', body=dict(type='init_ok', in_reply_to=1))}\n".encode())
+            write_raw(f"{dict(src=node_id, dest='c0', body=dict(type='init_ok', in_reply_to=1))}\n".encode())
             continue
         if mode == "error-init":
             reply(msg, {"type": "error", "code": 13, "text": "no disk"})
@@ -153,6 +153,6 @@ for line in sys.stdin.buffer:
         if not misbehave(msg):
             reply(msg, {"type": "echo_ok", "echo": body["echo"]})
 
-if mode == "stubborn":
+if mode == "ignore-sigterm":
     while True:
         time.sleep(3600)

@@ -1,51 +1,57 @@
 #!/usr/bin/env python3
-"""Broadcast with a mistake that beginners make: keys, waits, polls, crash."""
+"""A broadcast node with a typical beginner's bug. The argument selects the bug:
+
+  keys   returns JSON object keys, which are strings, as values
+  waits  blocks client requests while it waits for a peer's reply
+  polls  polls lin-kv forever instead of replying
+  crash  raises an exception on the first broadcast
+"""
 import json, sys
 
-mistake = sys.argv[1]
-me, others, seen, later, count = None, [], {}, [], 0
+bug = sys.argv[1]
+node_id, peers, seen, deferred, next_id = None, [], {}, [], 0
 
 
 def send(dest, body):
-    print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+    print(json.dumps({"src": node_id, "dest": dest, "body": body}), flush=True)
 
 
-def ask_and_wait(dest, body):
-    """Answers nobody else meanwhile, but takes what it is told."""
-    global count
-    count += 1
-    send(dest, {**body, "msg_id": count})
+def blocking_rpc(dest, body):
+    """Sends a request and waits for the reply. Handles peer messages, but defers clients."""
+    global next_id
+    next_id += 1
+    send(dest, {**body, "msg_id": next_id})
     while True:
         message = json.loads(sys.stdin.readline())
-        if message["body"].get("in_reply_to") == count:
+        if message["body"].get("in_reply_to") == next_id:
             return
-        later.append(message) if message["src"][0] == "c" else handle(message)
+        deferred.append(message) if message["src"][0] == "c" else handle(message)
 
 
 def handle(message):
-    global me, others
+    global node_id, peers
     src, body = message["src"], message["body"]
     reply = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id")}
     if body["type"] == "init":
-        me, others = body["node_id"], [node for node in body["node_ids"] if node != body["node_id"]]
+        node_id, peers = body["node_id"], [node for node in body["node_ids"] if node != body["node_id"]]
     elif body["type"] == "broadcast":
         seen[body["message"]] = True
-        while mistake == "polls":
-            ask_and_wait("lin-kv", {"type": "read", "key": "answer"})
-        if mistake == "crash":
-            seen[me]["x"]
-        for node in others:
-            if mistake == "waits":
-                ask_and_wait(node, {"type": "tell", "seen": seen})
+        while bug == "polls":
+            blocking_rpc("lin-kv", {"type": "read", "key": "answer"})
+        if bug == "crash":
+            seen[node_id]["x"]
+        for node in peers:
+            if bug == "waits":
+                blocking_rpc(node, {"type": "gossip", "seen": seen})
             else:
-                send(node, {"type": "tell", "seen": seen})
-    elif body["type"] == "tell":
+                send(node, {"type": "gossip", "seen": seen})
+    elif body["type"] == "gossip":
         seen.update(body["seen"])
     elif body["type"] == "read":
-        reply["messages"] = list({int(one) for one in seen} if mistake == "waits" else seen)
+        reply["messages"] = list({int(key) for key in seen} if bug == "waits" else seen)
     if "msg_id" in body:
         send(src, reply)
 
 
-while line := later.pop(0) if later else sys.stdin.readline():
+while line := deferred.pop(0) if deferred else sys.stdin.readline():
     handle(line if isinstance(line, dict) else json.loads(line))

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""An echo node whose author does not know that a pipe is buffered: it never flushes."""
+"""An echo node that never flushes its buffered stdout."""
 import json
 import sys
 
-# As Python does by itself unless PYTHONUNBUFFERED is set.
+# Python's default for a pipe, made explicit in case PYTHONUNBUFFERED is set.
 out = open(1, "w", buffering=8192)
 for line in sys.stdin:
     msg = json.loads(line)

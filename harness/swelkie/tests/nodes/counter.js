@@ -1,12 +1,12 @@
 #!/usr/bin/env node
-// A g-counter without state of its own: reads seq-kv when it is asked, adds with cas.
+// A stateless g-counter that reads from seq-kv and adds with compare-and-set.
 const readline = require('readline');
 
-let me;
+let nodeId;
 let nextId = 0;
 const callbacks = new Map();
 
-const send = (dest, body) => console.log(JSON.stringify({ src: me, dest, body }));
+const send = (dest, body) => console.log(JSON.stringify({ src: nodeId, dest, body }));
 
 const rpc = (body) => new Promise((resolve) => {
   const msg_id = ++nextId;
@@ -35,7 +35,7 @@ readline.createInterface({ input: process.stdin }).on('line', async (line) => {
     return;
   }
   const reply = { type: `${body.type}_ok`, in_reply_to: body.msg_id };
-  if (body.type === 'init') me = body.node_id;
+  if (body.type === 'init') nodeId = body.node_id;
   if (body.type === 'add') await add(body.delta);
   if (body.type === 'read') reply.value = await read();
   send(src, reply);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A single node for every workload with final reads. Three of four reads return the given error code."""
+"""A single node for any workload with final reads. Three of four reads fail with the given code."""
 import collections, json, sys
 
 values, lists, reads = [], collections.defaultdict(list), 0
@@ -18,7 +18,7 @@ def handle(body):
             lists[body["key"]].append(body["msg"])
             return {"offset": len(lists[body["key"]]) - 1}
         case "poll":
-            return {"msgs": {key: list(enumerate(lists[key]))[at : at + 1] for key, at in body["offsets"].items()}}
+            return {"msgs": {key: list(enumerate(lists[key]))[offset : offset + 1] for key, offset in body["offsets"].items()}}
         case "list_committed_offsets":
             return {"offsets": {}}
         case "txn":

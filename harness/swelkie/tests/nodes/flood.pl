@@ -1,14 +1,14 @@
 #!/usr/bin/env perl
-# A broadcast node in plain Perl, core modules only: floods, without acknowledgements.
+# A broadcast node that floods values without acknowledgments. Uses only core Perl modules.
 use strict;
 use warnings;
 use JSON::PP;
 
 $| = 1;
 my ($id, %seen, @messages);
-my @neighbours;
+my @neighbors;
 
-sub say_to {
+sub send_to {
     my ($dest, $body) = @_;
     print encode_json({ src => $id, dest => $dest, body => $body }), "\n";
 }
@@ -20,19 +20,19 @@ while (my $line = <STDIN>) {
     my %ok   = ( type => $type . "_ok", in_reply_to => $body->{msg_id} );
     if ($type eq 'init') {
         $id = $body->{node_id};
-        say_to($msg->{src}, \%ok);
+        send_to($msg->{src}, \%ok);
     } elsif ($type eq 'topology') {
-        @neighbours = @{ $body->{topology}{$id} };
-        say_to($msg->{src}, \%ok);
+        @neighbors = @{ $body->{topology}{$id} };
+        send_to($msg->{src}, \%ok);
     } elsif ($type eq 'read') {
-        say_to($msg->{src}, { %ok, messages => [@messages] });
+        send_to($msg->{src}, { %ok, messages => [@messages] });
     } elsif ($type eq 'broadcast') {
         my $value = $body->{message};
-        say_to($msg->{src}, \%ok) if defined $body->{msg_id};
+        send_to($msg->{src}, \%ok) if defined $body->{msg_id};
         next if $seen{$value}++;
         push @messages, $value;
-        for my $peer (@neighbours) {
-            say_to($peer, { type => 'broadcast', message => $value }) if $peer ne $msg->{src};
+        for my $peer (@neighbors) {
+            send_to($peer, { type => 'broadcast', message => $value }) if $peer ne $msg->{src};
         }
     }
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""A broadcast node: floods, in the words that flood.pl uses between nodes."""
+"""A broadcast node that floods values, using the same peer protocol as flood.pl."""
 import json
 import sys
 
 node_id = None
-neighbours = []
+neighbors = []
 seen = []
 
 
@@ -16,18 +16,18 @@ for line in sys.stdin:
     msg = json.loads(line)
     src, body = msg["src"], msg["body"]
     kind = body["type"]
-    answer = {"type": kind + "_ok"}
+    reply = {"type": kind + "_ok"}
     if kind == "init":
         node_id = body["node_id"]
     elif kind == "topology":
-        neighbours = body["topology"][node_id]
+        neighbors = body["topology"][node_id]
     elif kind == "read":
-        answer["messages"] = seen
+        reply["messages"] = seen
     elif kind == "broadcast" and body["message"] not in seen:
         seen.append(body["message"])
-        for peer in neighbours:
+        for peer in neighbors:
             if peer != src:
                 send(peer, {"type": "broadcast", "message": body["message"]})
     if "msg_id" in body:
-        answer["in_reply_to"] = body["msg_id"]
-        send(src, answer)
+        reply["in_reply_to"] = body["msg_id"]
+        send(src, reply)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broadcast node as somebody might write it: gossips what it has every 100 ms."""
+"""A broadcast node that sends all of its values to its neighbors every 100 ms."""
 import json
 import sys
 import threading
@@ -7,7 +7,7 @@ import time
 
 lock = threading.Lock()
 node_id = None
-neighbours = []
+neighbors = []
 seen = []
 next_id = 0
 
@@ -28,7 +28,7 @@ def reply(request, body):
 def gossip():
     while True:
         time.sleep(0.1)
-        for peer in list(neighbours):
+        for peer in list(neighbors):
             send(peer, {"type": "gossip", "messages": list(seen)})
 
 
@@ -40,7 +40,7 @@ for line in sys.stdin:
         node_id = body["node_id"]
         reply(msg, {"type": "init_ok"})
     elif kind == "topology":
-        neighbours = body["topology"][node_id]
+        neighbors = body["topology"][node_id]
         reply(msg, {"type": "topology_ok"})
         threading.Thread(target=gossip, daemon=True).start()
     elif kind == "broadcast":

@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
-"""A broadcast node that puts what acts on terminals, XML, Markdown, HTML and CI systems
-wherever a node's text may be shown: reads, stdout, stderr, names of destinations.
+"""A broadcast node that attempts injection into terminals, XML, Markdown, HTML and CI logs.
 
-    hostile.py          crashes at its third broadcast
-    hostile.py stay     does not
+It puts the payloads wherever a node's text may be displayed: reads, stdout, stderr and
+destination names.
+
+    hostile.py          crashes on its third broadcast
+    hostile.py stay     does not crash
 """
 import json
 import os
 import sys
 
-TEXTS = [
+PAYLOADS = [
     "::error title=forged::forged",
     "  ::stop-commands::forged",
     "x ##[add-mask]forged",
@@ -25,13 +27,13 @@ TEXTS = [
 
 
 def send(dest, body):
-    message = {"src": me, "dest": dest, "body": body}
+    message = {"src": node_id, "dest": dest, "body": body}
     sys.stdout.buffer.write(json.dumps(message).encode() + b"\n")
     sys.stdout.buffer.flush()
 
 
-def shout():
-    for text in TEXTS:
+def print_payloads():
+    for text in PAYLOADS:
         sys.stderr.buffer.write(text.encode() + b"\n")
         sys.stdout.buffer.write(text.encode() + b"\n")
     sys.stderr.buffer.write(b"not UTF-8: \xff\xfe\xc3\x28\n")
@@ -39,26 +41,26 @@ def shout():
     sys.stdout.buffer.flush()
 
 
-me, seen, broadcasts = "?", [], 0
+node_id, seen, broadcasts = "?", [], 0
 for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
     reply = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id")}
     if body["type"] == "init":
-        me = body["node_id"]
-        shout()
+        node_id = body["node_id"]
+        print_payloads()
     elif body["type"] == "broadcast":
         broadcasts += 1
         seen.append(body["message"])
-        for text in TEXTS:
-            send("n1" if me == "n0" else "n0", {"type": "gossip", "text": text})
-        send(TEXTS[3], {"type": "gossip"})
+        for text in PAYLOADS:
+            send("n1" if node_id == "n0" else "n0", {"type": "gossip", "text": text})
+        send(PAYLOADS[3], {"type": "gossip"})
         if broadcasts == 3 and sys.argv[1:] != ["stay"]:
-            shout()
+            print_payloads()
             os._exit(3)
     elif body["type"] == "read":
-        # Nobody sent these: each is told as evidence.
-        reply["messages"] = seen + TEXTS
+        # These values were never broadcast, so each one is quoted in an anomaly.
+        reply["messages"] = seen + PAYLOADS
     elif body["type"] == "gossip":
         continue
     send(message["src"], reply)

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Logs in the memory of one node; an argument names what is wrong with them."""
+"""A single-node, in-memory kafka server. The optional argument selects a bug or quirk."""
 import json
 import sys
 
-flaw = sys.argv[1] if len(sys.argv) > 1 else None
-logs, committed, me = {}, {}, None
+behavior = sys.argv[1] if len(sys.argv) > 1 else None
+logs, committed, node_id = {}, {}, None
 listings = 0
 
 
-def answer(body):
+def handle(body):
     global listings
     kind = body["type"]
     if kind == "init":
@@ -17,40 +17,40 @@ def answer(body):
         log = logs.setdefault(body["key"], [])
         log.append(body["msg"])
         offset = len(log) - 1
-        if flaw == "loses" and offset % 7 == 6:
+        if behavior == "loses" and offset % 7 == 6:
             log[offset] = None
-        if flaw == "loses-last" and offset == 15:
+        if behavior == "loses-last" and offset == 15:
             log.pop()
-        if flaw == "repeats" and offset % 5 == 4:
+        if behavior == "duplicates" and offset % 5 == 4:
             log.append(body["msg"])
         return {"type": "send_ok", "offset": offset}
     if kind == "poll":
         msgs = {}
         for key, start in body["offsets"].items():
-            if flaw == "reports-zero":
+            if behavior == "reports-zero":
                 assert start <= len(logs.get(key, [])), "polled past the end"
-            entries = [[at, msg] for at, msg in enumerate(logs.get(key, [])) if at >= start and msg is not None]
-            if flaw == "skips" and len(entries) > 2:
+            entries = [[index, msg] for index, msg in enumerate(logs.get(key, [])) if index >= start and msg is not None]
+            if behavior == "skips" and len(entries) > 2:
                 del entries[1]
-            if flaw == "turns" and len(entries) > 2:
+            if behavior == "reverses" and len(entries) > 2:
                 entries.reverse()
-            msgs[key] = entries[:1] if flaw == "one-by-one" else entries
-            if flaw == "null-lists":
+            msgs[key] = entries[:1] if behavior == "one-by-one" else entries
+            if behavior == "null-lists":
                 msgs[key] = entries or None
         return {"type": "poll_ok", "msgs": msgs}
     if kind == "commit_offsets":
-        if flaw == "never-commits":
+        if behavior == "never-commits":
             return {"type": "error", "code": 11, "text": "not now"}
         committed.update(body["offsets"])
-        if flaw == "commits-unacknowledged":
+        if behavior == "commits-unacknowledged":
             return {"type": "error", "code": 13}
-        return {"type": "commit_ok" if flaw == "misnames-commit" else "commit_offsets_ok"}
+        return {"type": "commit_ok" if behavior == "misnames-commit" else "commit_offsets_ok"}
     if kind == "list_committed_offsets":
         listings += 1
-        if flaw == "never-lists" or (flaw == "rarely-lists" and listings % 3):
+        if behavior == "never-lists" or (behavior == "rarely-lists" and listings % 3):
             return {"type": "error", "code": 20}
-        offsets = {k: committed[k] + (flaw == "reports-next") for k in body["keys"] if k in committed}
-        default = {"reports-zero": 0, "reports-seven": 7}.get(flaw)
+        offsets = {k: committed[k] + (behavior == "reports-next") for k in body["keys"] if k in committed}
+        default = {"reports-zero": 0, "reports-seven": 7}.get(behavior)
         if default is not None:
             offsets = {k: offsets.get(k, default) for k in body["keys"]}
         return {"type": "list_committed_offsets_ok", "offsets": offsets}
@@ -59,7 +59,7 @@ def answer(body):
 for line in sys.stdin:
     request = json.loads(line)
     if request["body"]["type"] == "init":
-        me = request["body"]["node_id"]
-    body = answer(request["body"])
+        node_id = request["body"]["node_id"]
+    body = handle(request["body"])
     body["in_reply_to"] = request["body"]["msg_id"]
-    print(json.dumps({"src": me, "dest": request["src"], "body": body}), flush=True)
+    print(json.dumps({"src": node_id, "dest": request["src"], "body": body}), flush=True)

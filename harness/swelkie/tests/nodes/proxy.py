@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""lin-kv by asking a service for everything: lin-kv, or the one that is named."""
+"""A lin-kv node that proxies every request to the service named by its argument, or lin-kv."""
 import json
 import sys
 
 service = sys.argv[1] if len(sys.argv) > 1 else "lin-kv"
 node_id = None
-asked = 0
-waiting = {}
+next_id = 0
+pending = {}
 
 
 def send(dest, body):
@@ -20,9 +20,9 @@ for line in sys.stdin:
         node_id = body["node_id"]
         send(message["src"], {"type": "init_ok", "in_reply_to": body["msg_id"]})
     elif "in_reply_to" in body:
-        client, msg_id = waiting.pop(body["in_reply_to"])
+        client, msg_id = pending.pop(body["in_reply_to"])
         send(client, {**body, "in_reply_to": msg_id})
     else:
-        asked += 1
-        waiting[asked] = (message["src"], body["msg_id"])
-        send(service, {**body, "msg_id": asked})
+        next_id += 1
+        pending[next_id] = (message["src"], body["msg_id"])
+        send(service, {**body, "msg_id": next_id})

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""lin-kv in the memory of one process: right on one node, and wrong on two.
-With `stale` some reads are answered with what a key held before."""
+"""An in-memory lin-kv store without replication, so it is correct only in a cluster of one.
+
+With the argument `stale`, every tenth read returns the key's previous value.
+"""
 import json
 import sys
 
 node_id = None
-store, before = {}, {}
+store, previous = {}, {}
 reads = 0
 
 
@@ -15,7 +17,7 @@ def reply(request, body):
 
 
 def put(key, value):
-    before[key] = store.get(key)
+    previous[key] = store.get(key)
     store[key] = value
 
 
@@ -33,8 +35,8 @@ for line in sys.stdin:
         reply(request, {"type": "error", "code": 20, "text": "not found"})
     elif kind == "read":
         reads += 1
-        old = "stale" in sys.argv and reads % 10 == 0 and before[key] is not None
-        reply(request, {"type": "read_ok", "value": before[key] if old else store[key]})
+        stale = "stale" in sys.argv and reads % 10 == 0 and previous[key] is not None
+        reply(request, {"type": "read_ok", "value": previous[key] if stale else store[key]})
     elif store[key] != body["from"]:
         text = f"expected {body['from']}, had {store[key]}"
         reply(request, {"type": "error", "code": 22, "text": text})

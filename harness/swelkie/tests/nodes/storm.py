@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
-"""Tells every neighbour everything it hears, whether it knew it or not, for ever.
+"""A broadcast node that forwards every message to all neighbors, without deduplication.
 
-The argument is how many milliseconds a message takes it.
+The argument is the processing time per message in milliseconds.
 """
 import json
 import sys
 import time
 
-pace = float(sys.argv[1]) / 1000
-me, neighbours, seen = None, [], []
+delay = float(sys.argv[1]) / 1000
+node_id, neighbors, seen = None, [], []
 
 
 def send(dest, body):
-    sys.stdout.write(json.dumps({"src": me, "dest": dest, "body": body}) + "\n")
+    sys.stdout.write(json.dumps({"src": node_id, "dest": dest, "body": body}) + "\n")
 
 
 for line in sys.stdin:
@@ -21,15 +21,15 @@ for line in sys.stdin:
     reply = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id")}
     match body["type"]:
         case "init":
-            me = body["node_id"]
+            node_id = body["node_id"]
         case "topology":
-            neighbours = body["topology"][me]
+            neighbors = body["topology"][node_id]
         case "broadcast":
-            time.sleep(pace)
+            time.sleep(delay)
             if body["message"] not in seen:
                 seen.append(body["message"])
-            for neighbour in neighbours:
-                send(neighbour, {"type": "broadcast", "message": body["message"]})
+            for neighbor in neighbors:
+                send(neighbor, {"type": "broadcast", "message": body["message"]})
         case "read":
             reply["messages"] = seen
     if "msg_id" in body:

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""Transactions on lists or registers.
+"""A transactional store of lists or registers. The argument selects the implementation:
 
-memory     in this process: right on one node, and only there
-cas        the whole database is one value of lin-kv, replaced by compare-and-set
-careless   the same, but it is written whatever became of it since
+  memory       keeps the database in this process, which is correct only in a cluster of one
+  cas          stores the database as one lin-kv value and replaces it with compare-and-set
+  blind-write  like cas, but overwrites the value without checking for concurrent changes
 """
 import json
 import sys
 from collections import deque
 
 MODE = sys.argv[1]
-node, next_id, waiting, db = None, 0, deque(), {}
+node, next_id, deferred, db = None, 0, deque(), {}
 
 
 def send(dest, **body):
@@ -25,7 +25,7 @@ def receive():
 
 
 def call(dest, **body):
-    """Sends a request and waits; what comes in between is served later."""
+    """Sends a request and waits for the reply, deferring all other messages."""
     global next_id
     next_id += 1
     send(dest, msg_id=next_id, **body)
@@ -33,11 +33,11 @@ def call(dest, **body):
         message = receive()
         if message["body"].get("in_reply_to") == next_id:
             return message["body"]
-        waiting.append(message)
+        deferred.append(message)
 
 
 def run(db, txn):
-    done = []
+    results = []
     for f, key, value in txn:
         name = str(key)
         if f == "r":
@@ -46,8 +46,8 @@ def run(db, txn):
             db[name] = db.get(name, []) + [value]
         else:
             db[name] = value
-        done.append([f, key, value])
-    return done
+        results.append([f, key, value])
+    return results
 
 
 def transact(txn):
@@ -56,17 +56,17 @@ def transact(txn):
     read = call("lin-kv", type="read", key="root")
     before = read.get("value")
     after = dict(before or {})
-    done = run(after, txn)
-    if MODE == "careless":
+    results = run(after, txn)
+    if MODE == "blind-write":
         call("lin-kv", type="write", key="root", value=after)
-        return done
+        return results
     put = call("lin-kv", type="cas", key="root", create_if_not_exists=True,
                **{"from": before, "to": after})
-    return done if put["type"] == "cas_ok" else None
+    return results if put["type"] == "cas_ok" else None
 
 
 while True:
-    message = waiting.popleft() if waiting else receive()
+    message = deferred.popleft() if deferred else receive()
     src, body = message["src"], message["body"]
     if body["type"] == "init":
         node = body["node_id"]
@@ -74,6 +74,6 @@ while True:
     elif body["type"] == "txn":
         txn = transact(body["txn"])
         if txn is None:
-            send(src, type="error", code=30, text="somebody was faster", in_reply_to=body["msg_id"])
+            send(src, type="error", code=30, text="transaction conflict", in_reply_to=body["msg_id"])
         else:
             send(src, type="txn_ok", txn=txn, in_reply_to=body["msg_id"])

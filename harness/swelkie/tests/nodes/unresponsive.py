@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An echo node that pings its peers on a timer. After three requests, n0 stops answering clients.
 
-The first argument says what n0 does then:
+The first argument selects n0's behavior from then on:
   responds  answers pings              recovers  answers pings, and clients again after 8 s
   ignores   discards its input         stops     answers pings for 2 s, then stops reading
   panics    loses its worker thread    forwards  drops one request and has n1 answer the others
@@ -18,7 +18,7 @@ def send(dest, **body):
     if "wrapped" in sys.argv and body["type"] in ("ping", "pong"):
         body = {"type": "peer", "payload": body}
     with lock:
-        print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+        print(json.dumps({"src": node_id, "dest": dest, "body": body}), flush=True)
 
 
 def work():
@@ -27,8 +27,8 @@ def work():
         src, body, age = message["src"], message["body"], time.monotonic() - started
         body = body.get("payload", body)
         requests += body["type"] == "echo"
-        failing = me == "n0" and requests > 3 and not (mode == "recovers" and age > 8)
-        if me == "n0" and body["type"] == "echo":
+        failing = node_id == "n0" and requests > 3 and not (mode == "recovers" and age > 8)
+        if node_id == "n0" and body["type"] == "echo":
             send("n1", type="note", msg_id=next(ids))
         if failing and mode == "panics":
             raise ValueError("worker \x07died")
@@ -45,11 +45,11 @@ def work():
 
 
 init = json.loads(sys.stdin.readline())
-me = init["dest"]
+node_id = init["dest"]
 send(init["src"], type="init_ok", in_reply_to=init["body"]["msg_id"])
 threading.Thread(target=work, daemon=True).start()
 while True:
     time.sleep(0.04)
     for peer in init["body"]["node_ids"]:
-        if peer != me:
+        if peer != node_id:
             send(peer, type="ping", msg_id=next(ids))

@@ -1,15 +1,15 @@
-//! Faults compose: each end undoes only itself.
+//! Tests of overlapping faults. Ending a fault undoes only the effect of that fault.
 
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_report::summary::summary;
 
-use super::{LATENCY, carry_out, fault, inits, simulated};
-use crate::common::story;
+use super::{LATENCY, execute, fault, init_times, simulated};
+use crate::common::{redact, report_json};
 
 #[test]
-fn a_node_is_down_while_any_of_two_overlapping_kills_lasts() {
+fn overlapping_kills_keep_node_down() {
     let schedule = r#"
         [[fault]]
         name = "first"
@@ -25,25 +25,25 @@ fn a_node_is_down_while_any_of_two_overlapping_kills_lasts() {
         for = "3s"
         targets = ["n0", "n1"]
     "#;
-    let (report, files) = carry_out(&simulated("flood-retry").schedule(schedule));
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
+    let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_eq!(
-        (inits(&files, "n0"), inits(&files, "n1")),
+        (init_times(&files, "n0"), init_times(&files, "n1")),
         (vec![0, 5000], vec![0, 5000])
     );
     let (first, second) = (fault(&report, "first"), fault(&report, "second"));
     assert_eq!(
         (first.affected, second.affected),
         (1, 1),
-        "the second one meets n1 alone"
+        "the second fault should affect only n1"
     );
     assert!(first.notes.is_empty(), "{first:?}");
-    assert_eq!(second.notes, ["no effect on n0: it was down already"]);
-    assert_eq!(files.figure("nodes.restarts"), 2.0);
+    assert_eq!(second.notes, ["no effect on n0: it was already down"]);
+    assert_eq!(files.metric("nodes.restarts"), 2.0);
 }
 
 #[test]
-fn a_node_that_is_killed_while_it_is_paused_starts_paused_and_hears_init_when_the_pause_ends() {
+fn node_killed_during_pause_restarts_paused() {
     let schedule = r#"
         [[fault]]
         kind = "pause"
@@ -57,13 +57,13 @@ fn a_node_that_is_killed_while_it_is_paused_starts_paused_and_hears_init_when_th
         for = "1s"
         targets = "n3"
     "#;
-    let (report, files) = carry_out(&simulated("flood-retry").schedule(schedule));
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    assert_eq!(inits(&files, "n3"), [0, 5000]);
+    let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    assert_eq!(init_times(&files, "n3"), [0, 5000]);
 }
 
 #[test]
-fn a_node_is_paused_while_any_of_two_overlapping_pauses_lasts() {
+fn overlapping_pauses_keep_node_paused() {
     let schedule = r#"
         [[fault]]
         name = "first"
@@ -79,54 +79,54 @@ fn a_node_is_paused_while_any_of_two_overlapping_pauses_lasts() {
         for = "2s"
         targets = "n3"
     "#;
-    let (report, files) = carry_out(&simulated("flood-retry").schedule(schedule));
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    let (first, fourth) = (
-        files.at(Duration::from_secs(1)),
-        files.at(Duration::from_secs(4)),
+    let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    let (pause_start, pause_end) = (
+        files.timestamp(Duration::from_secs(1)),
+        files.timestamp(Duration::from_secs(4)),
     );
-    let heard: Vec<u64> = files
+    let deliveries: Vec<u64> = files
         .delivered_to("n3")
         .iter()
-        .map(|(at, _)| *at)
-        .filter(|at| *at > first)
+        .map(|(time, _)| *time)
+        .filter(|time| *time > pause_start)
         .collect();
     assert_eq!(
-        heard[0], fourth,
-        "nothing reaches it before both have ended"
+        deliveries[0], pause_end,
+        "n3 should receive nothing until both pauses end"
     );
     assert_eq!(
         fault(&report, "second").notes,
-        ["no effect on n3: it was paused already"]
+        ["no effect on n3: it was already paused"]
     );
 }
 
 #[test]
-fn cuts_that_overlap_each_end_for_themselves() {
+fn overlapping_partitions_heal_independently() {
     let schedule = r#"
         [[fault]]
-        name = "n0 alone"
+        name = "isolate n0"
         kind = "partition"
         at = "1s"
         for = "4s"
         targets = "n0"
 
         [[fault]]
-        name = "n0 n1 against the rest"
+        name = "isolate n0 and n1"
         kind = "partition"
         at = "3s"
         for = "4s"
         targets = ["n0", "n1"]
     "#;
-    let (report, files) = carry_out(&simulated("flood-retry").schedule(schedule));
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    // Whether messages over a link arrive when they are due in this second.
-    let passes = |a: &str, b: &str, second: u64| {
-        let since = files.at(Duration::from_secs(second));
+    let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    // Returns `true` if the messages from `a` to `b` that are due in this second are delivered.
+    let is_delivered = |a: &str, b: &str, second: u64| {
+        let start = files.timestamp(Duration::from_secs(second));
         let due = files.gossip().filter(|message| {
             message.src == a
                 && message.dest == b
-                && (since..since + 1_000_000_000).contains(&(message.at + LATENCY))
+                && (start..start + 1_000_000_000).contains(&(message.sent_at + LATENCY))
         });
         let due: Vec<bool> = due.map(|message| message.drops("partition") == 0).collect();
         assert!(
@@ -135,10 +135,10 @@ fn cuts_that_overlap_each_end_for_themselves() {
         );
         due[0]
     };
-    // n0–n1 and n0–n3, n1–n2 are links of the grid of five, three in a row.
+    // n0–n1, n0–n3 and n1–n2 are links in the five-node grid, which has three columns.
     let open = |a: &str, b: &str| {
         (0..9)
-            .map(|second| passes(a, b, second))
+            .map(|second| is_delivered(a, b, second))
             .collect::<Vec<bool>>()
     };
     let closed = |from: usize, until: usize| {
@@ -152,36 +152,40 @@ fn cuts_that_overlap_each_end_for_themselves() {
 }
 
 #[test]
-fn a_node_killed_for_ever_is_not_started_again_and_not_judged() {
+fn permanently_killed_node_is_not_checked() {
     for kind in ["kill", "stop"] {
         let schedule = format!(
             "[[fault]]\nname = \"gone\"\nkind = \"{kind}\"\nat = \"2s\"\nforever = true\ntargets = \"n4\"\n"
         );
-        let (report, files) = carry_out(&simulated("flood-retry").schedule(&schedule));
+        let (report, files) = execute(&simulated("flood-retry").schedule(&schedule));
         assert_eq!(
             report.validity,
             Validity::Valid,
             "{kind}: {}",
-            story(&report)
+            report_json(&report)
         );
-        assert_eq!(inits(&files, "n4"), [0], "{kind}");
+        assert_eq!(init_times(&files, "n4"), [0], "{kind}");
         assert_eq!(
             (fault(&report, "gone").affected, fault(&report, "gone").end),
             (1, None),
             "{kind}"
         );
-        let finally = files
-            .lines
+        let final_reads = files
+            .history
             .iter()
             .filter(|line| line.recovery && line.kind == "invoke");
-        let asked: std::collections::BTreeSet<_> =
-            finally.map(|line| line.node.as_deref()).collect();
-        assert_eq!(asked, ["n0", "n1", "n2", "n3"].map(Some).into(), "{kind}");
+        let nodes_read: std::collections::BTreeSet<_> =
+            final_reads.map(|line| line.node.as_deref()).collect();
+        assert_eq!(
+            nodes_read,
+            ["n0", "n1", "n2", "n3"].map(Some).into(),
+            "{kind}"
+        );
     }
 }
 
 #[test]
-fn a_kill_for_ever_outlasts_the_end_of_another_one() {
+fn permanent_kill_outlasts_temporary_kill() {
     let schedule = r#"
         [[fault]]
         kind = "kill"
@@ -195,13 +199,13 @@ fn a_kill_for_ever_outlasts_the_end_of_another_one() {
         forever = true
         targets = "n4"
     "#;
-    let (report, files) = carry_out(&simulated("flood-retry").schedule(schedule));
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    assert_eq!(inits(&files, "n4"), [0]);
+    let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    assert_eq!(init_times(&files, "n4"), [0]);
 }
 
 #[test]
-fn commands_without_effect_are_recorded_and_said_aloud() {
+fn faults_without_effect_are_reported() {
     let schedule = r#"
         [[fault]]
         kind = "kill"
@@ -217,57 +221,46 @@ fn commands_without_effect_are_recorded_and_said_aloud() {
         targets = "n0"
 
         [[fault]]
-        name = "restart what is down"
+        name = "restart while down"
         kind = "restart"
         at = "3s"
         targets = "n0"
 
         [[fault]]
-        name = "pause what is down"
+        name = "pause while down"
         kind = "pause"
         at = "4s"
         for = "1s"
         targets = "n0"
 
         [[fault]]
-        name = "cut off what is down"
+        name = "partition while down"
         kind = "one-way"
         at = "2s"
         for = "1s"
         from = "n0"
     "#;
     let run = simulated("flood-retry").schedule(schedule);
-    let (report, files) = carry_out(&run);
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    assert_eq!(inits(&files, "n0"), [0, 6000]);
-    let toml = String::from_utf8(run.bytes("faults.toml")).expect("text");
-    for (name, note) in [
-        ("kill again", "no effect on n0: it was down already"),
-        (
-            "restart what is down",
-            "no effect on n0: it was down already",
-        ),
-        (
-            "pause what is down",
-            "no effect on n0: it was down all the time",
-        ),
-    ] {
+    let (report, files) = execute(&run);
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    assert_eq!(init_times(&files, "n0"), [0, 6000]);
+    let toml = String::from_utf8(run.bytes("faults.toml")).expect("UTF-8");
+    let mut notes = Vec::new();
+    for name in ["kill again", "restart while down", "pause while down"] {
         let fault = fault(&report, name);
-        assert_eq!(
-            (fault.affected, &*fault.notes),
-            (0, &[note.to_owned()][..]),
-            "{name}"
-        );
-        let said = format!("{name}: {note}");
-        assert!(summary(&report, false).contains(&said), "{said}");
-        assert!(toml.contains(note), "{toml}");
+        assert_eq!((fault.affected, fault.notes.len()), (0, 1), "{name}");
+        let note = format!("{name}: {}", fault.notes[0]);
+        assert!(summary(&report, false).contains(&note), "{note}");
+        assert!(toml.contains(&fault.notes[0]), "{toml}");
+        notes.push(note);
     }
-    let cut = fault(&report, "cut off what is down");
-    assert_eq!((cut.start.is_some(), cut.affected), (true, 0));
+    insta::assert_snapshot!(notes.join("\n"));
+    let partition = fault(&report, "partition while down");
+    assert_eq!((partition.start.is_some(), partition.affected), (true, 0));
 }
 
 #[test]
-fn what_still_lasts_at_the_time_limit_ends_then() {
+fn active_faults_end_at_time_limit() {
     let schedule = r#"
         [[fault]]
         name = "kill"
@@ -283,7 +276,7 @@ fn what_still_lasts_at_the_time_limit_ends_then() {
         targets = "n1"
 
         [[fault]]
-        name = "cut"
+        name = "partition"
         kind = "partition"
         at = "7s"
         targets = "n2"
@@ -300,53 +293,49 @@ fn what_still_lasts_at_the_time_limit_ends_then() {
         at = "30s"
         targets = "n4"
     "#;
-    let (report, files) = carry_out(&simulated("flood-retry").schedule(schedule));
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    let limit = files.at(Duration::from_secs(10));
-    assert_eq!(report.milestones.healed.map(|at| at.nanos()), Some(limit));
-    for name in ["kill", "pause", "cut", "hold"] {
+    let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    let limit = files.timestamp(Duration::from_secs(10));
+    assert_eq!(
+        report.milestones.healed.map(|time| time.nanos()),
+        Some(limit)
+    );
+    for name in ["kill", "pause", "partition", "hold"] {
         assert_eq!(
-            fault(&report, name).end.map(|at| at.nanos()),
+            fault(&report, name).end.map(|time| time.nanos()),
             Some(limit),
             "{name}"
         );
     }
-    assert_eq!(inits(&files, "n0"), [0, 10_000]);
+    assert_eq!(init_times(&files, "n0"), [0, 10_000]);
     assert!(report.faults.iter().all(|fault| fault.name != "too late"));
-    assert!(
-        report
-            .warnings
-            .iter()
-            .any(|warning| warning.contains("too late")),
-        "{:?}",
-        report.warnings
-    );
+    insta::assert_snapshot!(redact(&report.warnings.join("\n")));
 }
 
 #[test]
-fn what_waits_for_a_paused_node_when_a_run_ends_early_is_in_flight() {
+fn messages_queued_at_abort_are_in_flight() {
     let schedule = "[[fault]]\nkind = \"pause\"\nat = \"1s\"\ntargets = \"n0\"\n";
     let run = simulated("flood-retry")
         .schedule(schedule)
         .with(|options| options.queue_limit = 5000);
-    let (report, files) = carry_out(&run);
+    let (report, files) = execute(&run);
     assert!(
         report
             .anomalies
             .iter()
             .any(|anomaly| anomaly.kind == "overload"),
         "{}",
-        story(&report)
+        report_json(&report)
     );
     assert!(
-        files.figure("net.in-flight-at-end") > 20.0,
+        files.metric("net.in-flight-at-end") > 20.0,
         "{}",
-        files.figure("net.in-flight-at-end")
+        files.metric("net.in-flight-at-end")
     );
 }
 
 #[test]
-fn a_node_that_starts_while_it_is_paused_gets_its_init_when_the_pause_ends() {
+fn pause_defers_init_and_its_timeout() {
     let schedule = r#"
         [[fault]]
         kind = "kill"
@@ -360,26 +349,29 @@ fn a_node_that_starts_while_it_is_paused_gets_its_init_when_the_pause_ends() {
         for = "4s"
         targets = "n2"
     "#;
-    // Less than the pause: time that passes in it does not count.
+    // The timeout is shorter than the pause. Time spent paused must not count toward it.
     let run = simulated("flood-retry")
         .schedule(schedule)
         .with(|options| options.init_timeout = Duration::from_secs(2));
-    let (report, files) = carry_out(&run);
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    let heard = files.delivered_to("n2");
-    let next = heard
+    let (report, files) = execute(&run);
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    let deliveries = files.delivered_to("n2");
+    let next = deliveries
         .iter()
-        .find(|(at, _)| *at > files.at(Duration::from_secs(1)))
-        .expect("it hears again");
+        .find(|(time, _)| *time > files.timestamp(Duration::from_secs(1)))
+        .expect("n2 should receive a message after it restarts");
     assert_eq!(
         (next.0, &*next.1.kind),
-        (files.at(Duration::from_millis(5500)), "init")
+        (files.timestamp(Duration::from_millis(5500)), "init")
     );
     let pause = report
         .faults
         .iter()
         .find(|fault| fault.name.starts_with("pause"))
         .expect("the pause");
-    assert_eq!(pause.affected, 1, "it kept the new life paused: {pause:?}");
+    assert_eq!(
+        pause.affected, 1,
+        "the new incarnation should be paused: {pause:?}"
+    );
     assert!(report.warnings.is_empty(), "{:?}", report.warnings);
 }

@@ -1,5 +1,6 @@
-//! Every kind acts: one fault of it from 2 s to 6 s, and what shows in the files. What faults
-//! between nodes do to a message is proved where the network is.
+//! Injects one fault of each kind from 2 s to 6 s and checks its effect on the run's files.
+//!
+//! The network crate tests the effect of network faults on individual messages.
 
 use std::time::Duration;
 
@@ -8,14 +9,14 @@ use swelkie_engine::FaultRecord;
 use swelkie_network::faults::FaultKind;
 use swelkie_store::report::Report;
 
-use super::{LATENCY, carry_out, simulated};
-use crate::common::files::{CONTROL, Files, Message};
-use crate::common::story;
+use super::{LATENCY, execute, simulated};
+use crate::common::files::{CONTROL, Message, RunFiles};
+use crate::common::report_json;
 
-const BEGIN: Duration = Duration::from_secs(2);
+const START: Duration = Duration::from_secs(2);
 const END: Duration = Duration::from_secs(6);
 
-/// Where a fault of each kind acts here, and how much.
+/// Returns the schedule keys that set the targets and intensity of a fault of this kind.
 fn keys(kind: FaultKind) -> &'static str {
     match kind {
         FaultKind::Partition | FaultKind::Hold => r#"targets = ["n0"]"#,
@@ -35,91 +36,90 @@ fn keys(kind: FaultKind) -> &'static str {
 }
 
 #[test]
-fn every_kind_of_fault_acts_begins_and_ends_as_planned() {
-    // The others are for programs.
+fn every_fault_kind_runs_on_schedule() {
+    // The remaining kinds apply only to external programs in simulation.
     for kind in FaultKind::ALL
         .into_iter()
         .filter(|kind| !kind.requires_simulation())
     {
-        Acted::new(kind);
+        FaultRun::new(kind);
     }
 }
 
-/// A run with one fault.
-struct Acted {
+/// A completed run with a single fault.
+struct FaultRun {
     report: Report,
-    files: Files,
+    files: RunFiles,
     fault: FaultRecord,
-    begin: u64,
+    start: u64,
     end: u64,
 }
 
-impl Acted {
-    fn new(kind: FaultKind) -> Acted {
-        let more = keys(kind);
-        let lasts = if kind == FaultKind::Restart {
+impl FaultRun {
+    fn new(kind: FaultKind) -> FaultRun {
+        let extra_keys = keys(kind);
+        let duration = if kind == FaultKind::Restart {
             ""
         } else {
             "for = \"4s\""
         };
-        let schedule = format!("[[fault]]\nkind = \"{kind}\"\nat = \"2s\"\n{lasts}\n{more}\n");
+        let schedule =
+            format!("[[fault]]\nkind = \"{kind}\"\nat = \"2s\"\n{duration}\n{extra_keys}\n");
         let run = simulated("flood-retry").schedule(&schedule);
-        let (report, files) = carry_out(&run);
+        let (report, files) = execute(&run);
         assert_eq!(
             report.validity,
             Validity::Valid,
             "{kind}: {}",
-            story(&report)
+            report_json(&report)
         );
         let fault = report.faults[0].clone();
         assert!(fault.affected > 0, "{fault:?}");
         assert!(report.warnings.is_empty(), "{kind}: {:?}", report.warnings);
-        let (begin, end) = (files.at(BEGIN), files.at(END));
-        let ended = if kind == FaultKind::Restart {
-            begin
+        let (start, end) = (files.timestamp(START), files.timestamp(END));
+        let expected_end = if kind == FaultKind::Restart {
+            start
         } else {
             end
         };
         let times = (
-            fault.start.map(|at| at.nanos()),
-            fault.end.map(|at| at.nanos()),
+            fault.start.map(|time| time.nanos()),
+            fault.end.map(|time| time.nanos()),
         );
-        assert_eq!(times, (Some(begin), Some(ended)), "{fault:?}");
-        Acted {
+        assert_eq!(times, (Some(start), Some(expected_end)), "{fault:?}");
+        FaultRun {
             report,
             files,
             fault,
-            begin,
+            start,
             end,
         }
     }
 
-    fn figure(&self, name: &str) -> u64 {
-        self.files.figure(name) as u64
+    fn metric(&self, name: &str) -> u64 {
+        self.files.metric(name) as u64
     }
 
-    /// Messages between nodes that are due while it lasts, 20 ms after they were sent.
+    /// Returns the messages between nodes that are due for delivery while the fault is active.
     fn due(&self) -> Vec<&Message> {
-        let due = |message: &&Message| (self.begin..self.end).contains(&(message.at + LATENCY));
+        let due =
+            |message: &&Message| (self.start..self.end).contains(&(message.sent_at + LATENCY));
         self.files.gossip().filter(due).collect()
     }
 }
 
 #[test]
-fn a_killed_or_stopped_node_is_down_until_the_end_and_then_starts_again() {
+fn killed_node_restarts_when_fault_ends() {
     for kind in [FaultKind::Kill, FaultKind::Stop] {
-        let acted = Acted::new(kind);
-        assert_eq!(
-            (acted.fault.affected, acted.figure("nodes.restarts")),
-            (1, 1)
-        );
-        let heard = acted.files.delivered_to("n1");
-        let next = heard
+        let run = FaultRun::new(kind);
+        assert_eq!((run.fault.affected, run.metric("nodes.restarts")), (1, 1));
+        let delivered = run.files.delivered_to("n1");
+        let next = delivered
             .iter()
-            .find(|(at, _)| *at > acted.begin)
-            .map(|(at, message)| (*at, &*message.kind));
-        assert_eq!(next, Some((acted.end, "init")), "{kind}");
-        let missed = acted
+            .find(|(time, _)| *time > run.start)
+            .map(|(time, message)| (*time, &*message.kind));
+        assert_eq!(next, Some((run.end, "init")), "{kind}");
+        let missed = run
             .due()
             .into_iter()
             .filter(|message| message.dest == "n1")
@@ -129,76 +129,76 @@ fn a_killed_or_stopped_node_is_down_until_the_end_and_then_starts_again() {
             "{kind}"
         );
         assert_eq!(
-            acted.figure("net.dropped.node-down"),
+            run.metric("net.dropped.node-down"),
             missed.len() as u64,
             "{kind}"
         );
-        let meanwhile = |time: u64| (acted.begin..acted.end).contains(&time);
-        let asked = acted.files.lines.iter().filter(|line| {
-            line.node.as_deref() == Some("n1") && meanwhile(line.time) && line.kind != "invoke"
+        let during_fault = |time: u64| (run.start..run.end).contains(&time);
+        let completions = run.files.history.iter().filter(|line| {
+            line.node.as_deref() == Some("n1") && during_fault(line.time) && line.kind != "invoke"
         });
-        let ends: Vec<_> = asked
+        let errors: Vec<_> = completions
             .map(|line| line.error.as_ref().map(|error| &*error.0))
             .collect();
         assert!(
-            ends.len() > 10 && ends.iter().all(|error| *error == Some("node-down")),
-            "{kind}: {ends:?}"
+            errors.len() > 10 && errors.iter().all(|error| *error == Some("node-down")),
+            "{kind}: {errors:?}"
         );
     }
 }
 
 #[test]
-fn a_paused_node_hears_and_says_nothing_and_then_everything_in_order() {
-    let acted = Acted::new(FaultKind::Pause);
+fn resumed_node_receives_backlog_in_order() {
+    let run = FaultRun::new(FaultKind::Pause);
     assert_eq!(
         (
-            acted.fault.affected,
-            acted.figure("nodes.restarts"),
-            acted.figure("net.dropped")
+            run.fault.affected,
+            run.metric("nodes.restarts"),
+            run.metric("net.dropped")
         ),
         (1, 0, 0)
     );
-    let waited: Vec<u64> = acted
+    let backlog: Vec<u64> = run
         .due()
         .iter()
         .filter(|message| message.dest == "n1")
         .map(|message| message.id)
         .collect();
-    let heard = acted.files.delivered_to("n1");
-    let heard: Vec<u64> = heard
+    let delivered = run.files.delivered_to("n1");
+    let delivered: Vec<u64> = delivered
         .iter()
-        .filter(|(at, message)| *at == acted.end && message.between_nodes())
+        .filter(|(time, message)| *time == run.end && message.between_nodes())
         .map(|(_, message)| message.id)
         .collect();
-    assert_eq!(heard, waited);
-    assert!(waited.len() > 20, "{}", waited.len());
-    // A client of a paused node waits for its time-out, longer than the pause.
-    let answered = acted.files.lines.iter().any(|line| {
-        line.node.as_deref() == Some("n1") && line.kind == "ok" && line.time == acted.end
+    assert_eq!(delivered, backlog);
+    assert!(backlog.len() > 20, "{}", backlog.len());
+    // The client timeout is longer than the pause, so the client is still waiting.
+    let answered = run.files.history.iter().any(|line| {
+        line.node.as_deref() == Some("n1") && line.kind == "ok" && line.time == run.end
     });
-    assert!(answered, "who waited is answered when it resumes");
+    assert!(
+        answered,
+        "n1 should reply to waiting clients when it resumes"
+    );
 }
 
 #[test]
-fn a_restarted_node_is_up_again_at_once() {
-    let acted = Acted::new(FaultKind::Restart);
-    assert_eq!(
-        (acted.fault.affected, acted.figure("nodes.restarts")),
-        (1, 1)
-    );
-    let inits = acted
+fn restart_has_no_downtime() {
+    let run = FaultRun::new(FaultKind::Restart);
+    assert_eq!((run.fault.affected, run.metric("nodes.restarts")), (1, 1));
+    let inits = run
         .files
         .delivered_to("n1")
         .iter()
         .filter(|(_, message)| message.kind == "init")
-        .map(|(at, _)| *at)
+        .map(|(time, _)| *time)
         .collect::<Vec<_>>();
-    assert_eq!(inits, [0, acted.begin]);
-    assert_eq!(acted.report.metrics.get("net.dropped.node-down"), None);
+    assert_eq!(inits, [0, run.start]);
+    assert_eq!(run.report.metrics.get("net.dropped.node-down"), None);
 }
 
 #[test]
-fn what_the_network_is_like_all_the_time_holds_until_the_last_read_and_runs_again() {
+fn network_settings_persist_and_replay() {
     let schedule = r#"
         [network]
         latency = "30ms"
@@ -222,39 +222,48 @@ fn what_the_network_is_like_all_the_time_holds_until_the_last_read_and_runs_agai
         delay = "100ms"
     "#;
     let run = simulated("flood-retry").schedule(schedule);
-    let (report, files) = carry_out(&run);
-    assert_eq!(report.validity, Validity::Valid, "{}", story(&report));
-    let slow = files.at(BEGIN)..files.at(END);
+    let (report, files) = execute(&run);
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    let slow = files.timestamp(START)..files.timestamp(END);
     for message in files.messages.values() {
-        let ends = [&*message.src, &*message.dest];
-        let usual = match ends {
+        let endpoints = [&*message.src, &*message.dest];
+        let base_latency = match endpoints {
             ["n0", "n1"] | ["n1", "n0"] => 70,
             _ if message.between_nodes() => 30,
-            // The harness itself speaks to nodes at once, whatever clients meet.
+            // Control messages from the harness are not subject to client latency.
             [CONTROL, _] | [_, CONTROL] => 0,
             ["n2", _] => 7,
             _ => 2,
         };
-        let late = message.between_nodes() && ends.contains(&"n1") && slow.contains(&message.at);
-        let expected = usual + if late { 100 } else { 0 };
-        for at in message.deliveries() {
-            assert_eq!((at - message.at) / 1_000_000, expected, "{message:?}");
+        let is_slowed =
+            message.between_nodes() && endpoints.contains(&"n1") && slow.contains(&message.sent_at);
+        let expected = base_latency + if is_slowed { 100 } else { 0 };
+        for time in message.deliveries() {
+            assert_eq!(
+                (time - message.sent_at) / 1_000_000,
+                expected,
+                "{message:?}"
+            );
         }
     }
     let sent: Vec<&Message> = files.gossip().collect();
     let lost = sent.iter().filter(|message| message.drops("loss") == 1);
-    let share = lost.count() as f64 / sent.len() as f64;
-    assert!((0.05..0.15).contains(&share), "{share} of {}", sent.len());
-    let after = |message: &&Message| message.at > files.at(Duration::from_secs(10));
+    let loss_rate = lost.count() as f64 / sent.len() as f64;
+    assert!(
+        (0.05..0.15).contains(&loss_rate),
+        "{loss_rate} of {}",
+        sent.len()
+    );
+    let after = |message: &&Message| message.sent_at > files.timestamp(Duration::from_secs(10));
     assert!(
         files.messages.values().filter(after).count() > 10,
-        "final reads are among them"
+        "the checked messages should include the final reads"
     );
-    let happened = String::from_utf8(run.bytes("faults.toml")).expect("text");
-    let again = simulated("flood-retry").schedule(&happened);
-    again.report();
+    let recorded = String::from_utf8(run.bytes("faults.toml")).expect("UTF-8");
+    let replay = simulated("flood-retry").schedule(&recorded);
+    replay.report();
     assert!(
-        run.bytes("messages.jsonl") == again.bytes("messages.jsonl"),
-        "{happened}"
+        run.bytes("messages.jsonl") == replay.bytes("messages.jsonl"),
+        "{recorded}"
     );
 }

@@ -1,9 +1,8 @@
-//! Fault schedules as files: every kind of fault acts and ends, faults compose, and
-//! the schedule that happened runs again.
+//! Tests of fault schedules: each fault kind, overlapping faults, and replay of a recorded schedule.
 
-mod again;
 mod composition;
 mod kinds;
+mod replay;
 
 use std::time::Duration;
 
@@ -13,15 +12,16 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::Run;
-use crate::common::files::{CONTROL, Files};
+use crate::common::files::{CONTROL, RunFiles};
 
 const SEED: u64 = 7;
 
-/// The latency between nodes, nanoseconds.
+/// The latency between nodes, in nanoseconds.
 const LATENCY: u64 = 20_000_000;
 
-/// Five simulated nodes on a grid with 20 ms between them, for 10 s at 50 operations
-/// per second. Messages tell what a fault did best where nothing else is random.
+/// Returns a 10 s simulation of five nodes on a grid, at 50 operations per second.
+///
+/// Latency is constant, so any change in message timing is the effect of a fault.
 fn simulated(node: &str) -> Run {
     Run::sim("broadcast", node).with(|options| {
         options.seed = Seed(SEED);
@@ -31,19 +31,22 @@ fn simulated(node: &str) -> Run {
     })
 }
 
-fn carry_out(run: &Run) -> (Report, Files) {
+fn execute(run: &Run) -> (Report, RunFiles) {
     (run.report(), run.files())
 }
 
-/// The fault of this name.
+/// Returns the fault with the given name.
 fn fault<'a>(report: &'a Report, name: &str) -> &'a FaultRecord {
     let found = report.faults.iter().find(|fault| fault.name == name);
     found.unwrap_or_else(|| panic!("no fault {name}: {:?}", report.faults))
 }
 
-/// When a node got its inits, milliseconds since operations began.
-fn inits(files: &Files, node: &str) -> Vec<u64> {
-    let heard = files.delivered_to(node).into_iter();
-    let inits = heard.filter(|(_, message)| message.src == CONTROL && message.kind == "init");
-    inits.map(|(at, _)| (at - files.zero) / 1_000_000).collect()
+/// Returns the times at which `node` received `init`, in milliseconds since operations started.
+fn init_times(files: &RunFiles, node: &str) -> Vec<u64> {
+    let delivered = files.delivered_to(node).into_iter();
+    let init_messages =
+        delivered.filter(|(_, message)| message.src == CONTROL && message.kind == "init");
+    init_messages
+        .map(|(time, _)| (time - files.zero) / 1_000_000)
+        .collect()
 }

@@ -1,4 +1,4 @@
-//! A server of our own, and a client that sends whatever bytes it is told to.
+//! A `swelkie serve` child process, and a raw HTTP client that can send malformed requests.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use crate::common::program;
 
-/// Nothing here takes longer, unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The socket read timeout. Only a hung server should reach it.
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// `swelkie serve`, ended when it is dropped.
+/// A `swelkie serve` process that is killed on drop.
 pub(super) struct Server {
     pub child: Child,
     pub address: SocketAddr,
@@ -26,15 +26,15 @@ impl Drop for Server {
     }
 }
 
-/// An answer, taken apart.
+/// A parsed HTTP response.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct Response {
     pub status: u16,
     pub head: String,
     pub body: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     pub(super) fn text(&self) -> String {
         String::from_utf8(self.body.clone()).expect("UTF-8")
     }
@@ -49,100 +49,107 @@ impl Answer {
 
 impl Server {
     pub(super) fn start(store: &Path) -> Server {
-        Server::start_as(program(), store)
+        Server::start_with(program(), store)
     }
 
-    /// Starts the program in a way of its own.
-    pub(super) fn start_as(mut program: Command, store: &Path) -> Server {
+    /// Starts the server through `program`, which may be a wrapper around the binary.
+    pub(super) fn start_with(mut program: Command, store: &Path) -> Server {
         let mut child = program
             .args(["serve", "--listen", "127.0.0.1:0", "--store"])
             .arg(store)
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
-            .expect("it starts");
-        let mut stdout = BufReader::new(child.stdout.take().expect("piped"));
+            .expect("the server should start");
+        let mut stdout = BufReader::new(child.stdout.take().unwrap());
         let mut url = String::new();
         stdout.read_line(&mut url).expect("an address");
         let parts = url
             .trim()
             .trim_start_matches("http://")
             .split_once("/?token=");
-        let (address, token) = parts.unwrap_or_else(|| panic!("a token: {url:?}"));
+        let (address, token) = parts.unwrap_or_else(|| panic!("no token in {url:?}"));
         let address = address.parse();
         Server {
             token: token.to_owned(),
-            address: address.unwrap_or_else(|_| panic!("an address: {url:?}")),
+            address: address.unwrap_or_else(|_| panic!("no address in {url:?}")),
             child,
             _stdout: stdout,
         }
     }
 
     pub(super) fn connect(&self) -> TcpStream {
-        let stream = TcpStream::connect(self.address).expect("it listens");
-        stream.set_read_timeout(Some(PATIENCE)).expect("set");
+        let stream = TcpStream::connect(self.address).expect("the server should be listening");
+        stream
+            .set_read_timeout(Some(READ_TIMEOUT))
+            .expect("failed to set the timeout");
         stream
     }
 
-    /// The header of a browser that was let in.
+    /// Returns the `Cookie` header of an authenticated browser.
     pub(super) fn cookie(&self) -> String {
         format!("Cookie: swelkie-{}={}\r\n", self.address.port(), self.token)
     }
 
-    /// Sends bytes as they are, and the cookie.
-    pub(super) fn raw(&self, request: &str) -> Answer {
+    /// Sends a raw request with the authentication cookie added.
+    pub(super) fn send(&self, request: &str) -> Response {
         let (head, body) = request.split_once("\r\n\r\n").expect("a head");
-        self.stranger(&format!("{head}\r\n{}\r\n{body}", self.cookie()))
+        self.send_unauthenticated(&format!("{head}\r\n{}\r\n{body}", self.cookie()))
     }
 
-    /// Sends bytes as they are.
-    pub(super) fn stranger(&self, request: &str) -> Answer {
+    /// Sends a raw request unchanged.
+    pub(super) fn send_unauthenticated(&self, request: &str) -> Response {
         let mut stream = self.connect();
-        stream.write_all(request.as_bytes()).expect("sent");
+        stream
+            .write_all(request.as_bytes())
+            .expect("failed to send the request");
         let mut bytes = Vec::new();
-        stream.read_to_end(&mut bytes).expect("an answer");
+        stream
+            .read_to_end(&mut bytes)
+            .expect("failed to read the response");
         let end = bytes.windows(4).position(|window| window == b"\r\n\r\n");
-        let end = end.unwrap_or_else(|| panic!("a head after {request:?}: {bytes:?}"));
-        let head = String::from_utf8(bytes[..end].to_vec()).expect("a head is text");
+        let end =
+            end.unwrap_or_else(|| panic!("no header in the response to {request:?}: {bytes:?}"));
+        let head = String::from_utf8(bytes[..end].to_vec()).expect("the header should be UTF-8");
         let status = head.split(' ').nth(1).and_then(|code| code.parse().ok());
-        Answer {
-            status: status.unwrap_or_else(|| panic!("a status: {head}")),
+        Response {
+            status: status.unwrap_or_else(|| panic!("no status in {head}")),
             body: bytes[end + 4..].to_vec(),
             head,
         }
     }
 
-    pub(super) fn request(&self, method: &str, path: &str, headers: &str) -> Answer {
+    pub(super) fn request(&self, method: &str, path: &str, headers: &str) -> Response {
         let host = self.address;
-        self.raw(&format!(
+        self.send(&format!(
             "{method} {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n{headers}\r\n"
         ))
     }
 
-    pub(super) fn get(&self, path: &str) -> Answer {
+    pub(super) fn get(&self, path: &str) -> Response {
         self.request("GET", path, "")
     }
 
-    /// The text of a page that must be there.
+    /// Returns the body at `path`, and asserts that the status is 200.
     pub(super) fn page(&self, path: &str) -> String {
-        let answer = self.get(path);
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text());
-        answer.text()
+        let response = self.get(path);
+        assert_eq!(response.status, 200, "{path}: {}", response.text());
+        response.text()
     }
 }
 
-/// Tries again until something is there.
-pub(super) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+/// Calls `poll` until it returns a value. Panics after about a minute.
+pub(super) fn wait_for<T>(description: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     for _ in 0..3000 {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
         std::thread::sleep(Duration::from_millis(20));
     }
-    panic!("waited for {what}");
+    panic!("timed out waiting for {description}");
 }
 
-/// The only directory of a run below a store's workload.
+/// Returns the directory of a workload's only run, once it contains `results.json`.
 pub(super) fn only_run(store: &Path, workload: &str) -> Option<PathBuf> {
     let entries = std::fs::read_dir(store.join(workload)).ok()?;
     let mut runs = entries.filter_map(Result::ok).filter(|entry| {

@@ -206,7 +206,7 @@ impl Clock {
     }
 
     /// Converts a deadline to monotonic time.
-    pub(crate) fn to_monotonic(&self, deadline: Deadline) -> u64 {
+    pub(crate) fn to_monotonic(self, deadline: Deadline) -> u64 {
         if deadline.is_wall {
             deadline.time.saturating_sub(self.wall_offset)
         } else {

@@ -11,7 +11,7 @@
 pub mod forever;
 pub mod g_set;
 pub mod once;
-pub(crate) mod own_file;
+pub mod own_file;
 pub mod replica;
 pub mod retry;
 

@@ -9,7 +9,7 @@
 mod config;
 mod hot;
 mod message;
-pub(crate) mod monger;
+pub mod monger;
 #[cfg(test)]
 mod tests;
 

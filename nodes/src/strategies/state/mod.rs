@@ -5,7 +5,7 @@
 //!   carry a hop limit.
 
 mod forwarding;
-pub(crate) mod hop_limit;
+pub mod hop_limit;
 pub mod visited;
 
 pub use hop_limit::HopLimit;

@@ -5,8 +5,8 @@
 //! - [`plumtree`]: an epidemic broadcast tree over HyParView's partial views.
 
 pub mod hub;
-pub(crate) mod hub_acked;
-pub(crate) mod plumtree;
+pub mod hub_acked;
+pub mod plumtree;
 
 pub use hub::Hub;
 pub use hub_acked::HubAcked;

@@ -93,7 +93,7 @@ pub mod bytes {
     }
 }
 
-/// A list of 64-bit keys or hashes, as little-endian [`bytes`](self::bytes). Many JSON libraries
+/// A list of 64-bit keys or hashes, as little-endian [`bytes`]. Many JSON libraries
 /// round numbers above 2^53.
 pub mod keys {
     use super::*;

@@ -285,7 +285,7 @@ fn breaks_down_latency() {
     let slowest = "broadcast.stable-latency.max";
     assert_eq!(
         breakdown(&flood(), slowest).unwrap(),
-        "17 reached the last node, n2, after 200 ms: 2 hops, 199 ms in flight, 1.00 ms waiting"
+        "value 17 reached the last node, n2, after 200 ms: 2 hops, 199 ms in flight, 1.00 ms waiting"
     );
     let batch = Run::new(
         2,
@@ -299,6 +299,6 @@ fn breaks_down_latency() {
     .with_add(0, "17", 10);
     assert_eq!(
         breakdown(&batch, slowest).unwrap(),
-        "17 reached the last node, n1, after 400 ms: 1 hop, 100 ms in flight, 300 ms waiting"
+        "value 17 reached the last node, n1, after 400 ms: 1 hop, 100 ms in flight, 300 ms waiting"
     );
 }

@@ -168,8 +168,8 @@ fn describes_value_lost_on_restart() {
     let run = Run::new(4, RESTARTED).with_add(0, "17", 10);
     assert_eq!(
         run.describe_path("17", 1),
-        "17: c3 → n0 at 0.010 s → n1 at 0.020 s; n1 restarted at 0.050 s; to n1 after it received \
-         the value: 1 message containing it was dropped (n1 was down at 0.041 s)"
+        "17: c3 → n0 at 0.010 s → n1 at 0.020 s; n1 restarted at 0.050 s; to n1: 1 message \
+         containing it was dropped (n1 was down at 0.041 s) after the last delivery to n1"
     );
     let not_resent = RESTARTED.replace("41 drop 5", "41 drop 99");
     let not_resent = not_resent.replace(
@@ -180,9 +180,7 @@ fn describes_value_lost_on_restart() {
         .with_add(0, "17", 10)
         .describe_path("17", 1);
     assert!(
-        text.ends_with(
-            "to n1 after it received the value: no message containing it was sent again"
-        ),
+        text.ends_with("to n1: no message containing it was sent after the last delivery to n1"),
         "{text}"
     );
 }
@@ -239,7 +237,7 @@ fn explanation_names_dropping_faults() {
     assert!(
         explanation.ends_with(
             "it reached 3 of 5 nodes. Caused by: partition-1 (summary of partition-1, 1.250 s to \
-             3.000 s, affected 40)."
+             3.000 s, affected 40 messages)."
         ),
         "{}",
         explanation
@@ -269,7 +267,8 @@ fn explanation_names_responsible_kill() {
     let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
     let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
     assert!(
-        explanation.ends_with("Caused by: kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1)."),
+        explanation
+            .ends_with("Caused by: kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1 node)."),
         "{}",
         explanation
     );

@@ -12,7 +12,7 @@ use crate::cli::{print, terminal};
 use crate::options::Options;
 
 /// The text at the end of `swelkie doctor audit --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie doctor audit --bin ./my-node
   swelkie doctor audit -w broadcast --bin ./my_node.py --time-limit 20 --nemesis kill
@@ -37,7 +37,7 @@ help: remove that dependency, or get the time and random numbers from the operat
 type SyscallLogs = Vec<Vec<String>>;
 
 /// Simulates the same run twice, and compares the nodes' system calls and messages.
-pub fn run(arguments: &TestArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &TestArguments) -> Result<u8> {
     let mut test = arguments.options.clone();
     test.sim = Some(true);
     test.workload = test.workload.or(Setting::parse("echo").ok());

@@ -25,7 +25,7 @@ const INTERRUPTED: u8 = 130;
 
 /// Runs the experiments in sequence. Returns the exit status.
 #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-pub fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<u8> {
+pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<u8> {
     if flags.jobs == Some(0) {
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
@@ -57,7 +57,7 @@ pub fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<u8> {
 }
 
 /// Returns the more severe exit status. The order is: done, inconclusive, mismatch, interrupted.
-pub fn more_severe(first: u8, second: u8) -> u8 {
+pub(crate) fn more_severe(first: u8, second: u8) -> u8 {
     let order = [0, 2, 1, INTERRUPTED];
     let rank = |status: &u8| order.iter().position(|known| known == status);
     [first, second]
@@ -67,7 +67,7 @@ pub fn more_severe(first: u8, second: u8) -> u8 {
 }
 
 /// Applies `--seed` and `--full` to an experiment.
-pub fn prepare(experiment: &mut Experiment, flags: &ExperimentFlags) {
+pub(crate) fn prepare(experiment: &mut Experiment, flags: &ExperimentFlags) {
     if let Some(seed) = flags.seed {
         experiment.seed = Seed(seed);
     }

@@ -17,7 +17,7 @@ use swelkie_lab::experiment::store::ResultStore;
 const INCOMPLETE: u8 = 2;
 
 /// Merges the shards of each experiment. Returns the exit status.
-pub fn merge_all(experiments: Vec<Experiment>, flags: &ExperimentFlags) -> Result<u8> {
+pub(crate) fn merge_all(experiments: Vec<Experiment>, flags: &ExperimentFlags) -> Result<u8> {
     let mut worst = 0;
     for mut experiment in experiments {
         execute::prepare(&mut experiment, flags);

@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use crate::cli::terminal;
 
 /// The progress display of an experiment.
-pub struct ExperimentProgress {
+pub(crate) struct ExperimentProgress {
     bar: ProgressBar,
     /// `true` to print a line per minute, because stderr is not a terminal.
     log: bool,
@@ -17,7 +17,7 @@ pub struct ExperimentProgress {
 
 impl ExperimentProgress {
     /// Creates a display for an experiment with `tasks` cells and threshold searches in total.
-    pub fn new(tasks: usize, quiet: bool) -> ExperimentProgress {
+    pub(crate) fn new(tasks: usize, quiet: bool) -> ExperimentProgress {
         let is_interactive = terminal::is_stderr_interactive() && !quiet;
         let bar = ProgressBar::no_length();
         bar.set_draw_target(match is_interactive {
@@ -35,14 +35,14 @@ impl ExperimentProgress {
     }
 
     /// Starts the task at `index`, counted from 0.
-    pub fn start_task(&self, index: usize) {
+    pub(crate) fn start_task(&self, index: usize) {
         self.bar.set_position(0);
         let message = format!("{} of {}", index + 1, self.tasks);
         self.bar.set_message(message);
     }
 
     /// Adds completed trials to the current task.
-    pub fn add_trials(&self, trials: u64) {
+    pub(crate) fn add_trials(&self, trials: u64) {
         self.bar.inc(trials);
         let minutes = self.bar.elapsed().as_secs() / 60;
         if self.log && self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
@@ -51,7 +51,7 @@ impl ExperimentProgress {
     }
 
     /// Removes the status line.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.bar.finish_and_clear();
     }
 }

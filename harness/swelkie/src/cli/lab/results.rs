@@ -16,14 +16,14 @@ use swelkie_lab::experiment::html::render;
 use swelkie_lab::experiment::table;
 
 /// The results of an experiment.
-pub struct ExperimentResults {
+pub(crate) struct ExperimentResults {
     pub cells: Vec<CellResult>,
     pub thresholds: Vec<Threshold>,
 }
 
 impl ExperimentResults {
     /// Returns the number of results that agree, disagree and are inconclusive, in that order.
-    pub fn counts(&self) -> [usize; 3] {
+    pub(crate) fn counts(&self) -> [usize; 3] {
         let comparisons = self.cells.iter().flat_map(CellResult::comparisons);
         let agreements = comparisons.map(|comparison| comparison.agreement);
         let mut counts = [0; 3];
@@ -39,7 +39,7 @@ impl ExperimentResults {
 }
 
 /// Writes the result files and prints the tables and the verdict. Returns the exit status.
-pub fn report_results(
+pub(crate) fn report_results(
     experiment: &Experiment,
     results: &ExperimentResults,
     flags: &ExperimentFlags,
@@ -62,7 +62,7 @@ pub fn report_results(
     let (status, verdict) = match (disagree, inconclusive) {
         (0, 0) => (
             0,
-            format!("all {total} results agree with their expected values"),
+            format!("{agree} of {total} results agree with their expected values"),
         ),
         (0, _) => (
             2,

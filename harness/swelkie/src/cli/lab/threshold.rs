@@ -12,7 +12,7 @@ use crate::input::InputFile;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 
 /// The text at the end of `swelkie lab threshold --help`.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie lab threshold --builtin sample --vary fanout --target 0.99,0.999 --n 5,10,25,100,1000
   swelkie lab threshold --builtin sample --vary share --n 25 --loss 5% --trials 1000000
@@ -23,7 +23,7 @@ to narrow it.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
-pub struct ThresholdArguments {
+pub(crate) struct ThresholdArguments {
     /// Test this strategy, such as sample or rumor:direction=pull
     #[arg(long, value_name = "SPEC")]
     builtin: String,
@@ -82,7 +82,7 @@ pub struct ThresholdArguments {
 }
 
 /// Runs the threshold search. Returns the exit status.
-pub fn run(arguments: &ThresholdArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ThresholdArguments) -> Result<u8> {
     let experiment = arguments.experiment()?;
     let flags = RunFlags {
         common: ExperimentFlags {

@@ -9,7 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::cli::terminal::is_stderr_interactive;
 
-pub struct ProgressLine {
+pub(crate) struct ProgressLine {
     bar: ProgressBar,
     /// `true` if the line is shown on a terminal.
     pub is_interactive: bool,
@@ -19,7 +19,7 @@ pub struct ProgressLine {
 }
 
 impl ProgressLine {
-    pub fn new(quiet: bool) -> ProgressLine {
+    pub(crate) fn new(quiet: bool) -> ProgressLine {
         let is_interactive = is_stderr_interactive() && !quiet;
         let bar = match is_interactive {
             true => ProgressBar::new_spinner(),
@@ -35,7 +35,7 @@ impl ProgressLine {
     }
 
     /// Updates the status. `status` is called only if the result will be shown.
-    pub fn set_status(&self, status: impl FnOnce() -> String) {
+    pub(crate) fn set_status(&self, status: impl FnOnce() -> String) {
         if self.is_interactive {
             self.bar.set_message(status());
             return;
@@ -47,26 +47,26 @@ impl ProgressLine {
     }
 
     /// Returns the time since the line was created.
-    pub fn elapsed(&self) -> Duration {
+    pub(crate) fn elapsed(&self) -> Duration {
         self.bar.elapsed()
     }
 
     /// Prints a permanent line above the status, unless `--quiet` is set.
-    pub fn info(&self, line: &str) {
+    pub(crate) fn info(&self, line: &str) {
         if !self.quiet {
             self.print(line);
         }
     }
 
     /// Prints a permanent line above the status, even with `--quiet`. Write errors are ignored.
-    pub fn print(&self, line: &str) {
+    pub(crate) fn print(&self, line: &str) {
         self.bar.suspend(|| {
             let _ = writeln!(std::io::stderr(), "{line}");
         });
     }
 
     /// Removes the status line.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.bar.finish_and_clear();
     }
 }

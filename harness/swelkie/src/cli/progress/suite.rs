@@ -10,7 +10,7 @@ use super::{ProgressLine, opening_line, status_line};
 use crate::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
 
 /// The progress display of a suite or a sweep.
-pub struct SuiteProgress {
+pub(crate) struct SuiteProgress {
     line: ProgressLine,
     /// `true` if a log gets a line for every run, not only for failed runs.
     log_every_run: bool,
@@ -20,13 +20,13 @@ pub struct SuiteProgress {
 
 impl SuiteProgress {
     /// Creates the display of a suite, and prints its opening line.
-    pub fn suite(name: &str, tests: &[TestCase], quiet: bool) -> SuiteProgress {
+    pub(crate) fn suite(name: &str, tests: &[TestCase], quiet: bool) -> SuiteProgress {
         let total: Option<u64> = tests.iter().map(TestCase::len).sum();
         SuiteProgress::new(&suite_opening_line(name, tests, total), total, quiet, true)
     }
 
     /// Creates the display of a sweep, and prints its opening line.
-    pub fn sweep(plan: &PlanSummary, test: &TestCase, quiet: bool) -> SuiteProgress {
+    pub(crate) fn sweep(plan: &PlanSummary, test: &TestCase, quiet: bool) -> SuiteProgress {
         let runs = match (test.len(), test.seeds.duration()) {
             (Some(1), _) => "1 run".to_owned(),
             (Some(count), _) => format!("{count} runs with consecutive seeds"),
@@ -48,7 +48,7 @@ impl SuiteProgress {
     }
 
     /// Removes the status line.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.line.clear();
     }
 

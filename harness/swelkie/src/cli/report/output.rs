@@ -13,7 +13,7 @@ use crate::cli::error::{bail_usage, usage_error};
 use crate::cli::{Signals, terminal};
 
 /// A writer that counts bytes, and fails once a signal has arrived.
-pub struct ExportWriter {
+pub(crate) struct ExportWriter {
     inner: BufWriter<Box<dyn Write + Send>>,
     bytes: u64,
     /// The signal handlers, installed only for a file so that an interrupt leaves no partial file.
@@ -43,7 +43,7 @@ impl Write for ExportWriter {
 
 /// Runs `export` with a writer for `path`, or for stdout if `path` is `None`. Returns the exit
 /// status. A file appears only once it is complete.
-pub fn write(
+pub(crate) fn write(
     path: Option<&Path>,
     export: impl FnOnce(&mut ExportWriter) -> io::Result<()>,
 ) -> Result<u8> {
@@ -128,7 +128,10 @@ impl Sink {
                 "cannot write {}: {}\nhelp: choose another path with --out, or - for stdout",
                 path.display(),
                 // Omit the name of the temporary file, which would confuse the user.
-                io::Error::from(error.kind())
+                match error.kind() {
+                    io::ErrorKind::NotFound => "no such directory".to_owned(),
+                    kind => kind.to_string(),
+                }
             ),
         }
     }

@@ -16,7 +16,7 @@ use crate::cli::terminal;
 const MANY_MESSAGES: usize = 300_000;
 
 /// Writes the trace of `window` to `path`, or to stdout if `path` is `-`. Returns the exit status.
-pub fn export(archive: &Archive, window: Range<u64>, path: &Path) -> Result<u8> {
+pub(crate) fn export(archive: &Archive, window: Range<u64>, path: &Path) -> Result<u8> {
     let run = archive.directory.display();
     let source = terminal::with_spinner("reading the run", || ExportSource::read(archive, window))
         .with_context(|| format!("cannot read the run in {run}"))?;

@@ -16,7 +16,7 @@ use crate::cli::{lists, print, terminal};
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Listing runs")]
 #[group(requires = "list", conflicts_with_all = ["run", "all", "metrics", "follow_value", "node", "exit_status"])]
-pub struct ListArguments {
+pub(crate) struct ListArguments {
     /// List the stored runs, newest first
     #[arg(short, long)]
     pub list: bool,
@@ -36,7 +36,12 @@ pub struct ListArguments {
     clippy::disallowed_methods,
     reason = "shows the age of runs and the elapsed time of runs in progress"
 )]
-pub fn run(arguments: &ListArguments, store: &Path, json: bool, display: &Terminal) -> Result<u8> {
+pub(crate) fn run(
+    arguments: &ListArguments,
+    store: &Path,
+    json: bool,
+    display: &Terminal,
+) -> Result<u8> {
     if let Some(workload) = &arguments.workload
         && !store.join(workload).is_dir()
     {

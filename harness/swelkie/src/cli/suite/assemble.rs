@@ -16,7 +16,7 @@ use crate::cli::test_options::{SeedsKey, TestOptions, value};
 use crate::suite::{self, BUILTIN_SUITES, Seeds, TestCase};
 
 /// Reads the suite that `arguments` name. `program` is the name under which Swelkie was started.
-pub fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite> {
+pub(crate) fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite> {
     let path = &arguments.file;
     let display = path.display().to_string();
     let builtin = suite::find_builtin(&display).filter(|_| !path.exists());

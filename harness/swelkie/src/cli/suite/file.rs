@@ -18,7 +18,7 @@ use crate::suite;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Swelkie suite")]
-pub struct SuiteFile {
+pub(crate) struct SuiteFile {
     /// Settings of the suite as a whole.
     #[serde(default)]
     pub suite: SuiteTable,
@@ -41,7 +41,7 @@ fn require_names(tests: &mut Schema) {
 /// The `[suite]` table.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct SuiteTable {
+pub(crate) struct SuiteTable {
     /// The name of the suite in reports.
     pub name: Option<String>,
     /// The time limit for the whole suite, such as "5m".
@@ -52,7 +52,7 @@ pub struct SuiteTable {
 
 impl SuiteFile {
     /// Parses a suite, and checks the names and dependencies of its tests.
-    pub fn parse(source: &Source) -> Result<SuiteFile, Diagnostic> {
+    pub(crate) fn parse(source: &Source) -> Result<SuiteFile, Diagnostic> {
         let file: SuiteFile = source.parse_toml().map_err(shorten_key_list)?;
         if let Some(key) = file.defaults.name.as_ref().or(file.defaults.needs.as_ref()) {
             let error = source.error(key.span(), "`name` and `needs` cannot have defaults");
@@ -88,12 +88,12 @@ impl SuiteFile {
     ///
     /// # Panics
     /// Panics if there is no such suite.
-    pub fn builtin(name: &str) -> SuiteFile {
+    pub(crate) fn builtin(name: &str) -> SuiteFile {
         SuiteFile::parse(&builtin_source(name)).expect("built-in suites are valid")
     }
 
     /// Returns the name of each test, and its options with the defaults applied.
-    pub fn tests(&self) -> impl Iterator<Item = (&str, TestOptions)> {
+    pub(crate) fn tests(&self) -> impl Iterator<Item = (&str, TestOptions)> {
         self.tests.iter().map(|test| {
             let test = test.get_ref();
             let name = test.name.as_ref().expect("`parse` checks the names");
@@ -120,7 +120,7 @@ fn builtin_source(name: &str) -> Source {
 /// The location of each value in a suite file, by key.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Locations {
+pub(crate) struct Locations {
     defaults: BTreeMap<String, Spanned<IgnoredAny>>,
     #[serde(rename = "test")]
     tests: Vec<BTreeMap<String, Spanned<IgnoredAny>>>,
@@ -128,7 +128,7 @@ pub struct Locations {
 
 impl Locations {
     /// Returns the span of the value that `key` has for the test at index `test`.
-    pub fn find(&self, test: usize, key: &str) -> Option<Span> {
+    pub(crate) fn find(&self, test: usize, key: &str) -> Option<Span> {
         let value = self.tests.get(test)?.get(key).or(self.defaults.get(key));
         value.map(Spanned::span)
     }
@@ -136,7 +136,7 @@ impl Locations {
 
 /// Returns a function that removes `[default: …]` from the help of the options that the built-in
 /// suite called `name` overrides.
-pub fn hide_overridden_defaults(name: &str) -> impl Fn(Arg) -> Arg {
+pub(crate) fn hide_overridden_defaults(name: &str) -> impl Fn(Arg) -> Arg {
     let source = builtin_source(name);
     let Locations { defaults, tests } = source.parse_toml().expect("built-in suites are valid");
     move |argument| {
@@ -157,7 +157,7 @@ pub fn hide_overridden_defaults(name: &str) -> impl Fn(Arg) -> Arg {
 }
 
 /// Returns the JSON Schema of suite files.
-pub fn schema() -> Value {
+pub(crate) fn schema() -> Value {
     // An unset option is not a default that editors should offer, and TOML has no null.
     let remove_noise = |schema: &mut Schema| {
         schema.remove("writeOnly");

@@ -14,13 +14,13 @@ impl TestOptions {
     /// Returns a function from a seed to the command that runs these options with that seed.
     ///
     /// `program` is the name under which Swelkie was started.
-    pub fn command(&self, program: &OsStr) -> ReproduceCommand {
+    pub(crate) fn command(&self, program: &OsStr) -> ReproduceCommand {
         command(program, &self.to_json())
     }
 
     /// Like [`TestOptions::command`], but names the copies of the input files that a run with the
     /// `resolved` options stores.
-    pub fn command_with_stored_inputs(
+    pub(crate) fn command_with_stored_inputs(
         &self,
         program: &OsStr,
         resolved: &Options,

@@ -29,7 +29,7 @@ impl TestOptions {
     ///
     /// # Errors
     /// Returns an error if required options are missing or options contradict each other.
-    pub fn resolve(&self, seed: u64) -> Result<Options> {
+    pub(crate) fn resolve(&self, seed: u64) -> Result<Options> {
         let nodes = self.node_names()?;
         let target = self.target(&nodes)?;
         let workload = self.workload()?;
@@ -115,7 +115,12 @@ impl TestOptions {
     ///
     /// # Errors
     /// Returns an error if the options cannot be resolved or the first run cannot be planned.
-    pub fn to_test(&self, name: &str, seeds: Seeds, program: &OsStr) -> Result<(TestCase, Plan)> {
+    pub(crate) fn to_test(
+        &self,
+        name: &str,
+        seeds: Seeds,
+        program: &OsStr,
+    ) -> Result<(TestCase, Plan)> {
         let mut options = self.resolve(seeds.get(0).unwrap_or_default())?;
         options.keep = self.keep.map_or(Keep::Failed, Keep::from);
         let plan = options.plan()?;
@@ -135,7 +140,7 @@ impl TestOptions {
     }
 
     /// Returns the seeds, starting at `first`, that `--stress-count` or `--stress-duration` select.
-    pub fn stress_seeds(&self, first: u64) -> Option<Seeds> {
+    pub(crate) fn stress_seeds(&self, first: u64) -> Option<Seeds> {
         let count = value(&self.stress_count).map(|count| count as u64);
         let duration = value(&self.stress_duration);
         (count.is_some() || duration.is_some()).then_some(Seeds::Consecutive {
@@ -146,12 +151,12 @@ impl TestOptions {
     }
 
     /// Returns the name of the workload, or a placeholder for reports if there is none.
-    pub fn workload_name(&self) -> String {
+    pub(crate) fn workload_name(&self) -> String {
         value(&self.workload).unwrap_or_else(|| "swelkie".to_owned())
     }
 
     /// Returns the name of the node under test, or a placeholder for reports if there is none.
-    pub fn target_name(&self) -> String {
+    pub(crate) fn target_name(&self) -> String {
         let program = values(&self.bin).into_iter().next();
         let program = program.map(|program| program.path.display().to_string());
         let builtin = values(&self.builtin).pop();

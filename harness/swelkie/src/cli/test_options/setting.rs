@@ -13,10 +13,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_untagged::UntaggedEnumVisitor;
 
 /// The error of a value parser, in the form that clap accepts.
-pub type ParseError = Box<dyn Error + Send + Sync>;
+pub(crate) type ParseError = Box<dyn Error + Send + Sync>;
 
 /// The syntax of an option's value.
-pub trait Syntax: Clone + Debug + Send + Sync + 'static {
+pub(crate) trait Syntax: Clone + Debug + Send + Sync + 'static {
     /// The parsed value.
     type Value: Clone + Debug + Send + Sync;
 
@@ -34,7 +34,7 @@ pub trait Syntax: Clone + Debug + Send + Sync + 'static {
 
 /// An alternative to a TOML array.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Shorthand {
+pub(crate) enum Shorthand {
     /// `"a,b"` means `["a", "b"]`.
     Commas,
     /// `{ a = "b" }` means `["a=b"]`.
@@ -43,26 +43,26 @@ pub enum Shorthand {
 
 /// A parsed value and its original text. Reproduce commands repeat the text.
 #[derive(Clone, Debug)]
-pub struct Setting<S: Syntax> {
+pub(crate) struct Setting<S: Syntax> {
     text: OsString,
     value: S::Value,
 }
 
 impl<S: Syntax> Setting<S> {
     /// Parses `text`.
-    pub fn parse(text: impl Into<OsString>) -> Result<Self, ParseError> {
+    pub(crate) fn parse(text: impl Into<OsString>) -> Result<Self, ParseError> {
         let text = text.into();
         let value = S::parse(&text)?;
         Ok(Setting { text, value })
     }
 
     /// Returns the original text.
-    pub fn text(&self) -> &OsStr {
+    pub(crate) fn text(&self) -> &OsStr {
         &self.text
     }
 
     /// Returns the parsed value.
-    pub fn value(&self) -> S::Value {
+    pub(crate) fn value(&self) -> S::Value {
         self.value.clone()
     }
 
@@ -81,18 +81,18 @@ impl<S: Syntax> Setting<S> {
 }
 
 /// Returns the value of an option, if it is set.
-pub fn value<S: Syntax>(option: &Option<Setting<S>>) -> Option<S::Value> {
+pub(crate) fn value<S: Syntax>(option: &Option<Setting<S>>) -> Option<S::Value> {
     option.as_ref().map(Setting::value)
 }
 
 /// Returns the values of a list option. An unset option has none.
-pub fn values<S: Syntax>(option: &Option<Vec<Setting<S>>>) -> Vec<S::Value> {
+pub(crate) fn values<S: Syntax>(option: &Option<Vec<Setting<S>>>) -> Vec<S::Value> {
     option.iter().flatten().map(Setting::value).collect()
 }
 
 /// The clap parser of a [`Setting`].
 #[derive(Clone)]
-pub struct SettingParser<S>(PhantomData<S>);
+pub(crate) struct SettingParser<S>(PhantomData<S>);
 
 impl<S: Syntax> ValueParserFactory for Setting<S> {
     type Parser = SettingParser<S>;
@@ -129,7 +129,7 @@ impl<S: Syntax> TypedValueParser for SettingParser<S> {
 /// Reduces an error from inside an array or a table to its message.
 ///
 /// `serde_untagged` converts nested errors to text, and `toml` appends lines of context to it.
-pub fn first_line(error: serde_untagged::de::Error) -> serde_untagged::de::Error {
+pub(crate) fn first_line(error: serde_untagged::de::Error) -> serde_untagged::de::Error {
     serde::de::Error::custom(error.to_string().lines().next().unwrap_or_default())
 }
 
@@ -179,17 +179,17 @@ impl<S: Syntax> JsonSchema for Setting<S> {
 }
 
 /// The serde adapter of list options. It accepts an array, a single value or a [`Shorthand`].
-pub struct List<S>(PhantomData<S>);
+pub(crate) struct List<S>(PhantomData<S>);
 
 impl<S: Syntax> List<S> {
-    pub fn serialize<W: Serializer>(
+    pub(crate) fn serialize<W: Serializer>(
         list: &Option<Vec<Setting<S>>>,
         serializer: W,
     ) -> Result<W::Ok, W::Error> {
         list.serialize(serializer)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Option<Vec<Setting<S>>>, D::Error> {
         let mut visitor = UntaggedEnumVisitor::new()
@@ -237,7 +237,7 @@ impl<S: Syntax> JsonSchema for List<S> {
 }
 
 /// Deserializes an option that may be repeated on the command line, but not in a suite file.
-pub fn single<'de, D: Deserializer<'de>, S: Syntax>(
+pub(crate) fn single<'de, D: Deserializer<'de>, S: Syntax>(
     deserializer: D,
 ) -> Result<Option<Vec<Setting<S>>>, D::Error> {
     Setting::deserialize(deserializer).map(|setting| Some(vec![setting]))

@@ -19,7 +19,7 @@ const SEED_FORMS: &str = r#"a count, an array of seeds, or a range such as "1..=
 /// The seeds of a test.
 #[derive(Clone, Debug, JsonSchema)]
 #[schemars(untagged)]
-pub enum SeedsKey {
+pub(crate) enum SeedsKey {
     /// A number of consecutive seeds, starting at the base seed.
     Count(NonZeroU64),
     /// A list of distinct seeds.
@@ -30,7 +30,7 @@ pub enum SeedsKey {
 
 /// A non-empty range of seeds.
 #[derive(Clone, Copy, Debug)]
-pub struct SeedRange {
+pub(crate) struct SeedRange {
     pub first: u64,
     pub count: u64,
 }

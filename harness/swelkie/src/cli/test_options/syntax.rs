@@ -18,7 +18,7 @@ use crate::options::{self, TopologyChoice};
 macro_rules! syntax {
     ($($name:ident: $value:ty = |$text:ident| $parse:expr $(=> { $($item:item)* })?;)*) => {$(
         #[derive(Clone, Debug)]
-        pub struct $name;
+        pub(crate) struct $name;
 
         impl Syntax for $name {
             type Value = $value;
@@ -115,7 +115,7 @@ fn name<E: Into<ParseError>>(
 
 /// A file with one node name per line.
 #[derive(Clone, Debug)]
-pub struct NodeList {
+pub(crate) struct NodeList {
     pub file: InputFile,
     pub names: Vec<String>,
 }

@@ -1,4 +1,4 @@
-// A broadcast node for a cluster of one, with two workers who share a set without a lock.
+// A single-node broadcast server with a data race: two workers share a set without a lock.
 import java.io.*;
 import java.util.*;
 import java.util.concurrent.*;
@@ -13,9 +13,9 @@ public class Node {
     static void handle(String line) {
         String type = field(line, "type");
         if (type.equals("broadcast")) seen.add(field(line, "message"));
-        String more = type.equals("read") ? ",\"messages\":" + seen : "";
+        String extraFields = type.equals("read") ? ",\"messages\":" + seen : "";
         System.out.println("{\"src\":\"n0\",\"dest\":\"" + field(line, "src") + "\",\"body\":{\"type\":\"" + type
-            + "_ok\",\"in_reply_to\":" + field(line, "msg_id") + more + "}}");
+            + "_ok\",\"in_reply_to\":" + field(line, "msg_id") + extraFields + "}}");
     }
 
     public static void main(String[] arguments) {

@@ -1,4 +1,4 @@
-// A broadcast node for a cluster of one, whose goroutines put messages into a map without a lock.
+// A single-node broadcast server with a data race: goroutines write to a map without a lock.
 package main
 
 import (
@@ -10,15 +10,15 @@ import (
 var seen = map[any]bool{}
 
 func handle(line string) {
-	var got struct {
+	var request struct {
 		Src  string
 		Body map[string]any
 	}
-	json.Unmarshal([]byte(line), &got)
-	reply := map[string]any{"type": got.Body["type"].(string) + "_ok", "in_reply_to": got.Body["msg_id"]}
-	switch got.Body["type"] {
+	json.Unmarshal([]byte(line), &request)
+	reply := map[string]any{"type": request.Body["type"].(string) + "_ok", "in_reply_to": request.Body["msg_id"]}
+	switch request.Body["type"] {
 	case "broadcast":
-		seen[got.Body["message"]] = true
+		seen[request.Body["message"]] = true
 	case "read":
 		messages := []any{}
 		for message := range seen {
@@ -26,7 +26,7 @@ func handle(line string) {
 		}
 		reply["messages"] = messages
 	}
-	json.NewEncoder(os.Stdout).Encode(map[string]any{"src": "n0", "dest": got.Src, "body": reply})
+	json.NewEncoder(os.Stdout).Encode(map[string]any{"src": "n0", "dest": request.Src, "body": reply})
 }
 
 func main() {

@@ -1,4 +1,4 @@
-// An echo node that tells a peer, every 100 ms, what its clock and its random numbers say.
+// An echo node that sends its current time and a random number to a random peer every 100 ms.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,17 +7,17 @@
 #include <time.h>
 #include <unistd.h>
 
-static char me[64], peers[64][64];
+static char node_id[64], peers[64][64];
 static int count;
 
-// What stands between a field's name and the next of these characters.
-static char *field(const char *line, const char *name, const char *end, char *to) {
-    const char *at = strstr(line, name);
-    size_t length = at ? strcspn(at += strlen(name), end) : 0;
-    return memcpy(to, at ? at : "", length), to[length] = 0, to;
+// Copies the text between `name` and the next character in `end` to `out`.
+static char *field(const char *line, const char *name, const char *end, char *out) {
+    const char *start = strstr(line, name);
+    size_t length = start ? strcspn(start += strlen(name), end) : 0;
+    return memcpy(out, start ? start : "", length), out[length] = 0, out;
 }
 
-static void *tick(void *nothing) {
+static void *tick(void *unused) {
     for (;;) {
         usleep(100000);
         struct timespec now;
@@ -25,10 +25,10 @@ static void *tick(void *nothing) {
         unsigned random;
         getrandom(&random, sizeof random, 0);
         printf("{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"type\":\"tick\",\"time\":%ld.%09ld,\"random\":%u}}\n",
-               me, peers[random % count], now.tv_sec, now.tv_nsec, random);
+               node_id, peers[random % count], now.tv_sec, now.tv_nsec, random);
         fflush(stdout);
     }
-    return nothing;
+    return unused;
 }
 
 int main(void) {
@@ -40,7 +40,7 @@ int main(void) {
         field(line, "\"msg_id\":", ",}", id);
         field(line, "\"echo\":\"", "\"", echo);
         if (!strcmp(type, "init")) {
-            field(line, "\"node_id\":\"", "\"", me);
+            field(line, "\"node_id\":\"", "\"", node_id);
             field(line, "\"node_ids\":[", "]", ids);
             for (char *peer = strtok(ids, "\","); peer; peer = strtok(0, "\",")) strcpy(peers[count++], peer);
             pthread_t thread;
@@ -48,7 +48,7 @@ int main(void) {
         }
         if (*id) {
             printf("{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"type\":\"%s_ok\",\"in_reply_to\":%s,\"echo\":\"%s\"}}\n",
-                   me, src, type, id, echo);
+                   node_id, src, type, id, echo);
             fflush(stdout);
         }
     }

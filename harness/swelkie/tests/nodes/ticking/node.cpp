@@ -1,4 +1,4 @@
-// An echo node that tells a peer, every 100 ms, what its clock and its random numbers say.
+// An echo node that sends its current time and a random number to a random peer every 100 ms.
 #include <chrono>
 #include <iostream>
 #include <mutex>
@@ -8,20 +8,20 @@
 #include <vector>
 
 static std::mutex lock;
-static std::string me;
+static std::string node_id;
 static std::vector<std::string> peers;
 
-// What stands between a field's name and the next of these characters.
+// Returns the text between `name` and the next character in `end`.
 static std::string field(const std::string &line, const std::string &name, const char *end) {
-    auto at = line.find(name);
-    if (at == std::string::npos) return "";
-    at += name.size();
-    return line.substr(at, line.find_first_of(end, at) - at);
+    auto start = line.find(name);
+    if (start == std::string::npos) return "";
+    start += name.size();
+    return line.substr(start, line.find_first_of(end, start) - start);
 }
 
 static void send(const std::string &dest, const std::string &body) {
-    std::lock_guard<std::mutex> held(lock);
-    std::cout << "{\"src\":\"" << me << "\",\"dest\":\"" << dest << "\",\"body\":{" << body << "}}" << std::endl;
+    std::lock_guard<std::mutex> guard(lock);
+    std::cout << "{\"src\":\"" << node_id << "\",\"dest\":\"" << dest << "\",\"body\":{" << body << "}}" << std::endl;
 }
 
 static void tick() {
@@ -39,10 +39,10 @@ int main() {
         auto type = field(line, "\"type\":\"", "\"");
         if (type == "tick") continue;
         if (type == "init") {
-            me = field(line, "\"node_id\":\"", "\"");
+            node_id = field(line, "\"node_id\":\"", "\"");
             auto ids = field(line, "\"node_ids\":[", "]");
-            for (size_t at = 0; (at = ids.find('"', at)) != std::string::npos; at = ids.find('"', at + 1) + 1)
-                peers.push_back(ids.substr(at + 1, ids.find('"', at + 1) - at - 1));
+            for (size_t start = 0; (start = ids.find('"', start)) != std::string::npos; start = ids.find('"', start + 1) + 1)
+                peers.push_back(ids.substr(start + 1, ids.find('"', start + 1) - start - 1));
             std::thread(tick).detach();
         }
         auto echo = type == "echo" ? ",\"echo\":\"" + field(line, "\"echo\":\"", "\"") + "\"" : "";

@@ -1,4 +1,4 @@
-// An echo node that tells a peer, every 100 ms, what its clock and its random numbers say.
+// An echo node that sends its current time and a random number to a random peer every 100 ms.
 package main
 
 import (
@@ -18,12 +18,12 @@ type message struct {
 
 var (
 	lock  sync.Mutex
-	me    string
+	nodeID    string
 	peers []any
 )
 
 func send(dest string, body map[string]any) {
-	line, _ := json.Marshal(message{me, dest, body})
+	line, _ := json.Marshal(message{nodeID, dest, body})
 	lock.Lock()
 	defer lock.Unlock()
 	os.Stdout.Write(append(line, '\n'))
@@ -41,16 +41,16 @@ func tick() {
 func main() {
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
-		var got message
-		json.Unmarshal(lines.Bytes(), &got)
-		kind := got.Body["type"].(string)
+		var request message
+		json.Unmarshal(lines.Bytes(), &request)
+		kind := request.Body["type"].(string)
 		if kind == "init" {
-			me, peers = got.Body["node_id"].(string), got.Body["node_ids"].([]any)
+			nodeID, peers = request.Body["node_id"].(string), request.Body["node_ids"].([]any)
 			go tick()
 		}
-		if id, asked := got.Body["msg_id"]; asked {
-			got.Body["type"], got.Body["in_reply_to"] = kind+"_ok", id
-			go send(got.Src, got.Body)
+		if id, isRequest := request.Body["msg_id"]; isRequest {
+			request.Body["type"], request.Body["in_reply_to"] = kind+"_ok", id
+			go send(request.Src, request.Body)
 		}
 	}
 }

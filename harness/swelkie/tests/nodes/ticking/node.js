@@ -1,10 +1,10 @@
 #!/usr/bin/env node
-// An echo node that tells a peer, every 100 ms, what its clocks and its random numbers say.
+// An echo node that sends its current time and a random number to a random peer every 100 ms.
 const lines = require("readline").createInterface({ input: process.stdin });
-let me, peers;
+let nodeId, peers;
 
 function send(dest, body) {
-  console.log(JSON.stringify({ src: me, dest, body }));
+  console.log(JSON.stringify({ src: nodeId, dest, body }));
 }
 
 function tick() {
@@ -15,7 +15,7 @@ function tick() {
 lines.on("line", (line) => {
   const { src, body } = JSON.parse(line);
   if (body.type === "init") {
-    me = body.node_id;
+    nodeId = body.node_id;
     peers = body.node_ids;
     setInterval(tick, 100);
   }

@@ -1,5 +1,5 @@
 #!/usr/bin/env perl
-# An echo node that tells a peer, every 100 ms, what its clock and its random numbers say.
+# An echo node that sends its current time and a random number to a random peer every 100 ms.
 use strict;
 use warnings;
 use IO::Select;
@@ -8,11 +8,11 @@ use Time::HiRes qw(time);
 
 $| = 1;
 my $json = JSON::PP->new->canonical;
-my ($me, @peers);
+my ($node_id, @peers);
 
 sub send_to {
     my ($dest, $body) = @_;
-    print $json->encode({ src => $me, dest => $dest, body => $body }), "\n";
+    print $json->encode({ src => $node_id, dest => $dest, body => $body }), "\n";
 }
 
 my $input  = IO::Select->new(\*STDIN);
@@ -25,7 +25,7 @@ while (1) {
         while ($buffer =~ s/^(.*)\n//) {
             my $message = $json->decode($1);
             my $body    = $message->{body};
-            ($me, @peers) = ($body->{node_id}, @{ $body->{node_ids} }) if $body->{type} eq "init";
+            ($node_id, @peers) = ($body->{node_id}, @{ $body->{node_ids} }) if $body->{type} eq "init";
             next unless exists $body->{msg_id};
             send_to($message->{src}, { %$body, type => "$body->{type}_ok", in_reply_to => $body->{msg_id} });
         }

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""An echo node that tells a peer, every 100 ms, what its clock and its random numbers say."""
+"""An echo node that sends its current time and a random number to a random peer every 100 ms."""
 import asyncio
 import json
 import random
 import sys
 import time
 
-me, peers = None, []
+node_id, peers = None, []
 
 
 def send(dest, body):
-    print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+    print(json.dumps({"src": node_id, "dest": dest, "body": body}), flush=True)
 
 
 async def tick():
@@ -20,7 +20,7 @@ async def tick():
 
 
 async def main():
-    global me, peers
+    global node_id, peers
     reader = asyncio.StreamReader()
     protocol = asyncio.StreamReaderProtocol(reader)
     await asyncio.get_running_loop().connect_read_pipe(lambda: protocol, sys.stdin)
@@ -29,11 +29,11 @@ async def main():
         message = json.loads(line)
         body = message["body"]
         if body["type"] == "init":
-            me, peers = body["node_id"], body["node_ids"]
+            node_id, peers = body["node_id"], body["node_ids"]
             tasks.append(asyncio.create_task(tick()))
         if "msg_id" in body:
-            answer = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
-            send(message["src"], answer)
+            reply = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+            send(message["src"], reply)
 
 
 asyncio.run(main())

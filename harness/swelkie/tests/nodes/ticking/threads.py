@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An echo node that tells a peer, every 100 ms, what its clock and its random numbers say."""
+"""An echo node that sends its current time and a random number to a random peer every 100 ms."""
 import json
 import random
 import sys
@@ -7,12 +7,12 @@ import threading
 import time
 
 lock = threading.Lock()
-me, peers = None, []
+node_id, peers = None, []
 
 
 def send(dest, body):
     with lock:
-        print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+        print(json.dumps({"src": node_id, "dest": dest, "body": body}), flush=True)
 
 
 def tick():
@@ -25,8 +25,8 @@ for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
     if body["type"] == "init":
-        me, peers = body["node_id"], body["node_ids"]
+        node_id, peers = body["node_id"], body["node_ids"]
         threading.Thread(target=tick, daemon=True).start()
     if "msg_id" in body:
-        answer = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
-        send(message["src"], answer)
+        reply = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+        send(message["src"], reply)

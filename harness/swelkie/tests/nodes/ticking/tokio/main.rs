@@ -1,4 +1,4 @@
-//! `node.rs`, with a task for each thing.
+//! The node in `node.rs`, with one tokio task per message.
 #[allow(dead_code)]
 #[path = "../node.rs"]
 mod node;
@@ -6,8 +6,8 @@ mod node;
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 async fn handle(line: String) {
-    if let Some(answer) = node::answer(&line) {
-        println!("{answer}");
+    if let Some(reply) = node::reply(&line) {
+        println!("{reply}");
     }
     while line.contains("node_ids") {
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;

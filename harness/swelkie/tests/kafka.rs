@@ -1,0 +1,128 @@
+//! The `kafka` workload, run against `nodes/kafka.py` and its seeded bugs.
+
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+
+use crate::common::{Run, report_json};
+
+#[test]
+fn each_bug_yields_its_anomaly() {
+    let cases = [
+        ("none", None),
+        // Slow polls and failing commits violate no property.
+        ("one-by-one", None),
+        ("never-commits", None),
+        ("loses", Some("lost-write")),
+        ("loses-last", Some("unseen")),
+        ("duplicates", Some("duplicate")),
+        ("skips", Some("int-poll-skip")),
+        ("reverses", Some("int-nonmonotonic-poll")),
+    ];
+    for (behavior, expected) in cases {
+        let run = Run::script("kafka", "kafka.py", &[behavior]).nodes(1);
+        let run = run.with(|options| {
+            options.sim = true;
+            options.time_limit = Duration::from_secs(5);
+            options.rate = Rate::PerSecond(100.0);
+        });
+        let report = run.report();
+        let validity = if expected.is_some() {
+            Validity::Invalid
+        } else {
+            Validity::Valid
+        };
+        assert_eq!(
+            report.validity,
+            validity,
+            "{behavior}: {}",
+            report_json(&report)
+        );
+        let kinds = report.anomalies.iter().map(|anomaly| &*anomaly.kind);
+        assert!(
+            expected.is_none_or(|kind| kinds.clone().any(|found| found == kind)),
+            "{behavior}: {}",
+            report_json(&report)
+        );
+        let polls = |outcome: &str| {
+            report
+                .metrics
+                .get(&format!("ops.poll.{outcome}"))
+                .unwrap()
+                .as_f64()
+        };
+        assert!(
+            polls("ok") > 50.0 && polls("fail") + polls("info") == 0.0,
+            "{behavior}"
+        );
+    }
+}
+
+fn run(behavior: &str, strict: bool) -> Run {
+    let run = Run::script("kafka", "kafka.py", &[behavior]).nodes(1);
+    run.with(|options| {
+        options.sim = true;
+        options.strict = strict;
+        options.time_limit = Duration::from_secs(10);
+        options.rate = Rate::PerSecond(100.0);
+    })
+}
+
+#[test]
+fn clients_continue_after_failed_assign() {
+    for behavior in ["never-lists", "rarely-lists"] {
+        let run = run(behavior, false);
+        let report = run.report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+        let count = |name| report.metrics.get(name).unwrap().as_f64();
+        assert!(count("ops.assign.fail") > 5.0 && count("ops.send.ok") > 300.0);
+        let files = run.files();
+        let commits = files
+            .messages
+            .values()
+            .filter(|message| message.kind == "commit_offsets");
+        assert!(
+            commits.count() > 20,
+            "{behavior}: polls should return messages"
+        );
+    }
+}
+
+#[test]
+fn allowed_replies_pass_strict() {
+    for behavior in ["reports-zero", "null-lists", "commits-unacknowledged"] {
+        let report = run(behavior, true).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    }
+}
+
+#[test]
+fn uncommitted_offset_is_a_protocol_violation() {
+    for behavior in ["reports-seven", "reports-next"] {
+        let report = run(behavior, false).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+        assert_eq!(report.violations[0].kind, "inconsistent-reply");
+        let report = run(behavior, true).report();
+        assert_eq!(report.validity, Validity::Invalid);
+        assert_eq!(report.anomalies[0].kind, "inconsistent-reply");
+    }
+}
+
+#[test]
+fn warns_if_no_commit_succeeds() {
+    for (behavior, warnings) in [("none", 0), ("never-commits", 1), ("misnames-commit", 1)] {
+        let report = run(behavior, false).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+        let expected = |text: &&String| text.starts_with("never-succeeded: commit_offsets");
+        let found = report.warnings.iter().filter(expected).count();
+        assert_eq!(found, warnings, "{behavior}");
+    }
+}
+
+#[test]
+fn malformed_commit_reply_fails_strict() {
+    let report = run("misnames-commit", true).report();
+    assert_eq!(report.validity, Validity::Invalid);
+    assert_eq!(report.anomalies[0].kind, "malformed-reply");
+}

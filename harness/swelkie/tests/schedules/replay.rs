@@ -1,0 +1,142 @@
+//! Random faults are generated before the run starts, so the recorded schedule can be replayed.
+
+use std::time::Duration;
+
+use swelkie_engine::FaultRecord;
+use swelkie_protocol::Seed;
+
+use super::{SEED, execute, simulated};
+use crate::common::Run;
+use crate::common::files::RunFiles;
+
+const RANDOM_KINDS: [&str; 13] = [
+    "partition",
+    "one-way",
+    "hold",
+    "loss",
+    "duplicate",
+    "reorder",
+    "latency",
+    "slow",
+    "bandwidth",
+    "kill",
+    "stop",
+    "pause",
+    "restart",
+];
+
+fn with_nemesis(kinds: &[&str]) -> Run {
+    simulated("flood-retry").with(|options| {
+        options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
+        options.nemesis_interval = Duration::from_secs(1);
+    })
+}
+
+/// Returns the recorded schedule without its comments.
+fn recorded_schedule(run: &Run) -> String {
+    let text = String::from_utf8(run.bytes("faults.toml")).expect("UTF-8");
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn recorded_schedule_replays_exactly() {
+    for seed in [1, 2, 3] {
+        let first = with_nemesis(&RANDOM_KINDS).with(|options| options.seed = Seed(seed));
+        let report = first.report();
+        assert!(report.faults.len() > 30, "{} faults", report.faults.len());
+        let schedule = String::from_utf8(first.bytes("faults.toml")).expect("UTF-8");
+        let replay = simulated("flood-retry")
+            .with(|options| options.seed = Seed(seed))
+            .schedule(&schedule);
+        replay.report();
+        for name in ["history.jsonl", "messages.jsonl", "faults.toml"] {
+            assert!(
+                first.bytes(name) == replay.bytes(name),
+                "seed {seed}: {name} differs; schedule:\n{schedule}"
+            );
+        }
+    }
+}
+
+#[test]
+fn fault_kinds_use_independent_random_streams() {
+    let run_with = |kinds: &[&str]| {
+        let run = with_nemesis(kinds)
+            .with(|options| options.concurrency = Some(swelkie::options::Concurrency::PerNode(20)));
+        let (report, files) = execute(&run);
+        (files.generated(), report.faults)
+    };
+    let (fault_free, _) = run_with(&[]);
+    assert!(fault_free.len() > 400, "{}", fault_free.len());
+    let (partitioned, partitions) = run_with(&["partition"]);
+    for kind in RANDOM_KINDS {
+        let (generated, _) = run_with(&[kind]);
+        assert_eq!(generated, fault_free, "{kind}, seed {SEED}");
+    }
+    let (mixed, faults) = run_with(&["partition", "kill", "loss"]);
+    assert_eq!((&partitioned, &mixed), (&fault_free, &fault_free));
+    let times = |faults: &[FaultRecord]| {
+        let partitions = faults
+            .iter()
+            .filter(|fault| fault.name.contains("partition"));
+        partitions
+            .map(|fault| {
+                (
+                    fault.name.clone(),
+                    fault.summary.clone(),
+                    fault.start,
+                    fault.end,
+                )
+            })
+            .collect::<Vec<_>>()
+    };
+    assert!(partitions.len() > 2);
+    assert_eq!(times(&faults), times(&partitions));
+}
+
+/// Returns the names of the faults, in the order in which they started.
+fn started_faults(files: &RunFiles) -> Vec<&str> {
+    let started_faults = files
+        .history
+        .iter()
+        .filter(|line| line.is_nemesis() && line.f == "begin");
+    started_faults
+        .filter_map(|line| line.fault.as_deref())
+        .collect()
+}
+
+#[test]
+fn live_run_and_replay_match_simulation() {
+    let kinds = ["partition", "kill", "pause", "loss"];
+    let shorten = |run: Run, live: bool| {
+        run.with(|options| {
+            options.sim = !live;
+            options.time_limit = Duration::from_secs(2);
+            options.nemesis_interval = Duration::from_millis(300);
+            options.concurrency = Some(swelkie::options::Concurrency::PerNode(20));
+        })
+    };
+    let simulation = shorten(with_nemesis(&kinds), false);
+    let live = shorten(with_nemesis(&kinds), true);
+    let expected = execute(&simulation).1;
+    let observed = execute(&live).1;
+    let schedule = String::from_utf8(live.bytes("faults.toml")).expect("UTF-8");
+    let replay = shorten(simulated("flood-retry").schedule(&schedule), true);
+    let replayed = execute(&replay).1;
+    assert_eq!(recorded_schedule(&simulation), recorded_schedule(&live));
+    assert_eq!(recorded_schedule(&live), recorded_schedule(&replay));
+    for files in [&observed, &replayed] {
+        // In a live run, the number of operations depends on the wall clock.
+        let (generated, expected) = (files.generated(), expected.generated());
+        let shared = generated.len().min(expected.len());
+        assert!(
+            shared > 40 && shared * 10 > expected.len() * 7,
+            "{} of {}",
+            generated.len(),
+            expected.len()
+        );
+        assert_eq!(generated[..shared], expected[..shared], "seed {SEED}");
+        assert_eq!(started_faults(files), started_faults(&observed));
+    }
+}
