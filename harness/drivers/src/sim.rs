@@ -11,9 +11,12 @@
 //! A node's store survives a kill, but its timers do not. Timers that expire while a node is paused
 //! fire in order when it resumes. Each node's clock has its own offset, as with real processes, so
 //! the periodic timers of different nodes are not synchronized.
+//!
+//! If the engine [reacts to output](Engine::reacts_to_output), a node halts after each message
+//! until the engine's outputs have been executed. A kill then discards its remaining effects.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 use std::time::Duration;
 
 use swelkie_engine::{Engine, Exit, Input, Output};
@@ -58,6 +61,10 @@ struct SimulatedNode {
     /// Timers that expired during a pause, in order.
     overdue: Vec<Timer>,
     store: Vec<u8>,
+    /// `true` if the node has sent a message to which the engine may still react.
+    halted: bool,
+    /// Effects that were requested after that message, in order.
+    deferred: VecDeque<Effect>,
 }
 
 /// A queued timer: `(deadline, sequence number, node, incarnation, token)`.
@@ -72,6 +79,8 @@ pub struct Simulation<'a> {
     nodes: Vec<SimulatedNode>,
     timers: BinaryHeap<QueuedTimer>,
     timer_sequence: u64,
+    /// The nodes that continue once the engine has no more outputs.
+    halted: VecDeque<usize>,
     limits: Limits,
     inputs: u64,
     events: u64,
@@ -100,6 +109,7 @@ impl<'a> Simulation<'a> {
             seed,
             timers: BinaryHeap::new(),
             timer_sequence: 0,
+            halted: VecDeque::new(),
             limits,
             inputs: 0,
             events: 0,
@@ -171,8 +181,22 @@ impl<'a> Simulation<'a> {
         }
     }
 
+    /// Returns the engine's next output. Continues halted nodes while there is none.
+    fn next_output(&mut self, now: Time) -> Option<Output> {
+        loop {
+            if let Some(output) = self.engine.poll_output() {
+                return Some(output);
+            }
+            let node = self.halted.pop_front()?;
+            self.nodes[node].halted = false;
+            if !self.nodes[node].paused {
+                self.apply_effects(now, node);
+            }
+        }
+    }
+
     fn drain(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
-        while let Some(output) = self.engine.poll_output() {
+        while let Some(output) = self.next_output(now) {
             // Thousands of nodes can start at one virtual instant, which takes noticeable real
             // time.
             self.tick(now, tick);
@@ -225,6 +249,7 @@ impl<'a> Simulation<'a> {
 
     fn kill(&mut self, now: Time, node: usize) {
         let state = &mut self.nodes[node];
+        state.deferred.clear();
         if state.host.take().is_some() {
             let input = Input::Exited {
                 node,
@@ -239,7 +264,9 @@ impl<'a> Simulation<'a> {
     fn resume(&mut self, now: Time, node: usize) {
         let state = &mut self.nodes[node];
         state.paused = false;
-        for timer in std::mem::take(&mut state.overdue) {
+        let overdue = std::mem::take(&mut state.overdue);
+        self.apply_effects(now, node);
+        for timer in overdue {
             self.fire(now, node, timer);
         }
     }
@@ -254,15 +281,22 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Applies the effects that a node has requested, in order.
+    /// Applies the effects that a node has requested, in order, until the node halts.
     fn apply_effects(&mut self, now: Time, node: usize) {
         let clock_origin = Time::ZERO + self.nodes[node].clock_offset;
         let state = &mut self.nodes[node];
         let Some(host) = &mut state.host else { return };
-        for effect in host.drain() {
+        let mut requested = host.drain();
+        while !state.halted
+            && let Some(effect) = state.deferred.pop_front().or_else(|| requested.next())
+        {
             match effect {
                 Effect::Send { dest, body } => {
                     self.engine.handle(now, Input::Message { node, dest, body });
+                    if self.engine.reacts_to_output() {
+                        state.halted = true;
+                        self.halted.push_back(node);
+                    }
                 }
                 Effect::SetTimer {
                     timer,
@@ -284,6 +318,7 @@ impl<'a> Simulation<'a> {
                 Effect::Sync => {}
             }
         }
+        state.deferred.extend(requested);
     }
 
     fn check_limits(&mut self, now: Time) {

@@ -6,6 +6,9 @@
 //!          all are blocked    ─► now := min(engine's deadline, every node's next wakeup)
 //! ```
 //!
+//! If the engine [reacts to output](Engine::reacts_to_output), a node also stops after each write
+//! to stdout or stderr, so that a fault can land before the node's next system call.
+//!
 //! Lines, exits and stderr are handled with the same guarantees as in the [live](crate::live)
 //! driver. See [`swelkie_tracer`] for how programs are scheduled and how their clocks behave.
 
@@ -391,6 +394,7 @@ impl Driver<'_> {
             explore: self.settings.explore.then(|| random("explore")),
             log_syscalls: self.settings.log_syscalls,
             data_dir,
+            halt_after_output: self.engine.reacts_to_output(),
         })
     }
 

@@ -284,6 +284,13 @@ impl Engine {
         self.network.in_flight().bytes + self.fleet.queued_bytes()
     }
 
+    /// Returns `true` if something that a node writes can start or end a fault. A simulation must
+    /// then execute the engine's outputs after each write, before the node runs any further.
+    #[must_use]
+    pub fn reacts_to_output(&self) -> bool {
+        false
+    }
+
     /// Returns `true` if the run has ended.
     #[must_use]
     pub fn is_finished(&self) -> bool {

@@ -70,12 +70,16 @@ pub struct Tracee {
     pub log_syscalls: bool,
     /// The node's data directory, if power failures should be simulated for it.
     pub data_dir: Option<PathBuf>,
+    /// `true` to return from [`Tracer::run`] after every write to stdout or stderr, before the
+    /// program executes another instruction. The caller should then take the output.
+    pub halt_after_output: bool,
 }
 
 /// The reason why [`Tracer::run`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Halt {
-    /// The node has exited, or has nothing to do until a later time or more input.
+    /// The node has exited, or has nothing to do until a later time or more input, or has
+    /// [halted after output](Tracee::halt_after_output).
     Idle,
     /// The node has computed for seconds in a loop that no external event could end.
     InfiniteLoop,

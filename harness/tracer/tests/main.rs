@@ -67,6 +67,7 @@ fn spawn(program: &Path) -> Tracee {
         explore: None,
         log_syscalls: false,
         data_dir: None,
+        halt_after_output: false,
     }
 }
 

@@ -157,10 +157,14 @@ impl Call {
         self.registers.argument(index)
     }
 
+    /// Returns `true` if the call is `write` or `writev`.
+    pub(crate) fn is_write(&self) -> bool {
+        [SYS_write, SYS_writev].contains(&self.registers.syscall_number())
+    }
+
     /// Returns `true` if the call writes to a standard stream. Such output is charged by the line.
     pub(crate) fn is_output(&self) -> bool {
-        [SYS_write, SYS_writev].contains(&self.registers.syscall_number())
-            && self.int_argument(0) <= STDERR_FILENO
+        self.is_write() && self.int_argument(0) <= STDERR_FILENO
     }
 
     /// Formats the call for the system call log, for example `openat("/etc/hosts", 0x0)`.

@@ -8,7 +8,7 @@ use crate::system::clock::NEVER;
 use crate::system::cpuid;
 use crate::system::futexes::{FutexKey, MATCH_ANY};
 use crate::system::proc;
-use crate::system::schedule::{RETRY_INTERVAL, SYSCALLS_PER_SLICE};
+use crate::system::schedule::{ERESTARTSYS, RETRY_INTERVAL, SYSCALLS_PER_SLICE};
 use crate::system::space;
 use crate::system::sys::{self, StopReason, Tid, Until};
 use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, ThreadState, Wait};
@@ -49,7 +49,12 @@ impl Tracer {
             self.nodes[node].libstdcxx_patch = (!done).then(|| (process, attempts - 1));
         }
         let idle_count = self.nodes[node].idle_count;
-        let action = (entry.handler)(self, &call);
+        let action = match (entry.handler)(self, &call) {
+            CallAction::Native if self.nodes[node].halt_after_output && call.is_write() => {
+                CallAction::Then(Continuation::HaltAfterOutput)
+            }
+            action => action,
+        };
         if self.nodes[node].idle_count == idle_count {
             self.nodes[node].idle_count = 0;
         }
@@ -132,7 +137,20 @@ impl Tracer {
                             self.nodes[call.node].clock.remaining(deadline),
                         );
                     }
+                    // The write blocked on a full pipe, and the watchdog interrupted it.
+                    Continuation::HaltAfterOutput if result == -ERESTARTSYS => {
+                        self.suspend(id, Resume::Run, RETRY_INTERVAL);
+                        return false;
+                    }
                     _ => {}
+                }
+                let node = &mut self.nodes[call.node];
+                if node.halt_after_output && call.is_write() && node.has_output() {
+                    node.must_halt = true;
+                    node.ready.push_front(id);
+                    let thread = self.threads.get_mut(&id).expect("the thread is traced");
+                    thread.state = ThreadState::Ready(Resume::AfterOutput);
+                    return false;
                 }
                 return self.continue_thread(id, Until::Event, 0);
             }

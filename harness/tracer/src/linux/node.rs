@@ -30,6 +30,9 @@ pub(crate) struct VirtualHost {
     pub(crate) stderr_meter: OutputMeter,
     pub(crate) random: RandomSource,
     pub(crate) data_dir: Option<PathBuf>,
+    pub(crate) halt_after_output: bool,
+    /// `true` if a thread has just written output, and the tracer must return to its caller.
+    pub(crate) must_halt: bool,
     pub(crate) explorer: Option<Explorer>,
     pub(crate) syscall_log: Option<Vec<String>>,
     /// `true` if the node has opened `/dev/random` or `/dev/urandom`.
@@ -74,6 +77,8 @@ impl VirtualHost {
             stderr_meter: OutputMeter::default(),
             random: tracee.random,
             data_dir: tracee.data_dir,
+            halt_after_output: tracee.halt_after_output,
+            must_halt: false,
             explorer: tracee.explore.map(Explorer::new),
             syscall_log: tracee.log_syscalls.then(Vec::new),
             opened_random_device: false,
@@ -112,10 +117,12 @@ impl VirtualHost {
 
     /// Lets the child proceed to `execve`. The byte sent selects the filter that traces all writes.
     pub(crate) fn allow_exec(&mut self) -> io::Result<()> {
+        // Output may also be written to a duplicate of stdout or stderr.
+        let traces_all_writes = self.data_dir.is_some() || self.halt_after_output;
         self.stdin
             .as_ref()
             .expect("stdin is open before `execve`")
-            .write_all(&[self.data_dir.is_some().into()])
+            .write_all(&[traces_all_writes.into()])
     }
 
     /// Writes queued input until the pipe is full. Returns `true` if any input was consumed.
@@ -152,6 +159,12 @@ impl VirtualHost {
             self.stdout_closed |=
                 read_available(&self.stdout, &mut self.stdout_buffer, &mut self.read_buffer);
         }
+    }
+
+    /// Drains the pipes. Returns `true` if there is output that the caller has not taken.
+    pub(crate) fn has_output(&mut self) -> bool {
+        self.drain();
+        !self.stdout_buffer.is_empty() || !self.stderr_buffer.is_empty()
     }
 
     /// Reads all data from the stdout and stderr pipes. Returns `true` if there was any.

@@ -25,6 +25,8 @@ pub(super) const SYSCALLS_PER_SLICE: u32 = 400;
 const INSPECT_AFTER_TICKS: u32 = 3;
 /// The retry interval in nanoseconds for conditions of which the tracer is not notified.
 pub(super) const RETRY_INTERVAL: u64 = 1_000_000;
+/// The kernel's internal error for an interrupted system call that may be restarted.
+pub(super) const ERESTARTSYS: i64 = 512;
 /// The CPU time in nanoseconds after which a thread is preempted. Exceeds typical startup times.
 const CPU_TIME_SLICE: u64 = 1_000_000_000;
 /// A thread is considered to be in an infinite loop once both its own consecutive preemptions and
@@ -135,6 +137,9 @@ impl Tracer {
                 if !self.is_spinning(thread) {
                     self.wake_spinning(node);
                 }
+                if std::mem::take(&mut self.nodes[node].must_halt) {
+                    break Halt::Idle;
+                }
                 continue;
             }
             self.nodes[node].poll_output();
@@ -175,7 +180,9 @@ impl Tracer {
             deferred.push(id);
             return None;
         }
-        thread.slice_syscalls = 0;
+        if !matches!(thread.state, ThreadState::Ready(Resume::AfterOutput)) {
+            thread.slice_syscalls = 0;
+        }
         let (mut tid, ThreadState::Ready(mut resume)) = (
             thread.tid,
             std::mem::replace(&mut thread.state, ThreadState::Running),
@@ -530,7 +537,7 @@ impl Tracer {
             sys::set_registers(thread.tid, &registers);
         };
         match resume {
-            Resume::Run | Resume::Event(_) => {}
+            Resume::Run | Resume::AfterOutput | Resume::Event(_) => {}
             Resume::Return(result) => {
                 // The thread has been stopped since these registers were saved.
                 let mut registers = thread
@@ -545,9 +552,8 @@ impl Tracer {
             }
             Resume::Restart => change(&|registers, number| registers.rewind_syscall(number)),
             Resume::Interrupted => change(&|registers, number| {
-                const MINUS_ERESTARTSYS: i64 = -512;
                 registers.set_syscall_number(number);
-                registers.set_result(MINUS_ERESTARTSYS);
+                registers.set_result(-ERESTARTSYS);
             }),
         }
         let has_continuation = matches!(self.threads[&id].call, Some((_, Some(_))));

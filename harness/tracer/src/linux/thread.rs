@@ -61,6 +61,8 @@ pub(crate) enum ThreadState {
 pub(crate) enum Resume {
     /// Continues unchanged. A pending signal interrupts its system call.
     Run,
+    /// Like [`Resume::Run`], but continues the time slice in which the thread wrote output.
+    AfterOutput,
     /// Skips the system call, which returns this value.
     Return(i64),
     /// Executes the system call again.
@@ -139,6 +141,8 @@ pub(crate) enum Continuation {
     WaitForChild,
     /// Retries later if the file lock is held.
     RetryLock,
+    /// Halts the node if the write produced output.
+    HaltAfterOutput,
     /// Continues a write that was split into chunks.
     ContinueWrite,
     /// Writes the time remaining until this deadline to the call's timeout argument.
