@@ -48,6 +48,7 @@ mod kafka;
 mod keys;
 pub mod labels;
 mod lin_kv;
+mod none;
 pub mod recorded;
 pub mod registry;
 mod reply;

@@ -84,6 +84,8 @@ pub enum Schema {
     Logs,
     /// `txn` with a list of steps.
     Transactions(DataType),
+    /// No built-in operations or checks. The verdict depends on the user's own checks.
+    Unchecked,
 }
 
 impl Schema {
@@ -98,7 +100,14 @@ impl Schema {
             Schema::Registers => vec!["read", "write", "cas"],
             Schema::Logs => kafka::OPERATIONS.to_vec(),
             Schema::Transactions(_) => vec!["txn"],
+            Schema::Unchecked => Vec::new(),
         }
+    }
+
+    /// Returns `true` if the workload generates operations and checks their history.
+    #[must_use]
+    pub fn is_checked(self) -> bool {
+        !matches!(self, Schema::Unchecked)
     }
 
     /// Returns `true` if the data are registers, which can have an initial value.
@@ -114,7 +123,7 @@ impl Schema {
     #[must_use]
     pub fn is_write(self, operation: &Operation) -> bool {
         match self {
-            Schema::Echo | Schema::UniqueIds => false,
+            Schema::Echo | Schema::UniqueIds | Schema::Unchecked => false,
             Schema::Set(_) | Schema::Counter | Schema::Registers => operation.f != "read",
             Schema::Logs => operation.f == "send",
             Schema::Transactions(_) => transactions::has_write(argument(operation)),
@@ -234,7 +243,7 @@ impl Decoder {
                 Ok(json(fields.optional()))
             }
             (Schema::Logs, "assign") => assignment(fields),
-            (Schema::Logs, _) => Ok(Value::Nothing),
+            (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
             (Schema::Transactions(data), _) => {
                 let steps = null_as_empty(fields.required()?);
                 transactions::validate_request(data, steps)?;
@@ -320,7 +329,7 @@ impl Decoder {
                 }
             }
             (Schema::Logs, "assign") if fields.optional() != "null" => assignment(fields),
-            (Schema::Logs, _) => Ok(Value::Nothing),
+            (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
             (Schema::Transactions(data), _) => {
                 let steps = null_as_empty(fields.required()?);
                 transactions::validate_reply(data, argument(operation), steps)?;

@@ -7,7 +7,7 @@ use swelkie_protocol::text::{hint, short};
 use crate::keys::KeyConfig;
 use crate::labels::Labels;
 use crate::workload::Workload;
-use crate::{broadcast, counter, echo, g_set, kafka, lin_kv, transactions, unique_ids};
+use crate::{broadcast, counter, echo, g_set, kafka, lin_kv, none, transactions, unique_ids};
 
 /// Workload configuration. Each workload ignores the options that do not apply to it.
 #[derive(Clone, Debug)]
@@ -115,7 +115,19 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
         summary: "transactions on registers satisfy --consistency-models",
         build: |options| Box::new(transactions::rw_register(options)),
     },
+    WorkloadEntry {
+        name: "none",
+        summary: "no client operations; assertions in the nodes or --checker decide",
+        build: |_| Box::new(none::NoOperations),
+    },
 ];
+
+/// Returns the names of the workloads that have operations and a checker for them.
+pub fn checked_names() -> impl Iterator<Item = &'static str> {
+    let is_checked =
+        |entry: &&WorkloadEntry| (entry.build)(&Options::default()).schema().is_checked();
+    WORKLOADS.iter().filter(is_checked).map(|entry| entry.name)
+}
 
 /// Creates the workload with this name.
 ///
@@ -172,7 +184,7 @@ mod tests {
             error.to_string(),
             "unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, \
              unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, \
-             txn-rw-register)"
+             txn-rw-register, none)"
         );
         let error = build("paxos", &Options::default()).err().unwrap();
         assert!(!error.to_string().contains("did you mean"), "{error}");

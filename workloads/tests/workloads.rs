@@ -731,7 +731,7 @@ fn unconfigured_labels_are_omitted() {
 
 #[test]
 fn every_workload_detects_unresponsive_nodes() {
-    for name in registry::WORKLOADS.iter().map(|entry| entry.name) {
+    for name in registry::checked_names() {
         let mut fixture = Fixture::new(name);
         let mut history = History {
             nodes: vec![NodeRecord {

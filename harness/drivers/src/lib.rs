@@ -31,6 +31,7 @@
 //! ```
 
 pub mod builtin;
+pub mod checker;
 pub mod live;
 pub(crate) mod platform;
 pub mod programs;

@@ -4,6 +4,7 @@
 //! assertions, and computes the run's metrics. It performs no I/O. Nothing that is rendered later
 //! changes its verdict.
 
+pub mod external;
 pub(crate) mod headline;
 mod storm;
 mod storm_stats;
@@ -30,6 +31,7 @@ use crate::causes::{Cause, Records, count_anomalies, find_causes, format_count};
 use crate::propagation::{Propagation, ValueSource};
 use crate::report::{LinkReport, ViolationReport};
 
+use external::{CheckerEnd, CheckerOutput};
 use headline::FinalReads;
 pub use storm_stats::StormStats;
 
@@ -91,23 +93,28 @@ pub struct JournalAnalysis {
 /// Checks a finished run.
 ///
 /// `analyze` is called once with the preliminary verdict, so that it can limit its work to the
-/// anomalies that need an explanation.
+/// anomalies that need an explanation. `checker` is the result of the user's checker program, which
+/// can only make the verdict worse.
 #[must_use]
 pub fn check_run(
     run: &FinishedRun,
     requirements: &Requirements,
+    checker: Option<&CheckerOutput>,
     analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
 ) -> CheckResult {
     let workload_started = run.milestones.zero.is_some();
     let mut verdict = check_violations(run, requirements.strict).merge(check_termination(run));
     let mut provisional = Vec::new();
+    let has_builtin_checks = run.workload.schema().is_checked();
     if workload_started {
         let mut workload_verdict = run.workload.check(&run.history);
         workload_verdict =
             workload_verdict.merge(availability::check(&run.history, requirements.availability));
-        workload_verdict = workload_verdict.merge(coverage::check(&run.history, |operation| {
-            run.workload.role(operation)
-        }));
+        if has_builtin_checks {
+            workload_verdict = workload_verdict.merge(coverage::check(&run.history, |operation| {
+                run.workload.role(operation)
+            }));
+        }
         if run.end_reason.is_early() {
             (workload_verdict, provisional) = workload_verdict.split_provisional();
         }
@@ -178,14 +185,36 @@ pub fn check_run(
             }
         }
     }
+    let was_checked =
+        has_builtin_checks || checker.is_some() || headline::evaluated_assertions(&verdict) > 0;
+    if !was_checked && verdict.validity == Validity::Valid {
+        let text = "the workload has no checks of its own, and no node evaluated an `always` or \
+                    `agree` assertion\nhelp: report assertions on stderr, or pass --checker";
+        verdict.add_anomaly(Validity::Unknown, Anomaly::new("nothing-checked", text));
+    }
     let records = Records {
         history: &run.history,
         faults: &run.faults,
         propagation,
         requests: &analysis.requests,
     };
+    let mut causes = find_causes(&verdict, &records);
+    if let Some((validity, anomaly)) = checker.and_then(|checker| checker.finding(&run.nodes)) {
+        // The first cause represents the run, so it must be one that determines the verdict.
+        let is_decisive = validity < verdict.validity;
+        let cause = Cause {
+            key: anomaly.kind.to_string(),
+            cases: [(anomaly.kind.to_string(), 1)].into(),
+            text: String::new(),
+            faults: Vec::new(),
+            anomalies: vec![verdict.anomalies.len()],
+        };
+        causes.insert(if is_decisive { 0 } else { causes.len() }, cause);
+        verdict.add_anomaly(validity, anomaly);
+    }
     let mut warnings = warnings(run, requirements);
-    if run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
+    let has_load = has_builtin_checks || !run.history.operations.is_empty();
+    if has_load && run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
         warnings.extend(untested_recoveries(run));
     }
     warnings.extend(verdict.warnings.iter().map(ToString::to_string));
@@ -201,12 +230,17 @@ pub fn check_run(
     let down = nodes.len() - up;
     let reads = FinalReads::Run { up, down };
     headline::describe_valid(&*run.workload, &run.history, reads, &mut verdict);
+    if let (Validity::Valid, Some(remark), Some(checker)) =
+        (verdict.validity, &mut verdict.remark, checker)
+    {
+        let _ = write!(remark, "; {} accepted the run", checker.subject());
+    }
     CheckResult {
         headline: headline(run.workload.name(), &verdict),
-        exit_status: exit_status(run, verdict.validity),
+        exit_status: exit_status(run, checker, verdict.validity),
         violations: non_fatal_violations(run),
         warnings: [warnings, analysis.warnings].concat(),
-        causes: find_causes(&verdict, &records),
+        causes,
         propagation: propagation
             .filter(|paths| !paths.is_skipped())
             .map(Propagation::source),
@@ -313,10 +347,14 @@ fn check_termination(run: &FinishedRun) -> Verdict {
     verdict
 }
 
-fn exit_status(run: &FinishedRun, validity: Validity) -> u8 {
+fn exit_status(run: &FinishedRun, checker: Option<&CheckerOutput>, validity: Validity) -> u8 {
+    let interrupted = |signal: i32| 128 + u8::try_from(signal).unwrap_or(2);
+    if let Some(&CheckerEnd::Interrupted { signal }) = checker.map(|checker| &checker.end) {
+        return interrupted(signal);
+    }
     match (&run.end_reason, validity) {
         (EndReason::SpawnFailed { .. }, _) => 254,
-        (EndReason::Interrupted { signal }, _) => 128 + u8::try_from(*signal).unwrap_or(2),
+        (EndReason::Interrupted { signal }, _) => interrupted(*signal),
         (_, Validity::Valid) => 0,
         (_, Validity::Invalid) => 1,
         (_, Validity::Unknown) => 2,

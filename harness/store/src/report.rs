@@ -302,7 +302,7 @@ impl Report {
         let causes = self
             .causes
             .iter()
-            .map(|cause| format!("\n  {}", cause.text));
+            .map(|cause| format!("\n  {}", cause.description(&self.anomalies)));
         let location = self.run.report.as_ref().or(self.run.directory.as_ref());
         let location = location.map(|path| format!("\n  report: {}", path.display()));
         let details: String = causes.chain(location).collect();

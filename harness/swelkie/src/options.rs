@@ -75,6 +75,11 @@ pub struct Options {
     pub availability: Option<Availability>,
     /// Assertions on metrics, such as `net.servers.msgs-per-op < 20`.
     pub assertions: Vec<String>,
+    /// A program that checks the run directory in addition to the built-in checks: a path, or a
+    /// name to look up in `PATH`.
+    pub checker: Option<PathBuf>,
+    /// The wall time after which `checker` is killed and the verdict is unknown.
+    pub checker_timeout: Duration,
     /// `true` if any protocol violation makes the run invalid.
     pub strict: bool,
     /// `true` if a read may contain a value twice.
@@ -278,6 +283,8 @@ impl Options {
             agreement: None,
             availability: None,
             assertions: Vec::new(),
+            checker: None,
+            checker_timeout: Duration::from_secs(60),
             log_syscalls: false,
             explore: false,
             strict: false,

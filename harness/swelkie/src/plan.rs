@@ -8,8 +8,9 @@ use std::time::Duration;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::set::Duplicates;
 use swelkie_drivers::builtin;
+use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::{
-    NodeCommand, NodeSettings, resolve_argument, resolve_program, resolve_wrapped,
+    NodeCommand, NodeSettings, ProgramError, resolve_argument, resolve_program, resolve_wrapped,
 };
 use swelkie_engine::services::{self, Service};
 use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
@@ -44,6 +45,7 @@ pub struct Plan {
     pub warnings: Vec<String>,
     pub(crate) config: Config,
     pub(crate) requirements: Requirements,
+    pub(crate) checker: Option<Checker>,
     pub(crate) nodes: Nodes,
     pub(crate) fault_plan: faults::Plan,
     pub(crate) cluster: Participants,
@@ -154,6 +156,7 @@ impl Options {
                 strict: self.strict,
                 live_latency: (!self.sim).then_some(config.network.latency.mean.as_nanos() as u64),
             },
+            checker: self.resolve_checker()?,
             warnings,
             options: self.clone(),
             schedule_toml,
@@ -188,6 +191,8 @@ impl Options {
             permanent.map(|permanent| (permanent.links.clone(), permanent.fault.clone()));
         let agreement = self.agreement(&*parts.workload);
         let logs_net = self.log_net_send || self.log_net_recv;
+        let has_records = !self.no_store || self.checker.is_some();
+        let has_operations = parts.workload.schema().is_checked();
         Config {
             concurrency: self.clients(),
             nodes: parts.nodes,
@@ -196,7 +201,11 @@ impl Options {
             services: parts.services,
             seed: self.seed,
             time_limit: self.time_limit,
-            rate: self.rate,
+            rate: if has_operations {
+                self.rate
+            } else {
+                Rate::PerSecond(0.0)
+            },
             init_timeout: timeouts.init,
             rpc_timeout: timeouts.rpc,
             recovery: timeouts.recovery,
@@ -209,8 +218,8 @@ impl Options {
             schedule: fault_plan.schedule.clone(),
             options: self.engine,
             journal: JournalConfig {
-                messages: (self.journal_messages && !self.no_store) || logs_net,
-                history: !self.no_store,
+                messages: (self.journal_messages && has_records) || logs_net,
+                history: has_records,
                 body_limit: self.journal_limit,
             },
         }
@@ -254,7 +263,7 @@ impl Options {
             nodes: self.nodes.clone(),
             seed: self.seed.0,
             time_limit_s: self.time_limit.as_secs_f64(),
-            rate: match self.rate {
+            rate: match config.rate {
                 Rate::PerSecond(rate) => Some(rate),
                 Rate::Max => None,
             },
@@ -378,6 +387,27 @@ impl Options {
                 }
             }
         }
+    }
+
+    fn resolve_checker(&self) -> Result<Option<Checker>, UsageError> {
+        let Some(name) = &self.checker else {
+            return Ok(None);
+        };
+        let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
+        let path = std::env::var_os("PATH");
+        let program = resolve_program(name.as_os_str(), &current_dir, path.as_deref());
+        let program = program.map_err(|error| match error {
+            ProgramError::ContainsArguments { lookup, .. } => UsageError::invalid(
+                "--checker",
+                format!("{lookup}; a checker takes no arguments, so wrap the command in a script"),
+            ),
+            error => UsageError::invalid("--checker", error),
+        })?;
+        Ok(Some(Checker {
+            name: name.display().to_string(),
+            program,
+            timeout: self.checker_timeout,
+        }))
     }
 
     fn topology(&self, names: &[NodeId]) -> Result<Topology, UsageError> {

@@ -4,7 +4,7 @@
 //!   plan ─► engine ◄─► driver (live | sim)
 //!             │ journal, at least every 100 ms ─► store
 //!             ▼
-//!          outcome ─► check ─► report ─► results.json
+//!          outcome ─► user's checker ─► check ─► report ─► results.json
 //! ```
 
 use std::collections::BTreeSet;
@@ -15,6 +15,7 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use swelkie_checkers::Verdict;
+use swelkie_drivers::checker::Checker;
 use swelkie_drivers::live;
 use swelkie_drivers::programs::{Hooks, NodeSettings, ProgramSettings, resolve_argument};
 use swelkie_drivers::sim::{Limits, Simulation};
@@ -29,6 +30,7 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_report::render;
 use swelkie_store::archive::Archive;
 use swelkie_store::causes::requests::RequestAnalysis;
+use swelkie_store::check::external::CheckerOutput;
 use swelkie_store::check::{self, JournalAnalysis, StormStats, check_run};
 use swelkie_store::propagation::{Propagation, Query, Selection};
 use swelkie_store::report::{MergedTrace, Report, RunInfo, VirtualTime};
@@ -108,12 +110,17 @@ impl Plan {
     pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
         let (start_time, start) = (SystemTime::now(), Instant::now());
         let options = self.options;
+        // A checker needs a run directory even if the run is not stored.
+        let scratch = (options.no_store && self.checker.is_some())
+            .then(|| tempfile::Builder::new().prefix("swelkie-").tempdir())
+            .transpose()?;
         let run_path = RunPath {
-            root: options.store.clone(),
+            root: (scratch.as_ref().map_or(&*options.store, |dir| dir.path())).to_owned(),
             workload: options.workload.clone(),
             name: RunPath::name(start_time, options.seed.0),
         };
         let store = match options.keep {
+            _ if self.checker.is_some() => Store::create(&run_path)?,
             _ if options.no_store => Store::disabled(),
             // In-process nodes need no directory while they run.
             Keep::Failed | Keep::None if matches!(self.nodes, Nodes::InProcess(_)) => {
@@ -154,19 +161,6 @@ impl Plan {
         let driver_report = driver_report?;
         let outcome = engine.into_outcome();
         let (traced, trace_warnings) = merge_traces(driver_report.trace, &outcome, &store);
-        let mut checked = check_run(&outcome, &self.requirements, |verdict| JournalAnalysis {
-            panics: driver_report.panics,
-            ..analyze_journal(&outcome, verdict, &options, &store)
-        });
-        for anomaly in &mut checked.verdict.anomalies {
-            if anomaly.kind == check::SIMULATOR_LIMIT
-                && let Some(command) = live_command(&initial.run.command)
-            {
-                anomaly.text += &format!("\nhelp: run the test live:\n$ {command}");
-            }
-        }
-        let kept = options.keep.keeps(checked.exit_status);
-        store.finish(kept)?;
         let describe_fault = |fault: usize| describe(&outcome.faults[fault]);
         let (schedule, network) = (&self.fault_plan.schedule, &self.fault_plan.network);
         let faults = to_toml(
@@ -176,11 +170,30 @@ impl Plan {
             &self.header,
             describe_fault,
         );
+        // A checker cannot tell that a run ended early. Such a run is not valid in any case.
+        let checker = (self
+            .checker
+            .filter(|_| outcome.end_reason == EndReason::Complete))
+        .map(|checker| run_checker(&checker, &outcome, &store, &faults, watcher));
+        let analyze = |verdict: &Verdict| JournalAnalysis {
+            panics: driver_report.panics,
+            ..analyze_journal(&outcome, verdict, &options, &store)
+        };
+        let mut checked = check_run(&outcome, &self.requirements, checker.as_ref(), analyze);
+        for anomaly in &mut checked.verdict.anomalies {
+            if anomaly.kind == check::SIMULATOR_LIMIT
+                && let Some(command) = live_command(&initial.run.command)
+            {
+                anomaly.text += &format!("\nhelp: run the test live:\n$ {command}");
+            }
+        }
+        let kept = options.keep.keeps(checked.exit_status);
+        store.finish(kept && !options.no_store)?;
+        if options.no_store {
+            store = Store::disabled();
+        }
         // A write error becomes a warning, because it does not affect the verdict.
-        let write_warning = store
-            .write_faults(&faults)
-            .err()
-            .map(|error| error.to_string());
+        let write_warning = (store.write_faults(&faults).err()).map(|error| error.to_string());
         let run_warnings = [
             operation_limit_warning(&outcome, &options),
             relative_path_warning(&outcome, &options),
@@ -239,6 +252,27 @@ impl Plan {
         }
         Ok(report)
     }
+}
+
+/// Completes the run directory with the recorded `faults`, and runs the user's checker on it.
+fn run_checker(
+    checker: &Checker,
+    outcome: &FinishedRun,
+    store: &Store,
+    faults: &str,
+    watcher: &mut dyn Watcher,
+) -> CheckerOutput {
+    let write_error = store.write_faults(faults).err();
+    let reason = if let Some(error) = store.write_error().or(write_error.as_ref()) {
+        error.to_string()
+    } else if outcome.omitted > 0 {
+        "they exceeded --journal-limit".to_owned()
+    } else {
+        let directory = store.directory().expect("a checked run has a directory");
+        return checker.run(directory, &mut || watcher.stop());
+    };
+    let reason = format!("the run's records are incomplete: {reason}");
+    CheckerOutput::not_run(&checker.name, reason)
 }
 
 /// Returns `command` without the flags and random faults that require simulation.

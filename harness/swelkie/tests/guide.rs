@@ -27,7 +27,7 @@ use swelkie_engine::services;
 use swelkie_network::Endpoint;
 use swelkie_network::faults::FaultKind;
 use swelkie_protocol::{Body, Seed};
-use swelkie_workloads::registry::WORKLOADS;
+use swelkie_workloads::registry;
 
 use crate::common::{program, with_timeout};
 
@@ -355,7 +355,7 @@ fn collect_replies(node: &str, requests: &str) -> Vec<Value> {
 
 #[test]
 fn documented_workload_replies_match_nodes() {
-    for workload in WORKLOADS.iter().map(|entry| entry.name) {
+    for workload in registry::checked_names() {
         let (requests, replies) =
             messages(&["workloads".to_owned(), format!("workloads {workload}")]);
         let node = match workload {

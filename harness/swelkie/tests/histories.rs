@@ -14,7 +14,7 @@ use swelkie_checkers::Verdict;
 use swelkie_checkers::transactions::Model;
 use swelkie_engine::Rate;
 use swelkie_store::histories::{self, Error};
-use swelkie_workloads::registry::{self, Options, WORKLOADS};
+use swelkie_workloads::registry::{self, Options};
 
 use crate::common::{Run, program, swelkie, text};
 
@@ -172,11 +172,7 @@ fn edn(operations: &str) -> String {
 
 #[test]
 fn check_agrees_with_run() {
-    assert!(
-        WORKLOADS
-            .iter()
-            .all(|entry| BUILTINS.iter().any(|case| case.0 == entry.name))
-    );
+    assert!(registry::checked_names().all(|name| BUILTINS.iter().any(|case| case.0 == name)));
     for (workload, builtin) in BUILTINS {
         let run = recorded_run(workload, builtin);
         let report = run.report_unchecked();

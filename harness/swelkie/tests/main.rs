@@ -10,6 +10,7 @@ mod common;
 mod compare;
 mod corners;
 mod coverage;
+mod custom_checkers;
 mod exports;
 mod glomers;
 mod guide;

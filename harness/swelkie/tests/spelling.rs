@@ -7,7 +7,7 @@ use proptest::test_runner::TestRng;
 use serde_json::{Value, json};
 use swelkie_checkers::ValueTable;
 use swelkie_protocol::{Body, Seed};
-use swelkie_workloads::registry::{self, Options, WORKLOADS};
+use swelkie_workloads::registry::{self, Options};
 use swelkie_workloads::{GeneratorContext, Reply, ReplyFields};
 
 use crate::histories::{BUILTINS, recorded_run, verdict};
@@ -160,9 +160,9 @@ proptest! {
 
     #[test]
     fn reply_formatting_is_irrelevant(payload in any_json(), mut rng in any_rng()) {
-        for workload in WORKLOADS {
-            let reformatted = interpret(workload.name, &payload, |reply| random_json(reply, &mut rng));
-            prop_assert_eq!(reformatted, interpret(workload.name, &payload, Value::to_string));
+        for workload in registry::checked_names() {
+            let reformatted = interpret(workload, &payload, |reply| random_json(reply, &mut rng));
+            prop_assert_eq!(reformatted, interpret(workload, &payload, Value::to_string));
         }
     }
 }

@@ -23,6 +23,7 @@ pub use command::{
 };
 pub(crate) use files::{NodeFiles, create_data_dir, create_node_files};
 pub(crate) use lines::{Fragment, LineReader};
+pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
 
 /// The configuration of one node.

@@ -130,9 +130,14 @@ fn header(report: &Report, data: &ReportData, label: &str) -> Markup {
     let (_, class) = verdict(report);
     let (above, below) = split_sections(report);
     let limit = exact_duration(Duration::try_from_secs_f64(plan.time_limit_s).unwrap_or_default());
-    let rate = match plan.rate {
-        Some(rate) => format!("{} operations per second", three_digits(rate)),
-        None => "unthrottled operations".to_owned(),
+    let clients = counted(plan.concurrency as u64, "client");
+    let load = match plan.rate {
+        _ if plan.workload == "none" => format!("no operations for {limit}"),
+        Some(rate) => {
+            let rate = three_digits(rate);
+            format!("{rate} operations per second for {limit} from {clients}")
+        }
+        None => format!("unthrottled operations for {limit} from {clients}"),
     };
     let simulated = short_duration(Duration::from_nanos(report.milestones.end.nanos()));
     let wall = short_duration(Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default());
@@ -149,7 +154,7 @@ fn header(report: &Report, data: &ReportData, label: &str) -> Markup {
             dl.facts {
                 (fact("workload", &format!("{} on {}", plan.workload, plan.target)))
                 (fact("nodes", &format!("{}, {} ({took})", counted(plan.nodes.len() as u64, "node"), plan.mode)))
-                (fact("load", &format!("{rate} for {limit} from {}", counted(plan.concurrency as u64, "client"))))
+                (fact("load", &load))
                 (fact("network", &match &plan.topology {
                     Some(topology) => format!("latency {}, topology {topology}", plan.latency),
                     None => format!("latency {}", plan.latency),

@@ -80,7 +80,7 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
     }
     let per_op = metrics
         .get("net.until-recovery.msgs-per-op")
-        .filter(|_| servers > 0);
+        .filter(|_| servers > 0 && count(metrics, "ops.count") > 0);
     let per_op = per_op
         .map(|per_op| format!(" ({} per operation)", format_metric(per_op)))
         .unwrap_or_default();

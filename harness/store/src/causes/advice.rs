@@ -7,6 +7,10 @@ impl Cause {
     /// advice is not proved by the run's records.
     #[must_use]
     pub fn advice(&self) -> Option<&'static str> {
+        // A user's checker may choose any key, but only a proved cause has an explanation.
+        if self.text.is_empty() {
+            return None;
+        }
         let reason = self.key.rsplit('/').next()?;
         Some(match reason {
             "not-retried" => {

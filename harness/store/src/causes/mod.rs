@@ -208,7 +208,8 @@ pub(crate) fn count_anomalies(anomalies: &[Anomaly], metrics: &Metrics, kind: &s
     let name = format!(".anomalies.{kind}");
     let counted = (metrics.0.iter()).find(|(metric, _)| metric.ends_with(&name));
     match counted {
-        Some((_, Metric::Count(count))) => *count,
+        // A user's checker may report a kind of which the workload's checker counted none.
+        Some((_, Metric::Count(count @ 1..))) => *count,
         _ => anomalies
             .iter()
             .filter(|anomaly| anomaly.kind == kind)

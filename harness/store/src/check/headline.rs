@@ -53,6 +53,12 @@ impl FinalReads {
     }
 }
 
+/// Returns the number of `always` and `agree` assertions that the nodes evaluated.
+pub(super) fn evaluated_assertions(verdict: &Verdict) -> u64 {
+    let metric = verdict.metrics.get("assertions.evaluated");
+    metric.map_or(0, |metric| metric.as_f64() as u64)
+}
+
 /// If `verdict` is valid, replaces its remark with a statement of what was checked.
 pub(crate) fn describe_valid(
     workload: &dyn Workload,
@@ -103,6 +109,10 @@ pub(crate) fn describe_valid(
         }),
         // The checker's remark names the consistency models and says if the check was complete.
         Schema::Transactions(_) => remark,
+        Schema::Unchecked => Some(match evaluated_assertions(verdict) {
+            0 => "no node crashed".to_owned(),
+            count => format!("{} held", all(count, "evaluated assertion")),
+        }),
     };
     let mut text =
         claim.unwrap_or_else(|| format!("found no anomalies in the {} history", workload.name()));

@@ -94,6 +94,9 @@ impl CheckArguments {
 pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
     let options = arguments.options().map_err(usage_error)?;
     let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
+    if !workload.schema().is_checked() {
+        bail_usage!("the workload {} has no history checker", workload.name());
+    }
     let initial = arguments.initial_value.as_ref();
     if initial.is_some() && !workload.schema().has_registers() {
         bail_usage!(

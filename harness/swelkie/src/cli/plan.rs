@@ -32,7 +32,11 @@ pub(crate) fn format_plan(plan: &Plan) -> String {
         None => "as fast as possible".to_owned(),
     };
     let clients = counted(summary.concurrency as u64, "client", "clients");
-    out.fact("operations", &format!("{rate} for {limit} from {clients}"));
+    let operations = match &*summary.workload {
+        "none" => format!("none for {limit}"),
+        _ => format!("{rate} for {limit} from {clients}"),
+    };
+    out.fact("operations", &operations);
     if let Some(labels) = &summary.labels {
         out.fact("labels", labels);
     }

@@ -227,6 +227,15 @@ pub(crate) struct TestOptions {
     #[serde(default, with = "List::<syntax::Text>")]
     pub assert: Option<Vec<Setting<syntax::Text>>>,
 
+    /// Also check the run with this program, which gets the run directory and exits with 0
+    /// (valid), 1 (invalid) or 2 (unknown)
+    #[arg(long, value_name = "PROGRAM", help_heading = VERDICT)]
+    pub checker: Option<Setting<syntax::Path>>,
+
+    /// Wait this long for --checker [default: 1m]
+    #[arg(long, value_name = "TIME", help_heading = VERDICT, hide_short_help = true)]
+    pub checker_timeout: Option<Setting<syntax::PositiveSeconds>>,
+
     /// Treat every protocol violation as a failure
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = VERDICT, hide_short_help = true)]
     pub strict: Option<bool>,
@@ -404,6 +413,11 @@ impl TestOptions {
                 text.push(join(directory, &program.path));
                 *setting = Setting::parse(text).expect("the path is not empty");
             }
+        }
+        if let Some(setting) = &mut self.checker
+            && setting.text().to_string_lossy().contains('/')
+        {
+            rebase(setting, directory);
         }
         let is_not_stdin = |text: &OsStr| text != "-";
         let schedule = self

@@ -95,8 +95,8 @@ fn shorten_run(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     compressed.into_iter().chain(truncated).flatten().collect()
 }
 
-fn lower_rate(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    let Rate::PerSecond(rate) = setup.options.rate else {
+fn lower_rate(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
+    let Some(rate) = report.plan.rate else {
         return Vec::new();
     };
     let slower = [16.0, 8.0, 4.0, 2.0].map(|divisor| {

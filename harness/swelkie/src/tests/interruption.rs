@@ -37,7 +37,7 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
             engine.handle(now, Input::Interrupt { signal: 15 });
         }
     });
-    let checked = check_run(&engine.into_outcome(), &plan.requirements, |_| {
+    let checked = check_run(&engine.into_outcome(), &plan.requirements, None, |_| {
         JournalAnalysis::default()
     });
     assert_eq!(checked.exit_status, 143);

@@ -44,7 +44,7 @@ fn run_counter(
 }
 
 fn validity(outcome: &FinishedRun) -> Validity {
-    check_run(outcome, &Requirements::default(), |_| {
+    check_run(outcome, &Requirements::default(), None, |_| {
         JournalAnalysis::default()
     })
     .verdict

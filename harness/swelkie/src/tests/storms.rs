@@ -111,7 +111,7 @@ fn endless_forwarding_is_a_storm() {
 #[test]
 fn storm_is_described_without_a_journal() {
     let outcome = run_storm(5, Latency::constant(Duration::from_millis(10)));
-    let checked = check_run(&outcome, &Requirements::default(), |_| {
+    let checked = check_run(&outcome, &Requirements::default(), None, |_| {
         JournalAnalysis::default()
     });
     assert_eq!(
@@ -214,7 +214,7 @@ fn gossip_during_quorum_reads_is_no_storm() {
                 options.recovery.fixed = fixed;
                 options.seed = Seed(seed);
             });
-            let checked = check_run(&outcome, &Requirements::default(), |_| {
+            let checked = check_run(&outcome, &Requirements::default(), None, |_| {
                 JournalAnalysis::default()
             });
             assert_eq!(checked.warnings, [""; 0]);
@@ -287,7 +287,7 @@ fn queued_storm_loses_the_last_values() {
             })
         };
         let outcome = run(make_node, Latency::constant(Duration::ZERO), |_| ());
-        let checked = check_run(&outcome, &Requirements::default(), |_| {
+        let checked = check_run(&outcome, &Requirements::default(), None, |_| {
             JournalAnalysis::default()
         });
         let kinds = checked

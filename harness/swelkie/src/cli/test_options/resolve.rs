@@ -79,6 +79,8 @@ impl TestOptions {
             agreement: value(&self.agreement),
             availability: value(&self.availability),
             assertions: values(&self.assert),
+            checker: value(&self.checker),
+            checker_timeout: value(&self.checker_timeout).unwrap_or(default.checker_timeout),
             strict: is_set(self.strict),
             allow_duplicates: self.duplicates == Some(DuplicateRule::Allow),
             engine: EngineOptions {
@@ -197,7 +199,9 @@ impl TestOptions {
     }
 
     fn nothing_to_test(&self) -> anyhow::Error {
-        let workload = value(&self.workload).unwrap_or_else(|| "broadcast".to_owned());
+        // Every node can run without operations.
+        let workload = value(&self.workload).filter(|name| name != "none");
+        let workload = workload.unwrap_or_else(|| "broadcast".to_owned());
         let examples = lists::example_nodes_for(&workload);
         usage_error(anyhow!(
             "nothing to test\nhelp: pass your program with --bin ./my-node, or a built-in node with --builtin ({examples})"

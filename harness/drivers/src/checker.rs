@@ -1,0 +1,137 @@
+//! Runs a user's checker program on a run directory.
+//!
+//! The program is started by a [supervisor](crate::supervisor), so neither it nor its descendants
+//! outlive the call. Its stdin is `/dev/null`, and only a bounded part of its output is kept.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use swelkie_store::check::external::{CheckerEnd, CheckerOutput};
+
+use crate::platform::{self, Poller};
+use crate::programs::StderrLog;
+use crate::supervisor::{IncarnationId, ProcessEvent, Spawn, Supervisor};
+
+/// The number of bytes of stdout that are kept.
+const MAX_STDOUT_LEN: usize = 64 << 10;
+/// The maximum time between checks for an interruption.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A program that checks a finished run.
+#[derive(Clone, Debug)]
+pub struct Checker {
+    /// The program as the user named it, for reports.
+    pub name: String,
+    /// The absolute path of the executable.
+    pub program: PathBuf,
+    /// The wall time after which the program is killed.
+    pub timeout: Duration,
+}
+
+impl Checker {
+    /// Runs the program in the current directory, with the absolute path of `run_dir` as its only
+    /// argument.
+    ///
+    /// `stop` is polled while the program runs, and returns a signal number to interrupt it. A
+    /// failure to run the program is reported as [`CheckerEnd::NotRun`].
+    #[must_use]
+    pub fn run(&self, run_dir: &Path, stop: &mut dyn FnMut() -> Option<i32>) -> CheckerOutput {
+        self.try_run(run_dir, stop)
+            .unwrap_or_else(|error| CheckerOutput::not_run(&self.name, error.to_string()))
+    }
+
+    fn try_run(
+        &self,
+        run_dir: &Path,
+        stop: &mut dyn FnMut() -> Option<i32>,
+    ) -> io::Result<CheckerOutput> {
+        let mut supervisor = Supervisor::start(None, None)?;
+        let mut poller = Poller::new()?;
+        poller.add_reader(supervisor.fd(), 0)?;
+        let (mut stdout_pipe, child_stdout) = OutputPipe::open(&poller)?;
+        let (mut stderr_pipe, child_stderr) = OutputPipe::open(&poller)?;
+        let spawn = Spawn {
+            incarnation_id: IncarnationId {
+                node: 0,
+                incarnation: 0,
+            },
+            name: "checker".to_owned(),
+            program: self.program.clone().into(),
+            args: vec![std::path::absolute(run_dir)?.into()],
+            env: Vec::new(),
+            cwd: std::env::current_dir()?,
+        };
+        let stdin = File::open("/dev/null")?.into();
+        supervisor.spawn(spawn, [stdin, child_stdout, child_stderr])?;
+
+        let mut stdout = Vec::new();
+        let mut stderr = StderrLog::create(PathBuf::new(), false)?;
+        // Reads one chunk from each pipe. Returns `true` if there was any output.
+        let mut read_output = |poller: &Poller| -> io::Result<bool> {
+            let (out, err) = (stdout_pipe.read(poller)?, stderr_pipe.read(poller)?);
+            stdout.extend(out.iter().take(MAX_STDOUT_LEN - stdout.len()));
+            stderr.write(err)?;
+            Ok(!out.is_empty() || !err.is_empty())
+        };
+        let start = platform::uptime();
+        let mut ready = Vec::new();
+        let end = loop {
+            match supervisor.poll_event()? {
+                Some(ProcessEvent::Exited { exit, .. }) => break CheckerEnd::Exited(exit),
+                Some(ProcessEvent::SpawnFailed { error, .. }) => break CheckerEnd::NotRun(error),
+                Some(ProcessEvent::Spawned { .. }) | None => {}
+            }
+            if let Some(signal) = stop() {
+                break CheckerEnd::Interrupted { signal };
+            }
+            if platform::uptime() - start >= self.timeout {
+                break CheckerEnd::TimedOut(self.timeout);
+            }
+            poller.wait(POLL_INTERVAL, &mut ready)?;
+            read_output(&poller)?;
+        };
+        // No writer remains after this, so the rest of the output is finite.
+        supervisor.shut_down()?;
+        while read_output(&poller)? {}
+        Ok(CheckerOutput {
+            name: self.name.clone(),
+            end,
+            stdout: String::from_utf8_lossy(&stdout).into_owned(),
+            stderr_tail: stderr.tail_excerpt(),
+        })
+    }
+}
+
+/// The read end of a pipe, which is closed at EOF.
+struct OutputPipe {
+    fd: Option<OwnedFd>,
+    buffer: Vec<u8>,
+}
+
+impl OutputPipe {
+    /// Creates a pipe that wakes `poller`. Also returns the write end.
+    fn open(poller: &Poller) -> io::Result<(OutputPipe, OwnedFd)> {
+        let (reader, writer) = platform::pipe()?;
+        platform::set_nonblocking(&reader)?;
+        poller.add_reader(&reader, 0)?;
+        let pipe = OutputPipe {
+            fd: Some(reader),
+            buffer: vec![0; 1 << 16],
+        };
+        Ok((pipe, writer))
+    }
+
+    /// Returns the next chunk without blocking. The chunk is empty if no data is available.
+    fn read(&mut self, poller: &Poller) -> io::Result<&[u8]> {
+        let Some(fd) = &self.fd else { return Ok(&[]) };
+        let len = platform::read(fd, &mut self.buffer)?;
+        if len == Some(0) {
+            poller.remove(fd)?;
+            self.fd = None;
+        }
+        Ok(&self.buffer[..len.unwrap_or(0)])
+    }
+}

@@ -1,0 +1,54 @@
+//! The `none` workload: nodes run and faults are injected, but there are no client operations.
+
+use swelkie_checkers::catalog::MetricCatalog;
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{History, Operation, ValueTable, Verdict, stats};
+use swelkie_protocol::Body;
+
+use crate::recorded::Schema;
+use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+
+/// A workload without operations.
+pub(crate) struct NoOperations;
+
+impl Workload for NoOperations {
+    fn name(&self) -> &'static str {
+        "none"
+    }
+
+    fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
+        None
+    }
+
+    fn request(&self, _invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
+        None
+    }
+
+    fn interpret<'b>(&mut self, _reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        unreachable!("the workload sends no requests")
+    }
+
+    fn result_field(&self, _f: &str) -> Option<&'static str> {
+        None
+    }
+
+    fn is_read_only(&self, _invocation: &Invocation) -> bool {
+        false
+    }
+
+    fn role(&self, _operation: &Operation) -> Role {
+        Role::Local
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::Unchecked
+    }
+
+    fn check(&self, _history: &History) -> Verdict {
+        Verdict::valid()
+    }
+
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &[]);
+    }
+}
