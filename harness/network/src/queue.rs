@@ -8,8 +8,8 @@
 //! latency, this is true of every item. Other items go to `wheel`, a radix heap with slots of 1,
 //! 64, 64², … nanoseconds. Fine slots are near the last due time and coarse slots are far from it.
 //! Time reaches a coarse slot only when the finer ones are empty, and its items are then
-//! redistributed to finer slots, or sorted if they are few. An item is therefore moved only a few
-//! times, regardless of the length of the queue.
+//! redistributed to finer slots. An item is therefore moved only a few times, regardless of the
+//! length of the queue.
 //!
 //! ```text
 //!                      last                                          due ──►
@@ -107,7 +107,7 @@ impl<T> Queue<T> {
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         let slots = self.wheel.slots.iter().flat_map(|slot| &slot.entries);
         let entries = self.first.iter().chain(&self.fifo).chain(slots);
-        entries.chain(&self.wheel.current).map(|entry| &entry.item)
+        entries.map(|entry| &entry.item).chain(&self.wheel.current)
     }
 
     /// Removes all items and resets the time to zero.
@@ -133,9 +133,6 @@ const BITS: u32 = 6;
 const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = u64::BITS.div_ceil(BITS) as usize;
 
-/// The largest number of items that are sorted instead of being redistributed to finer slots.
-const SORT_LIMIT: usize = 64;
-
 /// A radix heap: a priority queue whose minimum key never decreases.
 #[derive(Clone, Debug)]
 struct Wheel<T> {
@@ -143,10 +140,8 @@ struct Wheel<T> {
     last: u64,
     /// The earliest due time, or `u64::MAX` if the wheel is empty.
     next: u64,
-    /// The items that are due by `current_until`, sorted.
-    current: VecDeque<QueueEntry<T>>,
-    /// The end of the slot that was sorted into `current`, or `last` if none was.
-    current_until: u64,
+    /// Items due at `last`.
+    current: VecDeque<T>,
     /// An item's slot is determined by the most significant base-`2^BITS` digit in which its due
     /// time differs from `last`. The digit's position is the level, and its value is the slot.
     slots: Vec<Slot<T>>,
@@ -173,7 +168,6 @@ impl<T> Default for Wheel<T> {
             last: 0,
             next: u64::MAX,
             current: VecDeque::new(),
-            current_until: 0,
             slots: (0..LEVELS * SLOTS).map(|_| slot()).collect(),
             occupied: [0; LEVELS],
             levels: 0,
@@ -186,22 +180,15 @@ impl<T> Wheel<T> {
         entry.due = entry.due.max(self.last);
         self.next = self.next.min(entry.due);
         self.insert(entry);
-        // Insertion into a sorted list takes linear time, so go back to slots if it grows.
-        if self.current.len() > SORT_LIMIT && self.current_until > self.last {
-            self.current_until = self.last;
-            for entry in std::mem::take(&mut self.current) {
-                self.insert(entry);
-            }
-        }
     }
 
     fn insert(&mut self, entry: QueueEntry<T>) {
-        if entry.due <= self.current_until {
-            let index = self.current.partition_point(|other| other.due <= entry.due);
-            self.current.insert(index, entry);
+        let differing_bits = entry.due ^ self.last;
+        if differing_bits == 0 {
+            self.current.push_back(entry.item);
             return;
         }
-        let level = ((entry.due ^ self.last).ilog2() / BITS) as usize;
+        let level = (differing_bits.ilog2() / BITS) as usize;
         let digit = (entry.due >> (level as u32 * BITS)) as usize % SLOTS;
         let slot = &mut self.slots[level * SLOTS + digit];
         slot.next = slot.next.min(entry.due);
@@ -211,17 +198,17 @@ impl<T> Wheel<T> {
     }
 
     fn pop(&mut self) -> Option<QueueEntry<T>> {
-        if self.current.is_empty() {
-            self.advance();
-        }
-        let entry = self.current.pop_front()?;
-        self.last = entry.due;
-        self.next = match (self.current.front(), self.next_slot()) {
-            (Some(next), _) => next.due,
-            (None, Some(slot)) => self.slots[slot].next,
-            (None, None) => u64::MAX,
+        let due = self.next;
+        let item = match self.current.pop_front() {
+            Some(item) => item,
+            None => self.advance()?,
         };
-        Some(entry)
+        if self.current.is_empty() {
+            self.next = self
+                .next_slot()
+                .map_or(u64::MAX, |slot| self.slots[slot].next);
+        }
+        Some(QueueEntry { due, item })
     }
 
     fn clear(&mut self) {
@@ -235,7 +222,6 @@ impl<T> Wheel<T> {
             self.slots[index].entries.clear();
         }
         self.current.clear();
-        self.current_until = 0;
         self.last = 0;
         self.next = u64::MAX;
     }
@@ -249,11 +235,10 @@ impl<T> Wheel<T> {
         Some(level * SLOTS + self.occupied[level].trailing_zeros() as usize)
     }
 
-    /// Advances time to the next slot, and moves its items to `current` or to finer slots.
-    fn advance(&mut self) {
-        let Some(index) = self.next_slot() else {
-            return;
-        };
+    /// Advances time to the next slot. Returns its earliest item and redistributes the others to
+    /// finer slots.
+    fn advance(&mut self) -> Option<T> {
+        let index = self.next_slot()?;
         let level = index / SLOTS;
         self.occupied[level] &= self.occupied[level] - 1;
         if self.occupied[level] == 0 {
@@ -262,13 +247,9 @@ impl<T> Wheel<T> {
         let slot = &mut self.slots[index];
         self.last = slot.next;
         slot.next = u64::MAX;
-        if slot.entries.len() <= SORT_LIMIT {
-            self.current_until = self.last | ((1 << (level as u32 * BITS)) - 1);
-            slot.entries.sort_by_key(|entry| entry.due);
-            self.current.extend(slot.entries.drain(..));
-            return;
+        if slot.entries.len() == 1 {
+            return slot.entries.pop().map(|entry| entry.item);
         }
-        self.current_until = self.last;
         let mut entries = std::mem::take(&mut slot.entries);
         entries.drain(..).for_each(|entry| self.insert(entry));
         // Keep the slot's allocation only if it is small. Otherwise the slots together would retain
@@ -276,6 +257,7 @@ impl<T> Wheel<T> {
         if entries.capacity() <= 1024 {
             self.slots[index].entries = entries;
         }
+        self.current.pop_front()
     }
 }
 
@@ -286,25 +268,6 @@ mod tests {
 
     fn drain<T>(queue: &mut Queue<T>) -> Vec<T> {
         std::iter::from_fn(|| queue.pop(Time::MAX).map(|(_, item)| item)).collect()
-    }
-
-    #[test]
-    fn sorted_slot_accepts_many_later_insertions() {
-        const SLOT: u64 = 1 << 30;
-        let mut queue = Queue::default();
-        for due in [4 * SLOT, SLOT, 2 * SLOT - 1] {
-            queue.push(Time(due), (due, 0));
-        }
-        assert_eq!(queue.pop(Time::MAX), Some((Time(SLOT), (SLOT, 0))));
-        let mut expected = vec![(2 * SLOT - 1, 0), (4 * SLOT, 0)];
-        for order in 1..1000 {
-            let due = SLOT + order * 7919 % 300 * 1000;
-            queue.push(Time(due), (due, order));
-            expected.push((due, order));
-        }
-        assert!(queue.wheel.current.len() <= SORT_LIMIT);
-        expected.sort_unstable();
-        assert_eq!(drain(&mut queue), expected);
     }
 
     #[test]
