@@ -33,7 +33,8 @@ pub enum Comparison {
 }
 
 impl Comparison {
-    /// Two-character operators come first, so that `<=` is not parsed as `<`.
+    /// The comparison operators. Two-character operators come first, so that `<=` is not parsed as
+    /// `<`.
     const OPERATORS: [(&str, Comparison); 6] = [
         ("<=", Comparison::AtMost),
         (">=", Comparison::AtLeast),
@@ -97,7 +98,7 @@ enum Reason {
     Operand(OperandError),
     #[error("unknown metric; did you mean `{0}`?")]
     MisspelledMetric(String),
-    #[error("unknown metric; see `metrics` in the `results.json` of any run for valid names")]
+    #[error("unknown metric; `swelkie show --metrics` lists the metrics of a stored run")]
     UnknownMetric,
     #[error("{name} is a duration; add a unit, such as `{number}ms` or `{number}s`")]
     MissingUnit { name: String, number: String },

@@ -84,7 +84,7 @@ pub fn check(history: &History, required: Option<Availability>) -> Verdict {
         Some(Availability::Total) => (ok == completed, "every operation".to_owned()),
         Some(Availability::AtLeast(minimum)) => (
             fraction >= minimum,
-            format!("at least {} %", percent(minimum)),
+            format!("at least {}%", percent(minimum)),
         ),
     };
     if !enough {
@@ -97,7 +97,7 @@ pub fn check(history: &History, required: Option<Availability>) -> Verdict {
         let first = &history.operations[failed[0]];
         let cause = first.cause.as_ref().map_or("", |cause| cause.kind.as_str());
         let text = format!(
-            "{ok} of {completed} operations succeeded ({} %), expected {expected}; the first failure was {} on {} at {} ({})",
+            "{ok} of {completed} operations succeeded ({}%), expected {expected}; the first failure was {} on {} at {} ({})",
             percent(fraction),
             first.f,
             history.nodes[first.node].name,
@@ -183,7 +183,7 @@ mod tests {
         assert!(
             verdict.anomalies[0]
                 .text
-                .contains("3 of 4 operations succeeded (75 %)"),
+                .contains("3 of 4 operations succeeded (75%)"),
             "{}",
             verdict.anomalies[0].text
         );

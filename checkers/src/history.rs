@@ -105,7 +105,7 @@ pub struct Operation {
     pub phase: Phase,
     /// The function name, such as `broadcast` or `read` (Jepsen's `:f`).
     pub f: &'static str,
-    /// The argument.
+    /// The argument with which the operation was invoked.
     pub input: Value,
     /// The invocation time.
     pub invoked: Nanos,

@@ -124,7 +124,7 @@ struct Vanished {
     value: ValueId,
     /// The first read of the incarnation that returned the value.
     present_in: u32,
-    /// A read that was invoked after that one completed, and omitted the value.
+    /// A read that omitted the value, although it was invoked after `present_in` completed.
     absent_from: u32,
 }
 

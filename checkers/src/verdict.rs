@@ -272,7 +272,7 @@ pub struct MissingValue {
 pub struct Warning {
     /// A stable identifier, such as `never-succeeded`.
     pub kind: &'static str,
-    /// The explanation.
+    /// A human-readable explanation.
     pub text: String,
 }
 

@@ -38,7 +38,7 @@ pub struct NodeEntry {
     pub guarantees: Guarantees,
     /// `true` for nodes that are not meant for users: buggy nodes and the benchmark load.
     pub hidden: bool,
-    /// The family of the dissemination strategy, or `None` if the node is not a strategy.
+    /// The family of the gossip strategy, or `None` if the node is not a strategy.
     pub family: Option<&'static str>,
     /// `true` if the node uses real files or locks, so that it cannot run in simulation.
     pub process_only: bool,
@@ -201,16 +201,17 @@ mod tests {
     #[test]
     fn errors_suggest_valid_alternatives() {
         let unknown = message("flood-rety:retry=1s");
-        let expected = "unknown built-in node `flood-rety`: did you mean `flood-retry`? (known: ";
+        let expected =
+            "unknown built-in node `flood-rety`; did you mean `flood-retry`? (expected one of: ";
         assert!(unknown.starts_with(expected), "{unknown}");
         assert!(unknown.contains(", sample") && !unknown.contains("broken-"));
         assert_eq!(
             message("flood-retry:rety=1s"),
-            "`flood-retry` has no parameter `rety`: did you mean `retry`? (known: retry, batch)"
+            "`flood-retry` has no parameter `rety`; did you mean `retry`? (expected one of: retry, batch)"
         );
         assert_eq!(
             message("flood:batch=3"),
-            "`flood` has no parameter `batch` (it has none)"
+            "`flood` has no parameter `batch` (it takes no parameters)"
         );
         assert_eq!(
             message("flood-retry:batch=0"),
@@ -255,8 +256,10 @@ mod tests {
                 Ok(name) => assert_eq!(name, entry.name),
                 Err(error) => {
                     assert!(entry.family.is_none());
-                    let start =
-                        format!("`{}` is not a dissemination strategy (known: ", entry.name);
+                    let start = format!(
+                        "`{}` is not a gossip strategy (expected one of: ",
+                        entry.name
+                    );
                     assert!(error.to_string().starts_with(&start), "{error}");
                 }
             }

@@ -101,7 +101,7 @@ pub struct StrategyInfo {
     /// The parameters that a node spec can set.
     pub parameters: &'static [Parameter],
     /// The faults under which the strategy guarantees delivery.
-    pub promises: Guarantees,
+    pub guarantees: Guarantees,
 }
 
 /// A dissemination protocol. See the [module documentation](self) for the contract.

@@ -36,7 +36,7 @@ pub(super) trait Search {
     fn progress(&self) -> Position;
 }
 
-/// The number of steps that a search takes before the next one gets its turn.
+/// The number of steps that a search takes before it yields to the next search algorithm.
 const STEPS_PER_TURN: u64 = 1 << 14;
 
 /// Checks `calls` against any `model`, with a breadth-first search of each partition.

@@ -141,7 +141,8 @@ fn expected(builder: &HistoryBuilder, facts: &Facts) -> BTreeMap<&'static str, u
     kinds
 }
 
-/// Returns the anomaly kinds that have a metric. `leaked` has one only if a value is restricted.
+/// Returns the anomaly kinds for which the checker reports a count. `leaked` is included only if
+/// some value has a restricted audience.
 fn kinds(restricted: &AudienceMap) -> Vec<&'static str> {
     let leaked = (!restricted.is_empty()).then_some(LEAKED);
     KINDS.into_iter().chain(leaked).collect()

@@ -1,4 +1,4 @@
-//! Decides the requested models with the check that each of them needs.
+//! Selects and runs the checks that decide whether each requested consistency model holds.
 
 use std::cell::OnceCell;
 

@@ -52,10 +52,10 @@ pub(super) enum Isolation {
 #[derive(Clone, Copy, Debug, Default)]
 struct Lifetime {
     key: ValueId,
-    /// Must follow the commit of every earlier version.
+    /// The graph node that must follow the commit of every earlier version.
     begin: Node,
     commit: Node,
-    /// Follows every reader, and must precede the commit of every later version.
+    /// The graph node that follows every reader and must precede the commit of every later version.
     release: Node,
 }
 

@@ -499,7 +499,7 @@ impl Driver<'_> {
             Halt::Idle | Halt::Interrupted => return Ok(()),
             Halt::InfiniteLoop => Input::Runaway {
                 description: format!(
-                    "{name} ran for seconds without blocking, and may be in an infinite loop"
+                    "{name} ran for several seconds without blocking, and may be in an infinite loop"
                 ),
             },
             Halt::MemoryLimit => Input::Runaway {
@@ -509,10 +509,11 @@ impl Driver<'_> {
             },
             Halt::BusyWait => Input::SimulatorLimit {
                 node,
-                reason: "a thread ran for seconds without blocking. It may be busy-waiting for \
+                reason:
+                    "a thread ran for several seconds without blocking. It may be busy-waiting for \
                  another thread, a timer or a message, which the simulator holds back while the \
                  thread runs"
-                    .to_owned(),
+                        .to_owned(),
             },
             Halt::Blocked { call } => Input::SimulatorLimit {
                 node,

@@ -47,7 +47,7 @@ pub struct Config {
     pub journal: JournalConfig,
 }
 
-/// User options that need no resolution. A new option only needs a flag and a use in the engine.
+/// Options that are passed from the command line to the engine unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EngineOptions {
     /// The maximum number of operations, all of which are kept in memory. Reaching it ends the main

@@ -80,7 +80,7 @@ pub enum CellTopology {
         name: String,
         /// A hash of the file's contents.
         digest: u64,
-        /// The graph.
+        /// The neighbors of each node.
         neighbors: Arc<Adjacency>,
     },
 }

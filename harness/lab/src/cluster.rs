@@ -35,7 +35,7 @@ pub struct Cluster {
 pub(super) enum AnyTransport {
     /// The fast path for a constant latency without uplink limits or faults.
     Rounds(Box<Rounds>),
-    /// The general transport.
+    /// The transport that simulates the full network model.
     Network(Box<NetworkTransport>),
 }
 

@@ -1,4 +1,4 @@
-//! Monte Carlo simulation of dissemination strategies.
+//! Monte Carlo simulation of gossip strategies.
 //!
 //! The lab runs the same strategies as the built-in nodes, but in virtual time and with typed
 //! messages instead of JSON. A *trial* simulates one cluster with its own seed, so results do not

@@ -128,7 +128,7 @@ pub enum Arrival<P> {
     Dropped {
         /// The message.
         packet: Packet<P>,
-        /// The partition.
+        /// The partition that dropped the message.
         fault: FaultId,
     },
 }

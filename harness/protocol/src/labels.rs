@@ -5,7 +5,7 @@ use std::fmt;
 /// The urgency of a broadcast value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Priority {
-    /// May be delayed to fill a batch.
+    /// A value that may be delayed to fill a batch.
     Bulk,
     /// The default priority.
     #[default]

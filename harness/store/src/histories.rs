@@ -20,6 +20,7 @@ use std::io::{self, Read};
 
 use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_protocol::text::alternatives;
 use swelkie_protocol::text::short;
 use swelkie_workloads::Workload;
 use swelkie_workloads::recorded::{DecodeError, Decoder, Schema};
@@ -39,7 +40,7 @@ pub enum Error {
     /// The input could not be read.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// An event is not understood.
+    /// An event is malformed.
     #[error("line {line}: {message}")]
     Malformed {
         /// The line on which the event starts, from 1.
@@ -60,7 +61,7 @@ pub enum Error {
 /// The reason why an event is rejected. [`Error::Malformed`] adds its line number.
 #[derive(Debug, thiserror::Error)]
 enum EventError {
-    #[error("{field} is {found}; expected {expected}")]
+    #[error("`{field}` is {found}; expected {expected}")]
     UnexpectedField {
         field: &'static str,
         found: String,
@@ -202,7 +203,8 @@ impl<'a> Reader<'a> {
             }
         };
         let Some(f) = known else {
-            return Err(unexpected("f", f.as_deref(), &self.operations.join(", ")));
+            let expected = alternatives(self.operations.iter().copied(), "");
+            return Err(unexpected("f", f.as_deref(), &expected));
         };
         self.advance(event.time)?;
         let outcome = match kind.as_deref() {

@@ -48,7 +48,7 @@ pub enum UsageError {
         reason: &'static str,
     },
     /// A program was given for a node that does not exist.
-    #[error("--bin {name}=…: unknown node `{name}` (the nodes are {})", .nodes.join(", "))]
+    #[error("--bin {name}=…: unknown node `{name}` (expected one of: {})", .nodes.join(", "))]
     UnknownNode {
         /// The unknown name.
         name: String,

@@ -56,13 +56,13 @@ pub struct Hunt {
     pub runs: u64,
     /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
-    /// The number of runs that showed a new [order of events](EventOrderings).
+    /// The number of runs that produced a new [event sequence](EventOrderings).
     pub novel: u64,
     /// The warnings of all runs.
     pub warnings: Warnings,
     /// The findings, ordered by their first runs.
     pub findings: Vec<Finding>,
-    /// Each order of events, and the run that showed it if only one run did.
+    /// Each event sequence, and the run that produced it if only one run did.
     orders: BTreeMap<u64, Option<RunId>>,
 }
 
@@ -72,7 +72,7 @@ pub struct Hunter<'a> {
     budget: Duration,
     on_run: &'a (dyn Fn(&Hunt, &[Finding]) + Sync),
     hunt: Mutex<Hunt>,
-    /// Set when a run cannot be started, which ends the hunt.
+    /// `true` if a run could not be started, which ends the hunt.
     has_error: AtomicBool,
 }
 
@@ -212,10 +212,10 @@ impl Hunt {
         }
     }
 
-    /// Estimates the probability that one more run shows a new order of events or a new cause.
+    /// Estimates the probability that another run finds a new event sequence or a new cause.
     ///
     /// Uses the Good-Turing estimator: the fraction of runs that are the only run to show some
-    /// order or cause. If there is no such run, returns the upper bound `3 / runs` (the rule of
+    /// sequence or cause. If there is no such run, returns the upper bound `3 / runs` (the rule of
     /// three). The flag is `true` for an estimate and `false` for an upper bound.
     #[must_use]
     pub fn discovery_probability(&self) -> (f64, bool) {

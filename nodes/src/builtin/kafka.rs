@@ -25,7 +25,7 @@ use swelkie_protocol::{ErrorCode, Message, NodeId};
 use crate::node::{Context, Node};
 use crate::requests;
 
-/// A log node backed by `lin-kv`. See the [module documentation](self).
+/// A Kafka-style log server backed by `lin-kv`. See the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct Kafka {
     /// A seeded bug: append with `write` instead of `cas`, so two sends can get the same offset.

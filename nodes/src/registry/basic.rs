@@ -1,4 +1,4 @@
-//! Registry entries for the built-in nodes that are not dissemination strategies.
+//! Registry entries for the built-in nodes that are not gossip strategies.
 
 use super::{Guarantees, Kind, NodeEntry, Parameter};
 use crate::builtin::counter::{Counter, DeltaSign};

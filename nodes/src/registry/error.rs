@@ -9,7 +9,7 @@ use super::{ConfigError, NodeEntry, Parameter, entries, find};
 pub enum SpecError {
     /// No built-in node has this name.
     #[error(
-        "unknown built-in node `{}`{} (known: {})",
+        "unknown built-in node `{}`{} (expected one of: {})",
         .name.escape_debug(),
         suggestion(.name, entries().map(|entry| entry.name)),
         node_names(|entry| !entry.hidden)
@@ -50,12 +50,12 @@ pub enum SpecError {
     Conflict {
         /// The spec as written.
         spec: String,
-        /// The conflict.
+        /// The reason why the parameters conflict.
         reason: ConfigError,
     },
-    /// The node is not a dissemination strategy.
+    /// The node is not a gossip strategy.
     #[error(
-        "`{name}` is not a dissemination strategy (known: {})",
+        "`{name}` is not a gossip strategy (expected one of: {})",
         node_names(|entry| entry.family.is_some())
     )]
     NotAStrategy {
@@ -72,7 +72,7 @@ impl SpecError {
 }
 
 fn suggestion(name: &str, known: impl Iterator<Item = &'static str>) -> String {
-    closest(name, known).map_or_else(String::new, |name| format!(": did you mean `{name}`?"))
+    closest(name, known).map_or_else(String::new, |name| format!("; did you mean `{name}`?"))
 }
 
 fn node_names(include: impl Fn(&NodeEntry) -> bool) -> String {
@@ -91,9 +91,9 @@ fn parameter_names(node: &str) -> impl Iterator<Item = &'static str> {
 fn known_parameters(node: &str) -> String {
     let names: Vec<_> = parameter_names(node).collect();
     if names.is_empty() {
-        "it has none".to_owned()
+        "it takes no parameters".to_owned()
     } else {
-        format!("known: {}", names.join(", "))
+        format!("expected one of: {}", names.join(", "))
     }
 }
 

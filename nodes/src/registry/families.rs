@@ -1,4 +1,4 @@
-//! Registry entries for the dissemination strategies.
+//! Registry entries for the gossip strategies.
 //!
 //! One line in the `strategies!` list makes a strategy available in specs, as a protocol node and
 //! in `swelkie lab`, and states its use case.
@@ -17,7 +17,7 @@ const fn entry<S: Strategy + 'static>() -> NodeEntry {
         summary: info.summary,
         workloads: WORKLOADS,
         parameters: info.parameters,
-        guarantees: info.promises,
+        guarantees: info.guarantees,
         hidden: false,
         family: Some(info.family),
         process_only: false,
@@ -56,22 +56,22 @@ strategies! {
     anti_entropy::AntiEntropy<anti_entropy::SetHash> => "sets that are usually in sync",
     anti_entropy::AntiEntropy<anti_entropy::Bloom> => "large sets whose updates must spread quickly",
     anti_entropy::AntiEntropy<anti_entropy::Merkle> => "large sets with few differences",
-    anti_entropy::AntiEntropy<anti_entropy::Scuttlebutt> => "decentralized clusters: few messages, few bytes",
+    anti_entropy::AntiEntropy<anti_entropy::Scuttlebutt> => "low message and byte counts without a hub",
     flood::Flood => "a first implementation",
     flood::Forever => "demonstrating a message storm",
     flood::OwnFile => "inspecting each node's values on disk",
     flood::Retry => "the simplest fault-tolerant node",
-    flood::GSet => "the lowest latency, if messages are free",
+    flood::GSet => "the lowest latency, at any message cost",
     sample::Sample => "measuring the required fanout (swelkie lab)",
     sample::SampleRounds => "high update rates, if some loss is acceptable",
-    sample::Gossip => "radio networks: some nodes forward, most receive",
-    sample::RandomViews => "large clusters without loss: 3 messages per node",
+    sample::Gossip => "radio networks, where few nodes need to forward",
+    sample::RandomViews => "large lossless clusters, at 3 messages per node",
     rumor::Monger => "reaching most of a large cluster cheaply",
-    hierarchy::Leader => "teams: values with priorities or limited audiences",
+    hierarchy::Leader => "values with priorities or limited audiences",
     lifetime::Expiring => "values that become obsolete",
     lifetime::Strangers => "distant groups that rarely communicate",
     shared_with::SharedWith => "tracking which peers have each value",
-    state::HopLimit => "values of only local interest",
+    state::HopLimit => "values that only nearby nodes need",
     state::Visited => "nodes that keep no per-peer state",
     tree::Hub => "the fewest messages, as long as the hub is up",
     tree::HubAcked => "the fewest messages with fault tolerance",

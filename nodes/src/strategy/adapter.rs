@@ -70,7 +70,7 @@ enum Topology {
     Listed(Vec<Peer>),
 }
 
-/// A stored line other than the strategy's own records.
+/// A record that the adapter stores on disk, alongside the strategy's own records.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum StoredLine<'a> {

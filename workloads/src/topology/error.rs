@@ -92,7 +92,7 @@ pub enum TopologyError {
     DuplicateNeighbor {
         /// The node whose list contains the duplicate.
         node: String,
-        /// The duplicate.
+        /// The neighbor that is listed twice.
         neighbor: String,
     },
 }

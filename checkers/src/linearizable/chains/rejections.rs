@@ -206,8 +206,8 @@ impl<'a> Linearization<'a> {
         misfits
     }
 
-    /// Searches the segment around each misfit for a linearization, and returns `true` if all
-    /// searches succeed. Doubles the radius of the misfits in each segment whose search fails.
+    /// Searches for a linearization of the history segment around each [`Misfit`], and returns
+    /// `true` if all searches succeed. If a search fails, widens that segment for the next attempt.
     fn search_segments(&self, misfits: &mut [Misfit], steps: &mut u64) -> bool {
         let mut all_succeeded = true;
         let calls = self.chains.calls;

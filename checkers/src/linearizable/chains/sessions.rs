@@ -33,7 +33,7 @@ struct Step {
 }
 
 impl Guarantee {
-    /// All guarantees.
+    /// All session guarantees.
     #[cfg(test)]
     pub(crate) const ALL: [Guarantee; 3] = [
         Guarantee::Sequential,

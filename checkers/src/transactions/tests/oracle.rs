@@ -25,9 +25,9 @@ pub(crate) enum Axiom {
     Monotonic,
     /// All reads of a transaction see the same transactions.
     Atomic,
-    /// Whatever is visible to a visible transaction is visible.
+    /// Visibility is transitive.
     Transitive,
-    /// Whatever commits before a visible transaction is visible.
+    /// If a transaction is visible, so is every transaction that committed before it.
     Prefix,
     /// Of two transactions that write the same key, one sees the other.
     NoConflict,

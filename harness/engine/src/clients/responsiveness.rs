@@ -8,7 +8,7 @@
 //!
 //! A node that wraps a consensus library may use one type for requests and responses alike. Gossip
 //! on synchronized timers looks the same, so such a message counts only if it is both immediate
-//! and off the node's own rhythm.
+//! and outside the node's periodic schedule.
 
 use std::hash::BuildHasher as _;
 use std::time::Duration;
@@ -35,7 +35,7 @@ struct Exchanges {
     immediate: u64,
 }
 
-/// The intervals at which a node sends one type, to whichever peers.
+/// The interval at which a node periodically sends one message type, to any peer.
 #[derive(Default)]
 struct Rhythm {
     last: Option<Time>,

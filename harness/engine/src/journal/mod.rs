@@ -320,7 +320,8 @@ impl Journal {
         body: &Body,
         value_count: usize,
     ) {
-        /// Longer bodies usually hold the sender's whole state, and would soon fill the disk again.
+        /// The maximum length of a retained body, in bytes. Longer bodies usually hold the sender's
+        /// whole state, and would soon fill the disk again.
         const MAX_BODY_LEN: usize = 4096;
         let over_limit = self.config.messages && self.omission.is_some();
         if !over_limit || self.omission == Some(Omitted::Everything) {

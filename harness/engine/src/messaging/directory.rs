@@ -12,7 +12,7 @@ pub struct Directory {
     layout: Layout,
     /// The name of each endpoint.
     names: Vec<NodeId>,
-    /// Nodes and services only. A client's endpoint is computed from its name.
+    /// The endpoint of each node and service. A client's endpoint is computed from its name.
     by_name: FxHashMap<NodeId, Endpoint>,
     /// `true` if each node `i` is named `n{i}`, so that its endpoint can be computed too.
     default_names: bool,

@@ -183,9 +183,9 @@ fn search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diagnostic
         .map_err(|error| {
             let key = match error {
                 CandidatesError::TooFewNodes => "nodes",
-                CandidatesError::Strategy(_) | CandidatesError::UnknownParameter { .. } => {
-                    "strategy"
-                }
+                CandidatesError::Strategy(_)
+                | CandidatesError::NoNumericParameters(_)
+                | CandidatesError::UnknownParameter { .. } => "strategy",
                 CandidatesError::ResolutionForCount(_) | CandidatesError::Resolution(_) => {
                     "resolution"
                 }

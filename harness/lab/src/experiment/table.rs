@@ -48,7 +48,7 @@ const NO_DATA: &str = "–";
 pub struct Table {
     /// The column headers.
     pub headers: Vec<String>,
-    /// The rows.
+    /// The formatted cells of each row.
     pub rows: Vec<Vec<String>>,
     /// The number of leading, left-aligned text columns. The others are right-aligned numbers.
     pub text_columns: usize,

@@ -143,7 +143,7 @@ fn unknown_strategy_points_at_its_value() {
         (
             "defaults.strategy = ",
             "'echo'",
-            "`echo` is not a dissemination strategy",
+            "`echo` is not a gossip strategy",
         ),
         (search, "'smple:k={k}'", "did you mean `sample`?"),
     ] {

@@ -35,6 +35,9 @@ pub enum CandidatesError {
         /// The numeric parameters of the strategy.
         known: Vec<&'static str>,
     },
+    /// The strategy has no parameter that is a count or a fraction.
+    #[error("`{0}` has no count or fraction parameter to vary; see `swelkie list strategies`")]
+    NoNumericParameters(String),
     /// A resolution was given for an integer parameter.
     #[error("`resolution` applies only to fractions, and `{0}` is an integer")]
     ResolutionForCount(String),
@@ -67,6 +70,9 @@ impl Candidates {
         let is_count = |kind| matches!(kind, Kind::Count | Kind::Number);
         let is_numeric = |kind| is_count(kind) || kind == Kind::Fraction;
         let numeric = entry.parameters.iter().filter(|spec| is_numeric(spec.kind));
+        if numeric.clone().next().is_none() {
+            return Err(CandidatesError::NoNumericParameters(name.to_owned()));
+        }
         let Some(spec) = numeric.clone().find(|spec| spec.name == parameter) else {
             return Err(CandidatesError::UnknownParameter {
                 strategy: name.to_owned(),

@@ -14,7 +14,8 @@ use crate::result::VERSION;
 /// The widest range of counts that can confirm an expected count, in steps.
 const MAX_COUNT_STEPS: usize = 2;
 
-/// The largest half-width of a range that can confirm an expected fraction, relative to it.
+/// The maximum half-width of a threshold range that confirms an expected value, as a fraction of
+/// that value.
 const MAX_RELATIVE_MARGIN: f64 = 0.1;
 
 /// The result of a threshold search.

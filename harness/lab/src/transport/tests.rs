@@ -61,7 +61,7 @@ impl<const STORES: bool> Strategy for Chatter<STORES> {
         family: "test",
         summary: "logs its inputs",
         parameters: &[],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
     const DURABLE: bool = STORES;
     type Config = Log;

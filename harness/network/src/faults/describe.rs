@@ -5,7 +5,7 @@ use super::kinds::FaultEffect;
 use super::{Action, Participants};
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
-/// Longer lists of names are abbreviated.
+/// The maximum number of names in a description. Longer lists of names are abbreviated.
 const MAX_LISTED_NAMES: usize = 8;
 
 /// Describes the effect and the targets of an action.

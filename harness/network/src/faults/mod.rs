@@ -190,14 +190,14 @@ pub enum Action {
     Link {
         /// The affected links.
         links: Links,
-        /// The effect.
+        /// The effect on messages that cross the selected links.
         fault: LinkFault,
     },
     /// A fault on node processes.
     Process {
         /// The indices of the affected nodes, in ascending order.
         nodes: Vec<usize>,
-        /// The effect.
+        /// The effect on the processes of the target nodes.
         fault: ProcessFault,
         /// `true` if the nodes stay down after the final heal. Such nodes are not checked.
         forever: bool,

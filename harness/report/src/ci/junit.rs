@@ -318,7 +318,7 @@ fn system_err(attachments: &Attachments) -> String {
 
 /// Escapes and truncates `text` for use as a single-line attribute value.
 fn attribute_text(text: &str) -> String {
-    /// Longer than any name or headline that Swelkie generates.
+    /// A length limit that exceeds any name or headline that Swelkie generates.
     const MAX_CHARS: usize = 4000;
     truncate_chars(
         &escape_attachment_markers(&printable(text).replace('\n', " ")),

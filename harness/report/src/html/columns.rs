@@ -152,7 +152,7 @@ impl Columns {
 }
 
 thread_local! {
-    /// Reused across columns, because the compressor's tables are larger than most columns.
+    /// A compressor that is reused across columns, because its tables are larger than most columns.
     static COMPRESSOR: RefCell<Deflate> = RefCell::new(Deflate::new(LEVEL, false, 15));
 }
 

@@ -9,9 +9,9 @@ use swelkie_store::archive::{Completion, Operations, Role};
 use super::columns::Columns;
 use super::data::Endpoints;
 
-/// Longer values are truncated.
+/// The maximum length of a value, in bytes. Longer values are truncated.
 const MAX_VALUE_BYTES: usize = 16 << 10;
-/// The truncation length once the total budget is used up.
+/// The length to which values are truncated once the size budget for all values is exhausted.
 const OVER_BUDGET_BYTES: usize = 64;
 
 /// A size budget for the inputs, outputs and errors of operations.

@@ -51,7 +51,7 @@ pub(crate) fn router(directory: PathBuf) -> Router {
 /// The state that all handlers share.
 struct Store {
     directory: PathBuf,
-    /// Held while a run's journal is loaded, which can take a lot of memory.
+    /// A lock that is held while a run's journal is loaded, which can take a lot of memory.
     loading: Mutex<()>,
 }
 

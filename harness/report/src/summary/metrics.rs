@@ -150,7 +150,7 @@ fn recovery(report: &Report) -> Option<Fact> {
             )
         }
         Some(duration) => format!("{} after the last fault, {rounds}", format_metric(duration)),
-        None => format!("not reached in {rounds}"),
+        None => format!("no convergence after {rounds}"),
     };
     Some(("recovery", text))
 }

@@ -190,7 +190,7 @@ dropped       node-down 1,234, partition 9
 duplicated    1 message
 stable after  81.0 ms p50, 402 ms p99, 402 ms max
 propagation   90.0 ms p50, 250 ms p99, 250 ms max, at most 3 hops, 1.25 redundant deliveries per value
-recovery      not reached in 27 read rounds
+recovery      no convergence after 27 read rounds
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
 
 fault        description             start      end    affected

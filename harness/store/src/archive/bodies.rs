@@ -8,7 +8,7 @@ use super::messages::{Messages, Row};
 
 /// A reader of message bodies that buffers 1 MiB of the journal at a time.
 ///
-/// It is meant for reading most bodies in row order. Any other order works, but is slow.
+/// Optimized for reading most bodies in row order. Any other order works, but is slow.
 pub struct Bodies<'a> {
     file: Option<&'a File>,
     buffer: Vec<u8>,

@@ -153,7 +153,7 @@ fn responsible_faults<'a>(
     faults.iter().filter(is_responsible).collect()
 }
 
-/// Formats the number of values missing per node: `7 values never reached n1 and n2 (5 for n0)`.
+/// Formats the number of values missing per node: `7 values never reached n1; 5 never reached n0`.
 fn describe_missing(cases: &[MissingCase], verb: &str) -> String {
     let mut by_node: BTreeMap<usize, usize> = BTreeMap::new();
     for &node in cases.iter().flat_map(|case| &case.missing.nodes) {
@@ -174,11 +174,11 @@ fn describe_missing(cases: &[MissingCase], verb: &str) -> String {
     };
     let text = format!("{subject} {verb} {}", list(&names, MAX_NAMES));
     let others: Vec<String> = groups
-        .map(|(count, names)| format!("{count} for {}", list(&names, MAX_NAMES)))
+        .map(|(count, names)| format!("{count} {verb} {}", list(&names, MAX_NAMES)))
         .collect();
     match others.is_empty() {
         true => text,
-        false => format!("{text} ({})", others.join(", ")),
+        false => format!("{text}; {}", others.join("; ")),
     }
 }
 
@@ -242,7 +242,9 @@ fn describe_not_stored(cases: &[MissingCase], last_read_times: &[Nanos]) -> Stri
         let arrival = &case.path.arrivals[case.path.endpoints[node].latest?];
         let (from, to) = (arrival.from.as_str(), arrival.to.as_str());
         let (value, time) = (short(&case.path.value), timestamp(arrival.at_ns));
-        Some(format!(": {to} received {value} from {from} at {time}"))
+        Some(format!(
+            ": {to} received value {value} from {from} at {time}"
+        ))
     });
     format!(
         "{} received {}, but reads do not return {}{}",

@@ -34,7 +34,7 @@ use requests::RequestAnalysis;
 pub struct Cause {
     /// An identifier that is the same for the same defect in every run.
     ///
-    /// It is the anomaly kind followed by the proved reason, if any: `lost/not-retried` or `lost`.
+    /// The format is the anomaly kind and its proven reason, if any: `lost/not-retried` or `lost`.
     /// A reason that can produce several kinds of anomaly appears alone: `overwritten`.
     pub key: String,
     /// The number of anomalies of each kind, including those that the report does not list.

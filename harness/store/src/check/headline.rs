@@ -122,6 +122,11 @@ pub(crate) fn describe_valid(
             grouped(ok),
             plural(total, "transaction")
         );
+        // Transactions without a definite outcome may have committed too.
+        let indeterminate = metric("ops.info") + metric("ops.pending");
+        if indeterminate > 0 {
+            text += &format!(", {} indeterminate", grouped(indeterminate));
+        }
     } else if ok < total {
         text += &format!(
             "; {} of {} succeeded",
@@ -319,5 +324,14 @@ mod tests {
         let text = headline("txn-list-append", &format!("n0 txn ok {append} {append}"));
         assert!(text.contains("strict-serializable"), "{text}");
         assert!(text.ends_with("; 1 of 1 transaction committed"), "{text}");
+    }
+
+    #[test]
+    fn transactions_mention_indeterminate_outcomes() {
+        let (first, second) = (r#"[["append",0,1]]"#, r#"[["append",0,2]]"#);
+        let history = format!("n0 txn ok {first} {first}\nn0 txn info {second} {second}");
+        let text = headline("txn-list-append", &history);
+        let expected = "; 1 of 2 transactions committed, 1 indeterminate";
+        assert!(text.ends_with(expected), "{text}");
     }
 }

@@ -131,7 +131,7 @@ impl Reader<'_> {
         verdict.warn(
             "pooled-reads",
             "the history marks no final reads, so Maelstrom's pooled rule was applied: only the \
-             last read, of whichever node, must be complete",
+             last read in the history must be complete",
         );
         verdict.merge(set::check_pooled(&self.history, rules, &audiences))
     }
@@ -151,7 +151,7 @@ impl Reader<'_> {
             verdict.warn(
                 "pooled-reads",
                 "the history marks no final reads, so reads were pooled, as Maelstrom does for \
-                 sets: only the last read, of whichever node, must return the sum",
+                 sets: only the last read in the history must return the sum",
             );
         }
         verdict.merge(self.workload.check(&self.history))
@@ -205,7 +205,7 @@ impl Reader<'_> {
             verdict.warn(
                 "no-nodes",
                 "the history names no nodes, so the final reads of all processes were pooled: \
-                 each was checked, but a node that none of them reached was not",
+                 a node that served no final read was not checked",
             );
         }
         let mut unread = Vec::new();

@@ -49,8 +49,8 @@ impl Propagation {
             percent(self.message_counts.with_values),
         );
         format!(
-            "{new} % of messages between nodes delivered a new value, {} % only redundant values, \
-             and {} % no values",
+            "{new}% of messages between nodes delivered a new value, {}% only redundant values, \
+             and {}% no values",
             with_values - new,
             100.0 - with_values,
         )

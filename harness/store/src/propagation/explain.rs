@@ -64,7 +64,7 @@ impl Propagation {
     /// Returns the peers that could have sent the value to `node`, with the time at which each
     /// first received it.
     ///
-    /// The peers are the node's neighbors in the topology and everything that sent it a message.
+    /// The peers are the node's neighbors in the topology and every endpoint that sent it a message.
     #[must_use]
     pub fn upstream_peers(&self, path: &Path, node: usize) -> Vec<(NodeId, Option<Nanos>)> {
         let peers = self.endpoints.upstream(node as u32).map(|peer| {

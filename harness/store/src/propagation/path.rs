@@ -45,7 +45,7 @@ pub struct Arrival {
     pub hops: usize,
     /// The index of the arrival that gave the sender the value, or `None` if there is none.
     pub parent: Option<usize>,
-    /// The messages with the value to this recipient that were dropped since the last delivery.
+    /// The dropped messages that carried the value to this recipient since the last delivery.
     pub dropped_before: Vec<DropGroup>,
 }
 

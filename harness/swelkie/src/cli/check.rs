@@ -23,8 +23,8 @@ use super::{lists, print, terminal};
 /// The text at the end of `swelkie check --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or Jepsen's EDN
-  swelkie check -w kafka store/latest/history.jsonl          recheck the history of a stored run
+  swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or EDN
+  swelkie check -w kafka store/latest/history.jsonl          recheck a stored run
   zcat history.jsonl.gz | swelkie check -w txn-list-append - read from stdin
 
 Each line is an event, such as {\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[7,null]}.

@@ -44,7 +44,7 @@ const SCOREBOARD: &str = "scoreboard";
     mut_arg("quiet", |argument| argument.help("Hide progress")),
 )]
 pub(crate) struct CompareArguments {
-    /// Compare every dissemination strategy, and show what each is good for
+    /// Compare every gossip strategy, and show what each is good for
     #[arg(long, help_heading = TARGET)]
     all: bool,
     /// Run built-in nodes as real processes instead of simulating them

@@ -85,7 +85,7 @@ fn find(program: &clap::Command, name: &str) -> Result<clap::Command> {
             .collect();
         let name = swelkie_protocol::text::excerpt(name.as_bytes(), 40);
         usage_error(anyhow!(
-            "unknown command `{name}` (expected one of {})",
+            "unknown command `{name}` (expected one of: {})",
             names.join(", ")
         ))
     })?;

@@ -318,6 +318,6 @@ fn coverage_estimate(hunt: &Hunt) -> String {
     let qualifier = if is_estimate { "about" } else { "less than" };
     let probability = percent(probability);
     format!(
-        "{novel} of the runs had a new order of events; the probability that one more run shows something new is {qualifier} {probability}"
+        "{novel} of the runs had a new event sequence; the probability that another run finds a new sequence or cause is {qualifier} {probability}"
     )
 }

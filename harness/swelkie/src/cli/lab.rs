@@ -31,8 +31,8 @@ Examples:
   swelkie lab my-experiment.toml --shard 3/8 --out /shared/results
   swelkie lab merge my-experiment.toml --out /shared/results
 
-Exit status: 0 done, 1 a result disagrees with its expected value, 2 too few trials, 130 interrupted,
-254 usage error.";
+Exit status: 0 done, 1 a result disagrees with its expected value, 2 too few trials,
+254 usage error, 130 interrupted.";
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]

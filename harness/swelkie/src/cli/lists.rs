@@ -104,7 +104,7 @@ pub(crate) fn check_fault(name: &str) -> Result<()> {
     let names = FaultKind::ALL.map(FaultKind::name);
     let hint = hint(name, names);
     bail!(
-        "unknown fault kind{hint} (expected one of {})",
+        "unknown fault kind{hint} (expected one of: {})",
         names.join(", ")
     )
 }
@@ -169,7 +169,7 @@ fn nodes() -> String {
             describe(entry, &mut out);
         }
     }
-    out.push_str("\nList the dissemination strategies: swelkie list strategies\n");
+    out.push_str("\nList the gossip strategies: swelkie list strategies\n");
     out.push_str(
         "\nSet parameters after a colon: swelkie test -w broadcast --builtin flood-retry:retry=50ms,batch=16\n\
          Run as a standalone process:  swelkie node flood\n",

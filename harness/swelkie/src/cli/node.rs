@@ -9,7 +9,8 @@ use super::error::usage_error;
 pub(crate) const NOTES: &str = "\
 A node persists its state in $SWELKIE_DATA/<node id>/, or not at all if SWELKIE_DATA is unset.
 Swelkie sets the variable. For kill tests under Maelstrom, set it to a new directory for each run:
-  SWELKIE_DATA=$(mktemp -d) maelstrom test -w broadcast --nemesis kill --bin \"$(command -v swelkie)\" -- node flood-retry";
+  SWELKIE_DATA=$(mktemp -d) maelstrom test -w broadcast --nemesis kill \\
+    --bin \"$(command -v swelkie)\" -- node flood-retry";
 
 /// Runs the node until stdin is closed.
 pub(crate) fn run(spec: &str) -> Result<u8> {

@@ -29,7 +29,8 @@ Every stored run gets a report.html when it ends. Use this command if the run ha
 was killed, or is too long for one report.
 
 A run's history and journal are JSON lines, which jq and DuckDB read directly:
-  duckdb -c \"select body.type, count(*) from 'store/latest/messages.jsonl' where event = 'send' group by 1\"";
+  duckdb -c \"select body.type, count(*) from 'store/latest/messages.jsonl'
+    where event = 'send' group by 1\"";
 
 /// The arguments of `swelkie report`.
 #[derive(Args, Clone, Debug)]

@@ -28,8 +28,9 @@ Examples:
   swelkie shrink
   swelkie shrink broadcast/2026-11-22T12-18-54-1 --budget 5m
 
-Each candidate must fail with the same cause. A live run is first tried in simulation, which is faster
-and deterministic. The minimized schedule is written to minimized.toml in the original run's directory.
+Each candidate must fail with the same cause. A live run is first tried in simulation, which is
+faster and deterministic. The minimized schedule is written to minimized.toml in the original run's
+directory.
 
 Exit status: 1 the failure was reproduced, 254 it was not, 130 or 143 interrupted.";
 

@@ -11,7 +11,7 @@ use super::{SuiteLimits, TestCase};
 pub(crate) struct Cancellation<'a> {
     pub limits: &'a SuiteLimits<'a>,
     start: Instant,
-    /// Set once the suite's budget is exhausted.
+    /// `true` once the suite's budget is exhausted.
     expired: AtomicBool,
 }
 

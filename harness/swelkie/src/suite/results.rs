@@ -22,7 +22,7 @@ pub struct Results<'a> {
 
 /// The runs of one test.
 pub struct TestResults<'a> {
-    /// The test.
+    /// The test that these results belong to.
     pub test: &'a TestCase,
     /// The runs, in seed order. Never empty.
     pub runs: &'a [RunResult],

@@ -147,7 +147,7 @@ impl Digest for Bloom {
                 summary: "filter bits per value; 5 more bits give a tenth of the false positives",
             },
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
 
     type Config = usize;

@@ -56,7 +56,7 @@ impl<const HASH_FIRST: bool> Digest for KeyList<HASH_FIRST> {
             "anti-entropy that sends all keys to a peer in every round"
         },
         parameters: &[INTERVAL, FLOW, PEER, AMONG, BATCH],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
     const ASK_FIRST: bool = HASH_FIRST;
     const ASK_WITH_HASH: bool = HASH_FIRST;

@@ -235,7 +235,7 @@ impl Digest for Merkle {
                 summary: "average number of values per leaf above which the tree gains a level",
             },
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
     const ASK_FIRST: bool = true;
 

@@ -75,7 +75,7 @@ const PEER: Parameter = Parameter {
     name: "peer",
     kind: Kind::Choice(&["random", "round-robin"]),
     default: "random",
-    summary: "peer selection for each round: at random, or in turn",
+    summary: "peer selection for each round: random or round-robin",
 };
 const AMONG: Parameter = Parameter {
     name: "among",

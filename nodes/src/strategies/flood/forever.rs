@@ -38,7 +38,7 @@ impl Strategy for Forever {
         family: "flood",
         summary: "floods without duplicate suppression, which causes a broadcast storm",
         parameters: &[],
-        promises: Guarantees::NONE,
+        guarantees: Guarantees::NONE,
     };
     const CAUSES_STORM: bool = true;
 

@@ -51,7 +51,7 @@ impl Policy for Periodic {
             },
             BATCH,
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
     const INTERVAL: &'static str = "gossip";
     const EAGER: bool = false;

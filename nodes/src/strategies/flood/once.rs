@@ -46,7 +46,7 @@ impl Strategy for Flood {
         family: "flood",
         summary: "forwards each new value to its neighbors once; in memory only",
         parameters: &[],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
 
     type Config = ();

@@ -58,7 +58,7 @@ impl Strategy for OwnFile {
         family: "flood",
         summary: "stores each new value in its own file and forwards it to its neighbors once",
         parameters: &[BATCH],
-        promises: Guarantees {
+        guarantees: Guarantees {
             reaches_all: true,
             tolerates_loss: false,
             survives_kill: true,

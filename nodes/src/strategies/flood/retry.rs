@@ -51,7 +51,7 @@ impl Policy for Eager {
             },
             BATCH,
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
     const INTERVAL: &'static str = "retry";
     const EAGER: bool = true;

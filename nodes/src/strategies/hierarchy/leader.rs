@@ -312,7 +312,7 @@ impl Strategy for Leader {
                 "delay before checking that a leader that acknowledged a value is still up",
             ),
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
 
     const DURABLE: bool = true;

@@ -127,7 +127,7 @@ impl Strategy for Expiring {
                 summary: "period for which clients can read a value",
             },
         ],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;

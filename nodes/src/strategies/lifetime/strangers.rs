@@ -110,7 +110,7 @@ impl Strategy for Strangers {
                 summary: "time between anti-entropy rounds with a random member",
             },
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
 
     const DURABLE: bool = true;

@@ -70,7 +70,7 @@ impl Strategy for Monger {
         family: "rumor",
         summary: "rumor mongering: shares hot rumors with one peer per cycle until losing interest",
         parameters: PARAMETERS,
-        promises: Guarantees::NONE,
+        guarantees: Guarantees::NONE,
     };
 
     type Config = Config;

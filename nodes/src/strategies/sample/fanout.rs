@@ -94,7 +94,7 @@ impl Strategy for Sample {
                 summary: "whether the sample may include the sender",
             },
         ],
-        promises: Guarantees::NONE,
+        guarantees: Guarantees::NONE,
     };
 
     type Config = Config;

@@ -75,7 +75,7 @@ impl Strategy for Gossip {
                 summary: "number of initial hops that always forward; 1 means only the origin",
             },
         ],
-        promises: Guarantees::NONE,
+        guarantees: Guarantees::NONE,
     };
 
     type Config = Config;

@@ -106,7 +106,7 @@ impl Strategy for SampleRounds {
                 summary: "peers to sample from: all other nodes, or the topology's neighbors",
             },
         ],
-        promises: Guarantees::NONE,
+        guarantees: Guarantees::NONE,
     };
 
     type Config = Config;

@@ -128,7 +128,7 @@ impl Strategy for RandomViews {
                 name: "links",
                 kind: Kind::Choice(&["symmetric", "directed"]),
                 default: "symmetric",
-                summary: "use links in both directions, or only from the node that picked",
+                summary: "use links in both directions, or only from the node that chose the peer",
             },
             Parameter {
                 name: "redraw",
@@ -143,7 +143,7 @@ impl Strategy for RandomViews {
                 summary: "time to wait for a link's confirmation; doubles with each attempt",
             },
         ],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;

@@ -258,7 +258,7 @@ impl Strategy for SharedWith {
                 summary: "peers to send to: all other nodes, or the topology's neighbors",
             },
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
     const DURABLE: bool = true;
 

@@ -96,7 +96,7 @@ impl Strategy for HopLimit {
             AMONG,
             MEMORY,
         ],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;

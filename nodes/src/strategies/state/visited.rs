@@ -120,7 +120,7 @@ impl Strategy for Visited {
     const INFO: StrategyInfo = StrategyInfo {
         name: "visited",
         family: "state",
-        summary: "floods each new value with a list of the nodes that need no further copy",
+        summary: "floods each new value along with a list of the nodes it was already sent to",
         parameters: &[
             Parameter {
                 name: "list",
@@ -138,7 +138,7 @@ impl Strategy for Visited {
             AMONG,
             MEMORY,
         ],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;

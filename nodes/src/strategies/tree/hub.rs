@@ -242,7 +242,7 @@ impl Strategy for Hub {
                 summary: "send to the hub immediately, or just before it broadcasts",
             },
         ],
-        promises: Guarantees::FAULT_FREE,
+        guarantees: Guarantees::FAULT_FREE,
     };
 
     type Config = Config;

@@ -16,7 +16,7 @@ export const CELLS = {
   present: { rank: 0, text: "present in the final read" },
   noRead: { rank: 1, marker: "slash", text: "this node has no final read" },
   unseen: { rank: 2, marker: "dot", text: "no delivery was recorded" },
-  allowed: { rank: 3, marker: "cross", text: "missing, which is allowed because it was never acknowledged" },
+  allowed: { rank: 3, marker: "cross", text: "missing, which is allowed because its operation failed or is indeterminate" },
   missing: { rank: 4, marker: "cross", shade: "--bad", text: "MISSING from the final read" },
 };
 
@@ -58,10 +58,11 @@ export function mountMatrix(run, container) {
     lines(node, value) {
       const delay = delays[value * nodes + node];
       const acked = values.acked[value];
+      const completion = Number.isNaN(acked) ? "never acknowledged" : `acknowledged at ${formatTime(acked)}`;
       return [
         `${valueText(run, value)} at ${names[node]}: ${cells[node][value].text}`,
         Number.isNaN(delay) ? "no delivery was recorded" : `arrived ${formatDuration(delay)} after the invocation`,
-        `invoked at ${formatTime(values.invoked[value])}, ${Number.isNaN(acked) ? "never acknowledged" : `acknowledged at ${formatTime(acked)}`}`,
+        `invoked at ${formatTime(values.invoked[value])}, ${values.failed[value] ? "and the operation failed" : completion}`,
       ];
     },
     pick,

@@ -47,7 +47,7 @@ export function mountPropagation(run, container) {
       timeToAll[value] === Infinity ? "never" : formatDuration(timeToAll[value]),
       unreachedNodes(run, value),
     ];
-    const headers = ["value", "invoked at", "nodes reached", "time to all", "never reached"];
+    const headers = ["value", "invoked at", "nodes reached", "time to all nodes", "never reached"];
     host.replaceChildren(table({ caption: "Slowest values in this window, starting with those that missed nodes", headers, rows: slowest.map(row) }));
   };
   fill();
@@ -57,8 +57,14 @@ export function mountPropagation(run, container) {
 function summarize(values, timeToAll) {
   const times = Float64Array.from(values, (value) => timeToAll[value]).sort();
   const incomplete = times.filter((time) => time === Infinity).length;
-  const formatQuantile = (q) => (quantile(times, q) === Infinity ? "never" : formatDuration(quantile(times, q)));
-  return `${formatCount(times.length)} in this window: median ${formatQuantile(0.5)}, slowest ${formatQuantile(1)}; ${formatCount(incomplete)} did not reach all nodes`;
+  const complete = times.subarray(0, times.length - incomplete);
+  const parts = [];
+  if (complete.length > 0) {
+    const [median, slowest] = [0.5, 1].map((q) => formatDuration(quantile(complete, q)));
+    parts.push(`${formatCount(complete.length)} reached all nodes (median ${median}, slowest ${slowest})`);
+  }
+  if (incomplete > 0) parts.push(`${formatCount(incomplete)} did not reach all nodes`);
+  return `values in this window: ${parts.join("; ") || "none"}`;
 }
 
 /** Formats the list of nodes that a value never reached. */

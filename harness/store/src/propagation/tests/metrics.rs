@@ -273,8 +273,8 @@ fn breaks_down_message_count() {
     .with_add(0, "17", 10);
     assert_eq!(
         breakdown(&run, "net.until-recovery.msgs-per-op").unwrap(),
-        "40 % of messages between nodes delivered a new value, 40 % only redundant values, and \
-         20 % no values"
+        "40% of messages between nodes delivered a new value, 40% only redundant values, and \
+         20% no values"
     );
     assert_eq!(breakdown(&run, "net.servers.bytes-per-op"), None);
     assert_eq!(breakdown(&run, "ops.read.latency.max"), None);

@@ -100,7 +100,7 @@ fn select<'a>(
         let suggestion = closest(unknown, selected.iter().copied())
             .map(|name| format!("; did you mean \"{name}\"?"));
         bail_usage!(
-            "--only \"{}\": unknown test{} (the tests are {})",
+            "--only \"{}\": unknown test{} (expected one of: {})",
             excerpt(unknown, 60),
             suggestion.unwrap_or_default(),
             excerpt(selected.join(", "), 400)

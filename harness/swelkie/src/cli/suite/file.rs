@@ -26,7 +26,7 @@ pub(crate) struct SuiteFile {
     #[serde(default)]
     #[schemars(extend("propertyNames" = { "not": { "enum": ["name", "needs"] } }))]
     pub defaults: TestOptions,
-    /// The tests.
+    /// The tests of the suite, one per `[[test]]` table.
     #[serde(rename = "test")]
     #[schemars(with = "Vec<TestOptions>", length(min = 1), transform = require_names)]
     pub tests: Vec<Spanned<TestOptions>>,

@@ -281,7 +281,7 @@ fn check_program_nodes(programs: &BTreeMap<String, PathBuf>, nodes: &[String]) -
         ""
     };
     bail_usage!(
-        "--bin {name}={path}: unknown node `{name}` (the nodes are {}{ellipsis})\n\
+        "--bin {name}={path}: unknown node `{name}` (expected one of: {}{ellipsis})\n\
          help: if this is a file name, write ./{name}={path}",
         listed.join(", ")
     )

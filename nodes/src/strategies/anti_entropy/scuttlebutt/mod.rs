@@ -205,7 +205,7 @@ impl Digest for Scuttlebutt {
         family: "anti-entropy",
         summary: "anti-entropy with version vectors and per-origin deltas",
         parameters: &[INTERVAL, FLOW, PEER, AMONG, BATCH],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
 
     type Config = ();

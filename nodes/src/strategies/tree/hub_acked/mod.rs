@@ -359,7 +359,7 @@ impl Strategy for HubAcked {
                 summary: "time that a reply may take, beyond `down` or `ack`, before it times out",
             },
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
 
     const DURABLE: bool = true;

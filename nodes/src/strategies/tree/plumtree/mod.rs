@@ -299,7 +299,7 @@ impl Strategy for Plumtree {
                 summary: "time between heartbeats",
             },
         ],
-        promises: Guarantees::ALL,
+        guarantees: Guarantees::ALL,
     };
 
     const DURABLE: bool = true;
