@@ -26,6 +26,7 @@
 //! | [`coverage`] | the run exercised its workload |
 //! | [`stats`] | operation counts and latencies |
 //! | [`assertion`] | user-defined conditions on metrics |
+//! | [`node_assertions`] | invariants that nodes check themselves and report on stderr |
 //!
 //! # Examples
 //! ```
@@ -69,6 +70,7 @@ mod history;
 pub mod linearizable;
 pub mod liveness;
 pub mod logs;
+pub mod node_assertions;
 pub mod set;
 pub mod set_full;
 pub mod stats;

@@ -43,6 +43,9 @@ pub struct Anomaly {
     /// The operations that demonstrate the anomaly, as indices into [`History::operations`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<usize>,
+    /// The name of the [node assertion](crate::node_assertions) that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assertion: Option<String>,
     /// If set, this entry is a placeholder for that many anomalies that are not listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
@@ -64,6 +67,7 @@ impl Anomaly {
             node_name: None,
             time: None,
             operations: Vec::new(),
+            assertion: None,
             omitted: None,
             provisional: false,
         }

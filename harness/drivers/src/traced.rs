@@ -21,16 +21,16 @@ use std::time::Duration;
 
 use rand::Rng as _;
 use rustix::event::{PollFd, PollFlags, poll};
-use swelkie_engine::{Engine, Exit, Input, Output};
+use swelkie_engine::{ASSERTION_MARKER, Engine, Exit, Input, Output};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, list};
 use swelkie_store::report::{Determinism, VirtualTime};
-use swelkie_tracer::{Halt, RandomSource, Tracee, Tracer};
+use swelkie_tracer::{Halt, RandomSource, Tracee, Tracer, Watch};
 
 use crate::platform;
 use crate::programs::{
-    Error, Fragment, Hooks, LineReader, NodeFiles, NodePaths, ProgramSettings, create_data_dir,
-    create_node_files, node_seed, push_line,
+    Error, Fragment, Hooks, LineReader, LogBatch, NodeFiles, NodePaths, ProgramSettings,
+    antithesis, create_data_dir, create_node_files, node_seed, push_line,
 };
 use crate::supervisor::{IncarnationId, ProcessEvent, Supervisor};
 
@@ -316,7 +316,7 @@ impl Driver<'_> {
     fn start(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
         let IncarnationId { node, incarnation } = incarnation_id;
         let state = &mut self.nodes[node];
-        state.files.stderr.start_incarnation();
+        state.files.start_incarnation();
         state.paused = false;
         let data_dir = &state.files.data_dir;
         create_data_dir(data_dir, wipe).map_err(|error| {
@@ -358,6 +358,7 @@ impl Driver<'_> {
         let paths = NodePaths {
             data_dir: &files.data_dir,
             shared_dir: &self.shared_dir,
+            antithesis_file: files.antithesis.path(),
             trace: None,
         };
         let command = &self.settings.nodes[incarnation_id.node].command;
@@ -395,6 +396,10 @@ impl Driver<'_> {
             log_syscalls: self.settings.log_syscalls,
             data_dir,
             halt_after_output: self.engine.reacts_to_output(),
+            watch: Some(Watch {
+                stderr_text: ASSERTION_MARKER,
+                file_name: antithesis::FILE_NAME,
+            }),
         })
     }
 
@@ -444,7 +449,7 @@ impl Driver<'_> {
                         Error::with_path("failed to restore the synced files in", data_dir, error)
                     })?;
             }
-            self.write_logs(node, process.tracer_index);
+            self.report_logs(node, &process);
             // Output that was written just before the kill is still delivered.
             self.report_output(node, process, Some(Exit::Signal(9)), true);
         }
@@ -480,7 +485,6 @@ impl Driver<'_> {
                 self.throttled.insert(node);
             }
         }
-        self.write_logs(node, process.tracer_index);
         let exit = self
             .tracer
             .exit_status(process.tracer_index)
@@ -492,6 +496,7 @@ impl Driver<'_> {
             // Kill any descendants that the process left behind.
             self.tracer.kill(process.tracer_index);
         }
+        self.report_logs(node, &process);
         let was_signaled = process.signaled;
         self.report_output(node, process, exit, was_signaled);
         let name = &self.nodes[node].files.name;
@@ -573,10 +578,7 @@ impl Driver<'_> {
         if let Some(remainder) = remainder.filter(|remainder| remainder.too_long || !was_signaled) {
             self.engine.handle(self.now, fragment(remainder));
         }
-        if let Some(hook) = &mut self.hooks.stderr {
-            let log = &mut self.nodes[node].files.stderr;
-            log.flush_line(&mut |line| hook(node, line));
-        }
+        self.finish_logs(IncarnationId { node, incarnation });
         let stderr_tail = self.nodes[node].files.stderr.tail_excerpt();
         let input = Input::Exited {
             node,
@@ -622,7 +624,13 @@ impl Driver<'_> {
         }
     }
 
-    fn write_logs(&mut self, node: usize, tracer_index: usize) {
+    /// Writes a node's new output to its logs, and passes the relevant lines to the engine.
+    fn report_logs(&mut self, node: usize, process: &TracedProcess) {
+        let (tracer_index, incarnation) = (process.tracer_index, process.incarnation);
+        let id = IncarnationId { node, incarnation };
+        if self.tracer.has_opened_watched_file(tracer_index) {
+            self.read_antithesis(id, false);
+        }
         let calls = self.tracer.take_syscall_log(tracer_index);
         if !calls.is_empty() {
             let path = self.nodes[node]
@@ -643,12 +651,33 @@ impl Driver<'_> {
             return;
         }
         let log = &mut self.nodes[node].files.stderr;
-        if let Some(hook) = &mut self.hooks.stderr {
-            log.for_each_line(&chunk, &mut |line| hook(node, line));
-        }
+        let batch = log.lines(&chunk);
         if let Err(error) = log.write(&chunk) {
             let message = Error::with_path("failed to write", log.path(), error).to_string();
             self.log_error.get_or_insert(message);
+        }
+        self.report_stderr(id, batch);
+    }
+
+    /// Reports the rest of the logs of a process that has exited.
+    fn finish_logs(&mut self, id: IncarnationId) {
+        let batch = self.nodes[id.node].files.stderr.last_line();
+        self.report_stderr(id, batch);
+        self.read_antithesis(id, true);
+    }
+
+    fn report_stderr(&mut self, id: IncarnationId, batch: LogBatch) {
+        if let Some(hook) = &mut self.hooks.stderr {
+            batch.lines().for_each(|line| hook(id.node, &line));
+        }
+        for input in batch.inputs(id, self.engine.needs_all_logs()) {
+            self.engine.handle(self.now, input);
+        }
+    }
+
+    fn read_antithesis(&mut self, id: IncarnationId, is_last: bool) {
+        for input in self.nodes[id.node].files.antithesis.read(id, is_last) {
+            self.engine.handle(self.now, input);
         }
     }
 
@@ -660,16 +689,17 @@ impl Driver<'_> {
             .iter()
             .map(|node| node.files.stderr.first_panic())
             .collect();
-        let end = self.now + SHUTDOWN_GRACE_PERIOD;
+        let (start, end) = (self.now, self.now + SHUTDOWN_GRACE_PERIOD);
         let mut ticks_left = SHUTDOWN_TICKS;
         for node in 0..self.nodes.len() {
-            let Some(process) = &self.nodes[node].process else {
+            let Some(process) = self.nodes[node].process.take() else {
                 continue;
             };
-            let tracer_index = process.tracer_index;
+            let (tracer_index, incarnation) = (process.tracer_index, process.incarnation);
             self.tracer.close_stdin(tracer_index);
-            let mut now = self.now;
+            let mut now = start;
             while now <= end && self.tracer.exit_status(tracer_index).is_none() {
+                self.now = now;
                 let mut keep_running = || {
                     ticks_left = ticks_left.saturating_sub(1);
                     ticks_left > 0
@@ -682,14 +712,17 @@ impl Driver<'_> {
                 {
                     break;
                 }
+                self.report_logs(node, &process);
                 match self.tracer.next_wakeup(tracer_index) {
                     Some(next) => now = Time(next).max(now),
                     None => break,
                 }
             }
             self.tracer.kill(tracer_index);
-            self.write_logs(node, tracer_index);
+            self.report_logs(node, &process);
+            self.finish_logs(IncarnationId { node, incarnation });
         }
+        self.now = start;
         let result = self.supervisor.shut_down();
         result.map_err(|error| Error::new("failed to stop the node processes", error))?;
         self.tick()?;

@@ -63,6 +63,34 @@ pub enum Input {
         /// Number of bytes written so far.
         len: u64,
     },
+    /// The node wrote a line to stderr. The last line of an incarnation need not have a newline.
+    /// See [`Engine::needs_all_logs`](crate::Engine::needs_all_logs) for the lines to report.
+    Log {
+        /// The node's index.
+        node: usize,
+        /// The node's incarnation.
+        incarnation: u32,
+        /// The line without its newline. Not necessarily valid UTF-8.
+        line: Bytes,
+    },
+    /// The node wrote a line to the file named by `ANTITHESIS_SDK_LOCAL_OUTPUT`.
+    AntithesisRecord {
+        /// The node's index.
+        node: usize,
+        /// The node's incarnation.
+        incarnation: u32,
+        /// The line without its newline. Not necessarily valid UTF-8.
+        line: Bytes,
+    },
+    /// The driver discarded output that may have contained assertions, so the run cannot be valid.
+    AssertionsLost {
+        /// The node's index.
+        node: usize,
+        /// The node's incarnation.
+        incarnation: u32,
+        /// The cause, as a verb phrase whose subject is the node.
+        reason: String,
+    },
     /// The node closed its stdout but is still running.
     StdoutClosed {
         /// The node's index.

@@ -65,6 +65,7 @@
 //! | `clients` | invokes operations, records the history, performs final reads |
 //! | `nemesis` | executes the fault schedule |
 //! | `lifecycle` | starts, initializes, pauses and kills nodes |
+//! | `logs` | passes the assertions in the nodes' logs to their checker |
 //! | `messaging` | parses, routes and counts messages |
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
 //! | `journal` | formats operations and messages as JSON lines |
@@ -76,6 +77,7 @@ mod config;
 mod io;
 mod journal;
 mod lifecycle;
+mod logs;
 mod messaging;
 mod nemesis;
 mod outcome;
@@ -85,6 +87,7 @@ mod violations;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use swelkie_checkers::node_assertions::NodeAssertions;
 use swelkie_checkers::{History, NodeRecord};
 use swelkie_network::{Network, NetworkSettings, Packet};
 use swelkie_protocol::units::short_size;
@@ -101,6 +104,7 @@ pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::FaultRecord;
 pub use outcome::{EndReason, FinishedRun, Milestones, Progress, Suspension};
+pub use swelkie_checkers::node_assertions::MARKER as ASSERTION_MARKER;
 pub use violations::{Violation, ViolationKind, ViolationLog};
 
 /// The contents of a network packet.
@@ -146,6 +150,7 @@ pub struct Engine {
     /// A monitor for each node that has not replied to a client since a request timed out.
     monitors: BTreeMap<usize, PeerMonitor>,
     violations: ViolationLog,
+    assertions: NodeAssertions,
     outputs: VecDeque<Output>,
     stage: Stage,
     milestones: Milestones,
@@ -198,6 +203,7 @@ impl Engine {
                 .then(|| StormDetector::new(config.options.storm_limit, layout.nodes)),
             monitors: BTreeMap::new(),
             violations: ViolationLog::default(),
+            assertions: NodeAssertions::default(),
             outputs: VecDeque::new(),
             stage: Stage::Starting,
             milestones: Milestones::default(),
@@ -220,12 +226,18 @@ impl Engine {
 
     /// Processes an event that occurred at `now`, and everything else that is due by then.
     ///
-    /// `now` must not decrease between calls. Events after the end of the run are ignored.
+    /// `now` must not decrease until the run has ended. Later events are ignored, except that
+    /// assertions still count.
     pub fn handle(&mut self, now: Time, input: Input) {
+        self.record_assertions(now, &input);
         if self.stage == Stage::Finished {
             return;
         }
         match input {
+            // Assertions only observe a run, so they must not change the order of its events.
+            Input::Log { .. } | Input::AntithesisRecord { .. } | Input::AssertionsLost { .. } => {
+                return;
+            }
             Input::Message { node, dest, body } => {
                 self.accept(now, node, None, dest.as_str(), body);
             }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::History;
+use swelkie_checkers::node_assertions::NodeAssertions;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
@@ -113,6 +114,8 @@ pub struct FinishedRun {
     pub traffic: Traffic,
     /// The nodes' protocol violations.
     pub violations: ViolationLog,
+    /// The assertions that the nodes reported.
+    pub assertions: NodeAssertions,
     /// The outcome of each scheduled fault.
     pub faults: Vec<FaultRecord>,
     /// Number of times that a node came up again after being killed.
@@ -210,6 +213,7 @@ impl Engine {
             restarts: self.nemesis.restarts(),
             traffic: self.traffic,
             violations: self.violations,
+            assertions: self.assertions,
             end_reason: self
                 .end_reason
                 .unwrap_or(EndReason::Interrupted { signal: 0 }),

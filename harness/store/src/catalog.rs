@@ -3,8 +3,8 @@
 //! The catalog is used to reject assertions on unknown metrics before any node starts, and to
 //! restore the units of metrics read from `results.json`.
 
-use swelkie_checkers::availability;
 use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
+use swelkie_checkers::{availability, node_assertions};
 use swelkie_workloads::Workload;
 
 use crate::propagation;
@@ -49,5 +49,6 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
     );
     catalog.add_all(MetricKind::Duration, "time", &["startup", "recovery"]);
     catalog.add(MetricKind::Count, "recovery.rounds");
+    catalog.add(MetricKind::Count, node_assertions::EVALUATED);
     catalog.add_all(MetricKind::Count, "nodes", &["restarts", "crashed"]);
 }

@@ -103,7 +103,10 @@ pub fn check_run(
     analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
 ) -> CheckResult {
     let workload_started = run.milestones.zero.is_some();
-    let mut verdict = check_violations(run, requirements.strict).merge(check_termination(run));
+    // A failed node assertion comes first, because it is closer to the bug than its consequences.
+    let mut verdict = (run.assertions.check())
+        .merge(check_violations(run, requirements.strict))
+        .merge(check_termination(run));
     let mut provisional = Vec::new();
     let has_builtin_checks = run.workload.schema().is_checked();
     if workload_started {

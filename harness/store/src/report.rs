@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
@@ -53,6 +54,9 @@ pub struct Report {
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
     /// was not analyzed.
     pub propagation: Option<ValueSource>,
+    /// The assertions that the nodes reported or declared, ordered by kind and name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<NodeAssertion>,
     /// The non-fatal protocol violations.
     pub violations: Vec<ViolationReport>,
     /// Caveats about the verdict and the metrics.
@@ -247,6 +251,7 @@ impl Report {
             anomalies: Vec::new(),
             causes: Vec::new(),
             propagation: None,
+            assertions: Vec::new(),
             violations: Vec::new(),
             warnings: Vec::new(),
             metrics: Metrics::default(),

@@ -190,6 +190,20 @@ impl Hunt {
             }
             return;
         };
+        // Each failed assertion is a finding, or one that always fails would hide the later ones.
+        let assertions = report
+            .causes
+            .iter()
+            .filter(|cause| cause.is_node_assertion());
+        let others = assertions
+            .map(|cause| &*cause.key)
+            .filter(|key| *key != reason);
+        for reason in [reason].into_iter().chain(others) {
+            self.record_finding(reason, run, report, time);
+        }
+    }
+
+    fn record_finding(&mut self, reason: &str, run: RunId, report: &Report, time: Duration) {
         match self
             .findings
             .iter_mut()

@@ -212,6 +212,7 @@ impl Plan {
             anomalies: checked.verdict.anomalies,
             causes: checked.causes,
             propagation: checked.propagation,
+            assertions: outcome.assertions.outcomes().cloned().collect(),
             violations: checked.violations,
             warnings: [
                 self.warnings,
@@ -440,7 +441,11 @@ fn run_processes(
             trace: None,
             time: Some(report.time),
             panics: report.panics,
-            warnings: report.warnings,
+            warnings: report
+                .warnings
+                .into_iter()
+                .chain(settings.antithesis_warning())
+                .collect(),
         });
     }
     let report = live::run(engine, &settings, hooks).map_err(io::Error::other)?;
@@ -448,7 +453,11 @@ fn run_processes(
         trace,
         time: None,
         panics: report.panics,
-        warnings: report.log_error.into_iter().collect(),
+        warnings: report
+            .log_error
+            .into_iter()
+            .chain(settings.antithesis_warning())
+            .collect(),
     })
 }
 

@@ -23,6 +23,7 @@ mod lab;
 mod limits;
 mod live;
 mod live_runs;
+mod node_assertions;
 mod perfetto_command;
 mod propagation;
 mod registers;

@@ -73,6 +73,18 @@ pub struct Tracee {
     /// `true` to return from [`Tracer::run`] after every write to stdout or stderr, before the
     /// program executes another instruction. The caller should then take the output.
     pub halt_after_output: bool,
+    /// The output, other than stdout, whose time the caller needs to know.
+    pub watch: Option<Watch>,
+}
+
+/// Output after which [`Tracer::run`] returns before it advances the time.
+#[derive(Clone, Copy, Debug)]
+pub struct Watch {
+    /// Text that the node may write to stderr.
+    pub stderr_text: &'static str,
+    /// The name of a file in any directory. Small writes to files are not intercepted, so the node
+    /// is assumed to write to the file at any time once it has opened it.
+    pub file_name: &'static str,
 }
 
 /// The reason why [`Tracer::run`] returned.

@@ -54,6 +54,9 @@ impl Tracer {
     pub fn is_throttled(&self, _: usize) -> bool {
         match self.0 {}
     }
+    pub fn has_opened_watched_file(&self, _: usize) -> bool {
+        match self.0 {}
+    }
     pub fn exit_status(&self, _: usize) -> Option<Exit> {
         match self.0 {}
     }

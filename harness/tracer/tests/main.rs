@@ -68,6 +68,7 @@ fn spawn(program: &Path) -> Tracee {
         log_syscalls: false,
         data_dir: None,
         halt_after_output: false,
+        watch: None,
     }
 }
 

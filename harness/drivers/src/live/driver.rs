@@ -11,6 +11,7 @@ use swelkie_protocol::Time;
 use super::backlog::Backlog;
 use super::clock::WallClock;
 use super::process::{LiveNode, LiveProcess};
+use super::watch::FileWatcher;
 use super::{Core, LiveReport};
 use crate::platform::{self, Poller, PreciseTimers, Ready};
 use crate::programs::{
@@ -35,6 +36,7 @@ pub(super) enum EventSource {
     Stderr(usize),
     Stdin(usize),
     Supervisor,
+    FileWatcher,
 }
 
 impl EventSource {
@@ -44,6 +46,7 @@ impl EventSource {
             EventSource::Stderr(node) => (1, node),
             EventSource::Stdin(node) => (2, node),
             EventSource::Supervisor => (3, 0),
+            EventSource::FileWatcher => (4, 0),
         };
         (index as u64) << 3 | kind
     }
@@ -54,7 +57,8 @@ impl EventSource {
             0 => EventSource::Stdout(index),
             1 => EventSource::Stderr(index),
             2 => EventSource::Stdin(index),
-            _ => EventSource::Supervisor,
+            3 => EventSource::Supervisor,
+            _ => EventSource::FileWatcher,
         }
     }
 }
@@ -66,6 +70,7 @@ pub(super) struct Driver<'a, C> {
     pub(super) clock: WallClock,
     pub(super) supervisor: Supervisor,
     pub(super) poller: Poller,
+    watcher: FileWatcher,
     pub(super) nodes: Vec<LiveNode>,
     /// The directory shared by all nodes.
     shared_dir: PathBuf,
@@ -111,6 +116,11 @@ impl<'a, C: Core> Driver<'a, C> {
         poller
             .add_reader(supervisor.fd(), token)
             .map_err(poll_error)?;
+        let watcher = FileWatcher::new();
+        if let Some(fd) = watcher.fd() {
+            let token = EventSource::FileWatcher.token();
+            poller.add_reader(fd, token).map_err(poll_error)?;
+        }
         let names = nodes.iter().map(|node| node.files.name.clone()).collect();
         Ok(Driver {
             core,
@@ -119,6 +129,7 @@ impl<'a, C: Core> Driver<'a, C> {
             clock: WallClock::start(),
             supervisor,
             poller,
+            watcher,
             nodes,
             shared_dir,
             backlog: Backlog::new(settings.backlog_limit, names),
@@ -222,6 +233,9 @@ impl<'a, C: Core> Driver<'a, C> {
             self.next_tick = now + TICK_INTERVAL;
             self.supervisor.resume_guard();
             self.report_stalled_lines(now)?;
+            for node in self.watcher.unwatched.clone() {
+                self.read_antithesis(node, now, false)?;
+            }
             self.tick(now)?;
         }
         Ok(())
@@ -256,10 +270,15 @@ impl<'a, C: Core> Driver<'a, C> {
                 self.read_stdout(node, now)?;
             }
             EventSource::Stderr(node) => {
-                self.read_stderr(node)?;
+                self.read_stderr(node, now)?;
             }
             EventSource::Stdin(node) => self.mark_dirty(node),
             EventSource::Supervisor => self.handle_supervisor_events(now)?,
+            EventSource::FileWatcher => {
+                for node in self.watcher.take_changed() {
+                    self.read_antithesis(node, now, false)?;
+                }
+            }
         }
         Ok(now)
     }
@@ -407,11 +426,12 @@ impl<'a, C: Core> Driver<'a, C> {
     fn start_node(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
         let count = self.nodes.len();
         let node = &mut self.nodes[incarnation_id.node];
-        node.files.stderr.start_incarnation();
+        node.files.start_incarnation();
         let command = &self.settings.nodes[incarnation_id.node].command;
         let paths = NodePaths {
             data_dir: &node.files.data_dir,
             shared_dir: &self.shared_dir,
+            antithesis_file: node.files.antithesis.path(),
             trace: self.settings.trace.as_ref(),
         };
         let spawn =
@@ -425,6 +445,7 @@ impl<'a, C: Core> Driver<'a, C> {
             )
         };
         create_data_dir(&node.files.data_dir, wipe).map_err(data_dir_error)?;
+        (self.watcher).watch(incarnation_id.node, node.files.antithesis.path());
         let prepared = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit, count);
         let (process, stdio) =
             prepared.map_err(|error| Error::new("failed to create pipes", error))?;
@@ -514,6 +535,7 @@ mod tests {
             EventSource::Stderr(999),
             EventSource::Stdin(3),
             EventSource::Supervisor,
+            EventSource::FileWatcher,
         ] {
             assert_eq!(EventSource::from_token(source.token()), source);
         }

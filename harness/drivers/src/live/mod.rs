@@ -16,6 +16,7 @@
 //!   exit is reported after 100 ms regardless, and the descendants are killed.
 //! - If the harness kills or terminates a node in the middle of a line, the incomplete line is
 //!   discarded. A line that exceeds the limit is always reported exactly once, as a fragment.
+//! - Assertions are reported until the last process has exited, even after [`Output::Finished`].
 //! - An [`Output::Start`] is deferred until the exit of the previous incarnation has been reported.
 //! - The run's clock pauses while the harness is stopped, suspended or frozen, and until the output
 //!   that nodes wrote in the meantime has been read. The stall is reported as [`Input::Suspended`].
@@ -29,6 +30,7 @@ mod outbox;
 mod process;
 mod reading;
 mod shutdown;
+mod watch;
 mod writing;
 
 use swelkie_engine::{Engine, Input, Output};
@@ -47,6 +49,10 @@ pub trait Core {
     fn next_deadline(&mut self) -> Option<Time>;
     /// Returns the total size in bytes of the message bodies in the network. Must be cheap.
     fn in_flight_bytes(&self) -> u64;
+    /// Returns `true` if every line of stderr must be reported, and not just possible assertions.
+    fn needs_all_logs(&self) -> bool {
+        false
+    }
     /// Returns `true` if [`Hooks::tick`] should be called early, because the journal is full.
     fn wants_tick(&mut self) -> bool {
         false
@@ -68,6 +74,10 @@ impl Core for Engine {
 
     fn in_flight_bytes(&self) -> u64 {
         Engine::in_flight_bytes(self)
+    }
+
+    fn needs_all_logs(&self) -> bool {
+        Engine::needs_all_logs(self)
     }
 
     fn wants_tick(&mut self) -> bool {

@@ -14,8 +14,9 @@ use swelkie_protocol::Time;
 
 use super::Core;
 use super::driver::{Driver, supervisor_error};
+use super::process::LiveNode;
 use crate::platform;
-use crate::programs::{Error, Fragment};
+use crate::programs::{Error, Fragment, LogBatch};
 use crate::supervisor::{IncarnationId, Signal};
 
 /// The time to wait for an exit after a pipe is closed, and for a descendant to close a pipe after
@@ -91,8 +92,9 @@ impl<C: Core> Driver<'_, C> {
         self.input(now, input)
     }
 
-    /// Copies one chunk from a node's stderr to its log. Returns the number of bytes.
-    pub(super) fn read_stderr(&mut self, node: usize) -> Result<Option<usize>, Error> {
+    /// Copies one chunk from a node's stderr to its log, and reports its lines. Returns the number
+    /// of bytes.
+    pub(super) fn read_stderr(&mut self, node: usize, now: Time) -> Result<Option<usize>, Error> {
         let Some(process) = &mut self.nodes[node].process else {
             return Ok(None);
         };
@@ -108,14 +110,13 @@ impl<C: Core> Driver<'_, C> {
             Some(bytes) => {
                 let chunk = &self.read_buffer[..bytes];
                 let log = &mut self.nodes[node].files.stderr;
-                if let Some(hook) = &mut self.hooks.stderr {
-                    log.for_each_line(chunk, &mut |line| hook(node, line));
-                }
+                let batch = log.lines(chunk);
                 if let Err(error) = log.write(chunk) {
                     let message =
                         Error::with_path("failed to write", log.path(), error).to_string();
                     self.log_error.get_or_insert(message);
                 }
+                self.report_stderr(node, batch, now)?;
                 Ok(Some(bytes))
             }
         }
@@ -123,12 +124,12 @@ impl<C: Core> Driver<'_, C> {
 
     /// Reads the bytes that are in the stderr pipe now. Stops there, as a descendant may keep
     /// writing.
-    pub(super) fn drain_stderr(&mut self, node: usize) -> Result<(), Error> {
+    fn drain_stderr(&mut self, node: usize, now: Time) -> Result<(), Error> {
         let process = self.nodes[node].process.as_ref();
         let stderr = process.and_then(|process| process.stderr.as_ref());
         let mut remaining = stderr.map_or(0, platform::unread_bytes);
         while remaining > 0 {
-            match self.read_stderr(node)? {
+            match self.read_stderr(node, now)? {
                 Some(bytes) => remaining = remaining.saturating_sub(bytes as u64),
                 None => break,
             }
@@ -198,7 +199,7 @@ impl<C: Core> Driver<'_, C> {
 
     /// Reports the exit of an incarnation and releases its state.
     fn report_exit(&mut self, node: usize, now: Time) -> Result<(), Error> {
-        self.drain_stderr(node)?;
+        self.finish_logs(node, now)?;
         self.report_incomplete_line(node, now)?;
         let Some(process) = self.nodes[node].process.take() else {
             return Ok(());
@@ -214,7 +215,6 @@ impl<C: Core> Driver<'_, C> {
                 .signal(process.incarnation_id, Signal::Kill)
                 .map_err(supervisor_error)?;
         }
-        self.flush_stderr_line(node);
         let stderr_tail = self.nodes[node].files.stderr.tail_excerpt();
         let deferred = std::mem::take(&mut self.nodes[node].deferred);
         if let Some(exit) = process.exit {
@@ -254,13 +254,51 @@ impl<C: Core> Driver<'_, C> {
         Ok(())
     }
 
-    pub(super) fn flush_stderr_line(&mut self, node: usize) {
+    /// Reports the rest of the logs of a process that has exited.
+    pub(super) fn finish_logs(&mut self, node: usize, now: Time) -> Result<(), Error> {
+        self.drain_stderr(node, now)?;
+        let batch = self.nodes[node].files.stderr.last_line();
+        self.report_stderr(node, batch, now)?;
+        self.read_antithesis(node, now, true)
+    }
+
+    fn report_stderr(&mut self, node: usize, batch: LogBatch, now: Time) -> Result<(), Error> {
+        let Some(process) = &self.nodes[node].process else {
+            return Ok(());
+        };
         if let Some(hook) = &mut self.hooks.stderr {
-            self.nodes[node]
-                .files
-                .stderr
-                .flush_line(&mut |line| hook(node, line));
+            batch.lines().for_each(|line| hook(node, &line));
         }
+        let mut inputs = batch.inputs(process.incarnation_id, self.core.needs_all_logs());
+        inputs.try_for_each(|input| self.report_log(now, input))
+    }
+
+    /// Reports the new records in a node's Antithesis file. `is_last` is `true` after an exit.
+    pub(super) fn read_antithesis(
+        &mut self,
+        node: usize,
+        now: Time,
+        is_last: bool,
+    ) -> Result<(), Error> {
+        let LiveNode {
+            files,
+            process: Some(process),
+            ..
+        } = &mut self.nodes[node]
+        else {
+            return Ok(());
+        };
+        let mut inputs = files.antithesis.read(process.incarnation_id, is_last);
+        inputs.try_for_each(|input| self.report_log(now, input))
+    }
+
+    /// Passes an input to the core even if the core has finished, since assertions still count.
+    fn report_log(&mut self, now: Time, input: Input) -> Result<(), Error> {
+        if self.finished {
+            self.core.handle(now, input);
+            return Ok(());
+        }
+        self.input(now, input)
     }
 
     pub(super) fn start_grace_period(&mut self, node: usize, deadline: Time) {

@@ -15,7 +15,7 @@ use crate::supervisor::FAILURE;
 const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_millis(200);
 
 impl<C: Core> Driver<'_, C> {
-    /// Shuts down the nodes. Further output on stdout is discarded, but stderr is still logged.
+    /// Shuts down the nodes. Further output on stdout is discarded, but logs are still read.
     pub(super) fn shut_down(&mut self) -> Result<LiveReport, Error> {
         let finished = self.clock.now();
         // Collected first, because many nodes panic when their stdin closes.
@@ -40,11 +40,10 @@ impl<C: Core> Driver<'_, C> {
         let survivors = self.running_nodes().collect();
         let result = self.supervisor.shut_down();
         result.map_err(|error| Error::new("failed to stop the node processes", error))?;
-        for node in 0..self.nodes.len() {
-            self.drain_stderr(node)?;
-            self.flush_stderr_line(node);
-        }
         let now = self.clock.now();
+        for node in 0..self.nodes.len() {
+            self.finish_logs(node, now)?;
+        }
         self.tick(now)?;
         Ok(LiveReport {
             finished,

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::Access;
 use swelkie_protocol::{NodeId, Seed};
 
+use super::antithesis;
 use crate::supervisor::{IncarnationId, Spawn};
 use crate::trace::Trace;
 
@@ -27,6 +28,8 @@ pub(crate) struct NodePaths<'a> {
     pub data_dir: &'a Path,
     /// The directory shared by all nodes.
     pub shared_dir: &'a Path,
+    /// The file for the records of an Antithesis SDK.
+    pub antithesis_file: &'a Path,
     /// The destination of the node's spans, if tracing is enabled.
     pub trace: Option<&'a Trace>,
 }
@@ -61,6 +64,7 @@ impl NodeCommand {
         let NodePaths {
             data_dir,
             shared_dir,
+            antithesis_file,
             trace,
         } = paths;
         let argv = self.wrap.iter().cloned();
@@ -75,6 +79,9 @@ impl NodeCommand {
         env.extend(
             trace.map(|trace| trace.variable(&name.file_name(), incarnation_id.incarnation)),
         );
+        if !antithesis::is_overridden(self) {
+            env.push((antithesis::VARIABLE.into(), antithesis_file.into()));
+        }
         if self.home {
             env.push(("HOME".into(), data_dir.as_os_str().to_owned()));
         }
@@ -387,6 +394,7 @@ mod tests {
         let paths = NodePaths {
             data_dir: Path::new("/data"),
             shared_dir: Path::new("/shared"),
+            antithesis_file: Path::new("/antithesis.jsonl"),
             trace: None,
         };
         let spawn = command.spawn_request(incarnation_id, &"n0".into(), paths, Seed(7));

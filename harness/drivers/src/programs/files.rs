@@ -1,4 +1,4 @@
-//! The data directory and stderr log of a node.
+//! The data directory and the logs of a node.
 
 use std::fs;
 use std::io;
@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use swelkie_protocol::NodeId;
 use swelkie_store::store::{remove_tree, restore_access};
 
+use super::antithesis::{self, AntithesisFile};
 use super::stderr::StderrLog;
 use super::{Error, NodeSettings, ProgramSettings};
 
@@ -15,6 +16,15 @@ pub(crate) struct NodeFiles {
     pub(crate) name: NodeId,
     pub(crate) data_dir: PathBuf,
     pub(crate) stderr: StderrLog,
+    pub(crate) antithesis: AntithesisFile,
+}
+
+impl NodeFiles {
+    /// Discards what only applies to the previous incarnation.
+    pub(crate) fn start_incarnation(&mut self) {
+        self.stderr.start_incarnation();
+        self.antithesis.start_incarnation();
+    }
 }
 
 /// Creates the stderr logs and the shared directory. Returns each node's files and that directory.
@@ -34,7 +44,8 @@ pub(crate) fn create_node_files(
         let stderr = StderrLog::create(log.clone(), !settings.temporary);
         Ok(NodeFiles {
             name: node.name.clone(),
-            data_dir: dir.join(file).join("data"),
+            data_dir: dir.join(&file).join("data"),
+            antithesis: AntithesisFile::new(dir.join(&file).join(antithesis::FILE_NAME)),
             stderr: stderr.map_err(|error| Error::with_path("failed to create", &log, error))?,
         })
     };

@@ -110,6 +110,11 @@ impl LineReader {
         (!self.partial.is_empty()).then(|| fragment(&self.partial, false))
     }
 
+    /// Returns `true` if the stream so far ends with an incomplete line of any length.
+    pub(crate) fn is_mid_line(&self) -> bool {
+        !self.partial.is_empty() || self.overlong.is_some()
+    }
+
     /// Signals EOF and returns the incomplete line, if there is one that has not been reported.
     pub(crate) fn finish(&mut self) -> Option<Fragment> {
         if let Some(mut line) = self.overlong.take() {
@@ -164,6 +169,7 @@ fn fragment(bytes: &[u8], too_long: bool) -> Fragment {
 }
 
 /// An iterator over lines, without their newlines.
+#[derive(Clone)]
 pub(crate) struct Split {
     rest: Bytes,
     limit: usize,

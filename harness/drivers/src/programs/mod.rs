@@ -1,10 +1,12 @@
 //! Process handling shared by the live and traced drivers: command lines, data directories, stderr
 //! logs and line framing.
 
+pub(crate) mod antithesis;
 mod command;
 mod excerpt;
 mod files;
 mod lines;
+mod logs;
 mod panics;
 mod stderr;
 mod wire;
@@ -23,6 +25,7 @@ pub use command::{
 };
 pub(crate) use files::{NodeFiles, create_data_dir, create_node_files};
 pub(crate) use lines::{Fragment, LineReader};
+pub(crate) use logs::LogBatch;
 pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
 
@@ -86,6 +89,20 @@ impl ProgramSettings {
             backlog_limit: 64 << 20,
             queue_limit: 1 << 30,
         }
+    }
+
+    /// Returns a warning if the user has redirected the records of the Antithesis SDKs to a file
+    /// of their own, which the drivers do not read.
+    #[must_use]
+    pub fn antithesis_warning(&self) -> Option<String> {
+        let mut commands = self.nodes.iter().map(|node| &node.command);
+        commands.any(antithesis::is_overridden).then(|| {
+            format!(
+                "{} is set, so the assertions in that file were not checked; unset the variable to \
+                 check them",
+                antithesis::VARIABLE
+            )
+        })
     }
 }
 

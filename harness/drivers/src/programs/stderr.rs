@@ -7,14 +7,13 @@ use std::path::{Path, PathBuf};
 use swelkie_protocol::text::strip_colors;
 
 use super::excerpt::{excerpt, truncate_log};
+use super::logs::{LogBatch, LogLines, Stream};
 use super::panics::PanicFinder;
 
 /// The minimum number of trailing bytes kept in memory.
 const TAIL_LEN: usize = 32 << 10;
 /// The maximum size of a log file in bytes, so that a looping node cannot fill the disk.
 const MAX_LOG_SIZE: u64 = 256 << 20;
-/// The length in bytes above which an incomplete line is passed to the hook.
-const MAX_LINE_LEN: usize = 64 * 1024;
 
 /// The stderr of one node, across all of its incarnations.
 pub(crate) struct StderrLog {
@@ -23,8 +22,7 @@ pub(crate) struct StderrLog {
     remaining: u64,
     tail: Vec<u8>,
     panic: PanicFinder,
-    /// The current incomplete line, buffered for the hook.
-    line: Vec<u8>,
+    lines: LogLines,
 }
 
 impl StderrLog {
@@ -38,7 +36,7 @@ impl StderrLog {
             remaining: if persist { MAX_LOG_SIZE } else { 0 },
             tail: Vec::new(),
             panic: PanicFinder::default(),
-            line: Vec::new(),
+            lines: LogLines::new(Stream::Stderr),
         })
     }
 
@@ -73,27 +71,14 @@ impl StderrLog {
         Ok(())
     }
 
-    /// Calls `hook` with each line that the chunk completes.
-    pub(crate) fn for_each_line(&mut self, chunk: &[u8], hook: &mut dyn FnMut(&[u8])) {
-        for piece in chunk.split_inclusive(|&byte| byte == b'\n') {
-            self.line.extend_from_slice(piece);
-            if self.line.last() == Some(&b'\n') {
-                self.line.pop();
-                hook(&self.line);
-                self.line.clear();
-            } else if self.line.len() > MAX_LINE_LEN {
-                hook(&self.line);
-                self.line.clear();
-            }
-        }
+    /// Returns the lines that a chunk completes, whether or not the log file is full.
+    pub(crate) fn lines(&mut self, chunk: &[u8]) -> LogBatch {
+        self.lines.feed(chunk)
     }
 
-    /// Calls `hook` with the last line of an incarnation, if that line lacks a newline.
-    pub(crate) fn flush_line(&mut self, hook: &mut dyn FnMut(&[u8])) {
-        if !self.line.is_empty() {
-            hook(&self.line);
-            self.line.clear();
-        }
+    /// Returns the last line of an incarnation, if that line lacks a newline.
+    pub(crate) fn last_line(&mut self) -> LogBatch {
+        self.lines.finish()
     }
 
     /// Returns the first panic or stack trace of this incarnation.

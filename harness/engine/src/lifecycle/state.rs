@@ -63,6 +63,8 @@ pub(crate) struct NodeState {
     pub wrote_after_eof: Option<bool>,
     /// The start time and description of a line that the node has left incomplete.
     pub partial_line: Option<(Time, String)>,
+    /// `true` if the last line of stdout was the banner of an Antithesis SDK.
+    pub after_banner: bool,
     spawned_before: bool,
     inbox: VecDeque<Packet<Payload>>,
 }
@@ -104,6 +106,7 @@ impl Fleet {
             stopping: false,
             wrote_after_eof: None,
             partial_line: None,
+            after_banner: false,
             spawned_before: false,
             inbox: VecDeque::new(),
         };

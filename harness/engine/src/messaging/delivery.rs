@@ -21,9 +21,11 @@ use crate::{DropReason, EndReason, Engine, Output, Payload, PeerMonitor, Violati
 impl Engine {
     /// Parses and routes a line that a node wrote to stdout.
     pub(crate) fn handle_line(&mut self, now: Time, node: usize, line: &Bytes) {
-        let state = self.fleet.node_mut(node);
-        state.partial_line = None;
-        if let Some(wrote) = &mut state.wrote_after_eof {
+        self.fleet.node_mut(node).partial_line = None;
+        if self.skip_banner(node, line) {
+            return;
+        }
+        if let Some(wrote) = &mut self.fleet.node_mut(node).wrote_after_eof {
             *wrote = true;
             return;
         }

@@ -21,6 +21,7 @@ macro_rules! assets {
 /// The modules in bundle order. `main.js` starts the report and must be last.
 const SCRIPTS: &[(&str, &str)] = assets![
     "arrows.js",
+    "assertions.js",
     "bins.js",
     "canvas.js",
     "causes.js",

@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
+use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::counted;
 use swelkie_store::report::Report;
 
 use super::format_metric;
+use crate::warnings::Coverage;
 
 /// A labeled line of the summary: the label and its text.
 pub(crate) type Fact = (&'static str, String);
@@ -42,10 +44,11 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
     rows
 }
 
-/// Returns the lines about errors, network traffic, propagation, recovery and harness lateness.
+/// Returns the lines about assertions, errors, traffic, propagation, recovery and harness lateness.
 pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     let metrics = &report.metrics;
     let mut facts = Vec::new();
+    add_assertions(&mut facts, report);
     add_errors(&mut facts, metrics);
     add_network(&mut facts, metrics);
     add_propagation(&mut facts, metrics, &report.plan.workload);
@@ -60,6 +63,41 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
         ("lateness", text)
     }));
     facts
+}
+
+/// Adds the number of node assertions, and the names of those that the run did not cover.
+fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
+    if report.assertions.is_empty() {
+        return;
+    }
+    let (mut held, mut failed, mut covered) = (0, 0, 0);
+    for assertion in &report.assertions {
+        match (
+            assertion.kind.is_invariant(),
+            assertion.passed,
+            assertion.failed,
+        ) {
+            (true, _, 1..) => failed += 1,
+            (true, 1.., 0) => held += 1,
+            (false, 1.., _) => covered += 1,
+            _ => {}
+        }
+    }
+    let evaluations = counted(
+        count(&report.metrics, EVALUATED),
+        "evaluation",
+        "evaluations",
+    );
+    let mut text = format!("{held} held and {failed} failed in {evaluations}");
+    let all = report.assertions.iter();
+    let goals = all
+        .filter(|assertion| !assertion.kind.is_invariant())
+        .count();
+    if goals > 0 {
+        let _ = write!(text, "; {covered} of {goals} `sometimes` covered");
+    }
+    facts.push(("assertions", text));
+    facts.extend(Coverage::from_report(report).gaps());
 }
 
 /// Adds the error counts of failed and indeterminate operations.

@@ -62,6 +62,7 @@ fn valid() -> Report {
         },
         anomalies: Vec::new(),
         causes: Vec::new(),
+        assertions: Vec::new(),
         violations: Vec::new(),
         propagation: None,
         warnings: Vec::new(),

@@ -33,6 +33,8 @@ export const RUNS = {
   crashed: { status: 1, args: ["-w", "echo", "--bin", join(NODES, "bad.py"), "--time-limit", "2", "--seed", "3"], node: ["crash"] },
   // Real node processes with a custom protocol, so propagation must be inferred.
   inferred: { status: 0, args: ["-w", "broadcast", "--bin", join(NODES, "gossip.py"), "--time-limit", "3", "--latency", "20", "--seed", "7"] },
+  // Real node processes that each claim to be the leader of the same term.
+  disagreed: { status: 1, args: ["-w", "echo", "--bin", join(NODES, "asserting.py"), "--node-count", "2", "--time-limit", "0.3", "--seed", "1"], node: ["leaders"] },
   // Messages were not recorded.
   noMessages: { status: 1, args: [...flood, "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1", "--no-messages"] },
   // Many kinds of faults at once.

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { assertionMarks, assertionTooltip } from "../../src/html/assets/assertions.js";
 import { makeBins, quantilesPerBin, niceTicks } from "../../src/html/assets/bins.js";
 import { findCauses, findEffects } from "../../src/html/assets/causes.js";
 import { prettyJson } from "../../src/html/assets/details.js";
@@ -12,6 +13,7 @@ import { CELLS, cellState } from "../../src/html/assets/matrix.js";
 import { messageDensity, adjacentMessage, rowsInWindow } from "../../src/html/assets/messages.js";
 import { operationLanes } from "../../src/html/assets/operations.js";
 import { valuePath, mostRelevantRow, pathWindow } from "../../src/html/assets/path.js";
+import { layOutTracks } from "../../src/html/assets/tracks.js";
 import { load, reportPath, runWith } from "./runs.mjs";
 
 const rowsWhere = ({ messages }, predicate) => Array.from(messages.sent.keys()).filter(predicate);
@@ -30,6 +32,17 @@ test("window queries match a linear scan", async () => {
   const density = messageDensity(run.messages, whole, null, Int32Array.from(run.endpoints.keys()), run.endpoints.length, 50);
   const sentBy = density.sent.subarray(7 * 50, 8 * 50).reduce((sum, count) => sum + count, 0);
   assert.equal(sentBy, rowsWhere(run, (row) => src[row] === 7).length);
+});
+
+test("both sides of a disagreement are marked on their tracks", async () => {
+  const run = await load(reportPath("disagreed"));
+  const layout = layOutTracks(run, "each");
+  const frame = { run, from: 0, to: run.end, left: 0, right: 1000, top: 0, x: (time) => (1000 * time) / run.end };
+  const marks = assertionMarks(frame, layout).sort((a, b) => a.y - b.y);
+  assert.deepEqual(marks.map(({ y }) => y), layout.tracks.slice(0, 2).map(({ middle }) => middle));
+  const { lines } = assertionTooltip(marks, marks[1].x, marks[1].y);
+  assert.deepEqual([lines[0], lines[3]], ["failed assertion: one leader per term", 'value "n1"']);
+  assert.deepEqual(assertionMarks({ ...frame, from: run.end - 1 }, layout), []);
 });
 
 test("each filter selects the matching messages", async () => {

@@ -15,6 +15,7 @@ mod advice;
 mod counter;
 mod duplicate_ids;
 mod missing;
+mod node_assertions;
 pub mod requests;
 mod type_mismatch;
 mod violations;
@@ -123,6 +124,7 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
         .into_iter()
         .map(|found| to_cause(found, verdict, records.history));
     let mut causes: Vec<Cause> = proved.collect();
+    causes.extend(node_assertions::find(&verdict.anomalies));
     causes.extend(violations::find(&verdict.anomalies, records.history));
     causes.extend(duplicate_ids::find(verdict, records));
     causes.extend(requests::find_blocked(

@@ -14,8 +14,9 @@ const MAX_NAMES: usize = 8;
 pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
     let mut groups: BTreeMap<(&str, String), Vec<usize>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
-        // Anomalies from checkers refer to operations or to a value.
-        let is_violation = anomaly.operations.is_empty() && anomaly.value.is_none();
+        // Anomalies from checkers refer to operations, to a value or to an assertion.
+        let is_violation =
+            anomaly.operations.is_empty() && anomaly.value.is_none() && anomaly.assertion.is_none();
         if let Some(node) = anomaly.node_name.as_deref().filter(|_| is_violation) {
             let key = (&*anomaly.kind, signature(&anomaly.text, node));
             groups.entry(key).or_default().push(index);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::set::Rules;
-use swelkie_checkers::{History, Outcome, Validity, Value, Verdict};
+use swelkie_checkers::{History, Outcome, Validity, Value, Verdict, node_assertions};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
@@ -55,7 +55,7 @@ impl FinalReads {
 
 /// Returns the number of `always` and `agree` assertions that the nodes evaluated.
 pub(super) fn evaluated_assertions(verdict: &Verdict) -> u64 {
-    let metric = verdict.metrics.get("assertions.evaluated");
+    let metric = verdict.metrics.get(node_assertions::EVALUATED);
     metric.map_or(0, |metric| metric.as_f64() as u64)
 }
 

@@ -68,20 +68,27 @@ pub fn group_anomalies<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Vec
     groups
 }
 
-/// Aggregates the warnings of the runs of one test.
-pub fn warnings<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Vec<String> {
+/// Merges the warnings of `runs`.
+pub(super) fn merge_warnings<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Warnings {
     let mut all = Warnings::default();
     for summary in runs.into_iter().filter_map(RunResult::summary) {
         all.merge(&summary.warnings);
     }
-    all.lines()
+    all
 }
 
-/// Returns the [`warnings`] of `runs`, each prefixed with the name of the test.
+/// Aggregates the warnings of the runs of one test.
+pub fn warnings<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Vec<String> {
+    merge_warnings(runs).lines()
+}
+
+/// Returns the [`warnings`] of `runs`, each prefixed with the name of the test. Leaves out the
+/// coverage of assertions, to which the other tests of a suite also contribute.
 pub fn named_warnings<'c>(
     test: &TestCase,
     runs: impl IntoIterator<Item = &'c RunResult>,
 ) -> Vec<String> {
     let named = |warning| format!("{}: {warning}", test.name);
-    warnings(runs).into_iter().map(named).collect()
+    let lines = merge_warnings(runs).group_lines();
+    lines.into_iter().map(named).collect()
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use swelkie_lab::interval::Proportion;
 
+use super::aggregate::merge_warnings;
 use super::{Counts, RunResult, TestCase, exit_status, named_warnings};
 
 /// The results of a suite, a sweep, a comparison or a hunt.
@@ -60,12 +61,14 @@ impl<'a> Results<'a> {
         self.tests.iter().flat_map(|test| test.runs)
     }
 
-    /// Returns the aggregated warnings of each test, prefixed with the name of the test.
+    /// Returns the aggregated warnings of each test, prefixed with the name of the test, and then
+    /// the assertions that no test covered.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         self.tests
             .iter()
             .flat_map(|results| named_warnings(results.test, results.runs))
+            .chain(merge_warnings(self.runs()).coverage_lines())
             .collect()
     }
 }

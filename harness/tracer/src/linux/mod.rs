@@ -189,7 +189,14 @@ impl Tracer {
 
     /// Returns the bytes that a node has written to stderr since the previous call.
     pub fn take_stderr(&mut self, node: usize) -> Vec<u8> {
+        self.nodes[node].has_watched_text = false;
         std::mem::take(&mut self.nodes[node].stderr_buffer)
+    }
+
+    /// Returns `true` if a node has opened its [watched file](crate::Watch::file_name).
+    #[must_use]
+    pub fn has_opened_watched_file(&self, node: usize) -> bool {
+        self.nodes[node].opened_watched_file
     }
 
     /// Returns the system calls intercepted since the previous call, one string each. The log is

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, Read, Write};
+use std::os::fd::AsRawFd as _;
 use std::path::PathBuf;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::system::calls::TimerAction;
 use crate::system::clock::Clock;
@@ -12,7 +15,7 @@ use crate::system::output::OutputMeter;
 use crate::system::sys::Tid;
 use crate::system::thread::ThreadId;
 use crate::system::timers::Timers;
-use crate::{Exit, RandomSource, Tracee};
+use crate::{Exit, RandomSource, Tracee, Watch};
 
 pub(crate) struct VirtualHost {
     /// The PID of the node's main process.
@@ -35,6 +38,11 @@ pub(crate) struct VirtualHost {
     pub(crate) must_halt: bool,
     pub(crate) explorer: Option<Explorer>,
     pub(crate) syscall_log: Option<Vec<String>>,
+    pub(crate) watch: Option<Watch>,
+    /// `true` if the node has opened the file named by [`Watch::file_name`].
+    pub(crate) opened_watched_file: bool,
+    /// `true` if `stderr_buffer` contains [`Watch::stderr_text`].
+    pub(crate) has_watched_text: bool,
     /// `true` if the node has opened `/dev/random` or `/dev/urandom`.
     pub(crate) opened_random_device: bool,
     /// `true` if power failures are simulated and the node has opened a file with `O_SYNC` or
@@ -81,6 +89,9 @@ impl VirtualHost {
             must_halt: false,
             explorer: tracee.explore.map(Explorer::new),
             syscall_log: tracee.log_syscalls.then(Vec::new),
+            watch: tracee.watch,
+            opened_watched_file: false,
+            has_watched_text: false,
             opened_random_device: false,
             has_sync_writes: false,
             libstdcxx_patch: None,
@@ -145,9 +156,28 @@ impl VirtualHost {
         progressed
     }
 
+    /// Closes stdin, and waits until the node can see EOF. A child that another thread of the
+    /// harness is spawning holds a copy of the pipe until it calls `execve`.
     pub(crate) fn close_stdin(&mut self) {
+        const MAX_POLLS: u32 = 500;
+        const POLL_TIMEOUT: Timespec = Timespec {
+            tv_sec: 0,
+            tv_nsec: 10_000_000,
+        };
         self.flush_stdin();
-        self.stdin = None;
+        let Some(writer) = self.stdin.take() else {
+            return;
+        };
+        let Ok(reader) = File::open(format!("/proc/self/fd/{}", writer.as_raw_fd())) else {
+            return;
+        };
+        drop(writer);
+        for _ in 0..MAX_POLLS {
+            let mut hangup = [PollFd::new(&reader, PollFlags::HUP)];
+            if poll(&mut hangup, Some(&POLL_TIMEOUT)) == Ok(1) {
+                return;
+            }
+        }
     }
 
     /// Like [`VirtualHost::drain`], but skips stderr if no write has been intercepted. Stdout is
@@ -172,7 +202,13 @@ impl VirtualHost {
         let before = self.stdout_buffer.len() + self.stderr_buffer.len();
         self.stdout_closed |=
             read_available(&self.stdout, &mut self.stdout_buffer, &mut self.read_buffer);
+        let searched = self.stderr_buffer.len();
         read_available(&self.stderr, &mut self.stderr_buffer, &mut self.read_buffer);
+        if let Some(Watch { stderr_text, .. }) = self.watch {
+            let new = &self.stderr_buffer[searched.saturating_sub(stderr_text.len())..];
+            // Not `memchr`, which detects CPU features with `cpuid`. That faults while a node runs.
+            self.has_watched_text |= String::from_utf8_lossy(new).contains(stderr_text);
+        }
         self.undrained_bytes = 0;
         self.stdout_buffer.len() + self.stderr_buffer.len() > before
     }

@@ -165,6 +165,9 @@ impl Tracer {
         if state.undrained_bytes > 0 || !state.stdout_buffer.is_empty() || state.exit.is_some() {
             return None;
         }
+        if state.has_watched_text || state.opened_watched_file {
+            return None;
+        }
         let was_blocked = state.ready.is_empty();
         state.clock.catch_up(next, was_blocked);
         Some(next)

@@ -6,6 +6,7 @@
 //   view.selection ─┴─► the path of a value and the details of a message
 
 import { arrowAt, messageArrow, drawArrowLabels, drawArrows, drawHighlighted, drawDensity } from "./arrows.js";
+import { assertionLegend, assertionMarks, assertionTooltip, drawAssertionMarks } from "./assertions.js";
 import { upperBound } from "./bins.js";
 import { color, legend, strokeCross, strokeLine } from "./canvas.js";
 import { findCauses, findEffects } from "./causes.js";
@@ -39,7 +40,7 @@ export function mountDiagram(run, container) {
   const announcement = build("p", { class: "announcement", "aria-live": "polite" });
   const panel = build("div", { class: "panel", hidden: true });
   const announce = (text) => (announcement.textContent = text);
-  const state = { mask: null, layout: null, path: null, focusedTrack: -1, arrows: [], operations: [], density: null, needsScroll: false };
+  const state = { mask: null, layout: null, path: null, focusedTrack: -1, arrows: [], operations: [], marks: [], density: null, needsScroll: false };
 
   const applyFilter = () => {
     state.mask = filterMask(run, bar.filter);
@@ -62,6 +63,7 @@ export function mountDiagram(run, container) {
     state.arrows = isDense ? [] : rows.map((row) => messageArrow(frame, layout, row)).filter(Boolean);
     const inWindow = rowsInWindow(spans, frame, null, MAX_OPERATIONS);
     state.operations = inWindow.count > MAX_OPERATIONS ? [] : inWindow.rows.map((index) => ({ index, box: operationBox(frame, layout, index) })).filter(({ box }) => box);
+    state.marks = assertionMarks(frame, layout);
     const span = `${formatTime(frame.from)} to ${formatTime(frame.to)} (${formatDuration(frame.to - frame.from)})`;
     const none = messages.count === 0 ? "No messages were recorded in this run. " : "";
     status.textContent = `${none}${span}: ${pluralize(count, "message")}${state.mask ? ", filtered" : ""}${isDense ? "; zoom in to see individual messages" : ""}`;
@@ -83,6 +85,7 @@ export function mountDiagram(run, container) {
       if (!path && arrows.length <= 120) drawArrowLabels(context, frame, arrows);
       if (path) drawPath(context, frame, layout, path, view.selection.row);
       else drawRelated(context, frame, layout, view.selection.row);
+      drawAssertionMarks(context, frame, state.marks);
       if (state.needsScroll) scrollAbovePanel(plot.stage, panel, frame, layout);
       state.needsScroll = false;
       minimap.redraw();
@@ -90,6 +93,8 @@ export function mountDiagram(run, container) {
     },
     margin: (context, frame) => drawTrackNames(context, frame, state.layout, state.focusedTrack),
     hitTest(x, y, frame) {
+      const mark = assertionTooltip(state.marks, x, y);
+      if (mark) return mark;
       const arrow = arrowAt(state.arrows, x, y);
       if (arrow) {
         return { lines: messageLines(run, arrow.row), paint: (context) => drawHighlighted(context, run, arrow, { width: 2 }), pick: () => selectMessage(run, arrow.row) };
@@ -225,5 +230,5 @@ function legendEntries(run) {
   if (duplicate.includes(1)) entries.push(["duplicate", arrow("--fg", [5, 3], head)]);
   if (outcome.includes(1)) entries.push(["still in flight at the end", arrow("--fg", [1, 3], () => {})]);
   if (outcome.includes(2)) entries.push(["dropped", arrow("--bad", [], cross)]);
-  return [...entries, ...operationLegend(run)];
+  return [...entries, ...operationLegend(run), ...assertionLegend(run)];
 }

@@ -288,6 +288,7 @@ fn handle_open(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> Ca
     const MAX_PATCH_ATTEMPTS: u32 = 10;
     let path = call.read_string(address);
     let node = &mut tracer.nodes[call.node];
+    node.opened_watched_file |= (node.watch).is_some_and(|watch| path.ends_with(watch.file_name));
     if path == "/dev/random" || path == "/dev/urandom" {
         node.opened_random_device = true;
     } else if path.contains(vdso::LIBSTDCXX) {

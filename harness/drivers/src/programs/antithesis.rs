@@ -1,0 +1,180 @@
+//! Follows the file to which a node's Antithesis SDK writes its records.
+//!
+//! The file is a regular file, because the Go SDK silently gives up on anything that it cannot
+//! truncate. It is outside the data directory, so that wipes and power failures do not affect it.
+//! Each incarnation starts without the file, since some SDKs append and others truncate.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FallocateFlags, fallocate};
+use swelkie_engine::Input;
+
+use super::NodeCommand;
+use super::logs::{LogLines, Stream};
+use crate::supervisor::IncarnationId;
+
+/// The environment variable that tells the SDKs where to write.
+pub(crate) const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+/// The name of the file, which is next to the node's data directory.
+pub(crate) const FILE_NAME: &str = "antithesis.jsonl";
+/// The maximum number of unread bytes, and of read bytes that still take up disk space.
+const MAX_BYTES: u64 = 16 << 20;
+
+/// Returns `true` if the user has set [`VARIABLE`], for the node or for the harness.
+pub(crate) fn is_overridden(command: &NodeCommand) -> bool {
+    command.env.iter().any(|(name, _)| name == VARIABLE) || std::env::var_os(VARIABLE).is_some()
+}
+
+/// The reader of one node's file.
+pub(crate) struct AntithesisFile {
+    path: PathBuf,
+    lines: LogLines,
+    /// The number of bytes that have been read or skipped.
+    offset: u64,
+    /// The number of bytes whose disk space has been released.
+    released: u64,
+}
+
+impl AntithesisFile {
+    pub(crate) fn new(path: PathBuf) -> AntithesisFile {
+        AntithesisFile {
+            path,
+            lines: LogLines::new(Stream::Antithesis),
+            offset: 0,
+            released: 0,
+        }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Removes the file of the previous incarnation.
+    pub(crate) fn start_incarnation(&mut self) {
+        // If the file cannot be removed, its records are merely read again.
+        let _ = fs::remove_file(&self.path);
+        *self = AntithesisFile::new(std::mem::take(&mut self.path));
+    }
+
+    /// Returns the records that were written since the previous call. `is_last` must be `true` if
+    /// the incarnation has exited, so that a record without a newline is returned too.
+    pub(crate) fn read(
+        &mut self,
+        id: IncarnationId,
+        is_last: bool,
+    ) -> impl Iterator<Item = Input> + use<> {
+        let mut chunk = Vec::new();
+        let loss = match self.read_into(&mut chunk) {
+            Ok(0) => None,
+            Ok(skipped) => Some(format!(
+                "wrote more than {} MiB of Antithesis records at once; skipped {skipped} bytes",
+                MAX_BYTES >> 20
+            )),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => Some(format!("has an unreadable {FILE_NAME}: {error}")),
+        };
+        if is_last || loss.is_some() {
+            chunk.push(b'\n');
+        }
+        if is_last && self.released > 0 {
+            // A copy of the sparse file could be huge.
+            let _ = fs::remove_file(&self.path);
+        }
+        let loss = loss.map(|reason| Input::AssertionsLost {
+            node: id.node,
+            incarnation: id.incarnation,
+            reason,
+        });
+        self.lines.feed(&chunk).inputs(id, false).chain(loss)
+    }
+
+    /// Reads up to [`MAX_BYTES`] new bytes. Returns the number of further bytes, which are skipped.
+    fn read_into(&mut self, chunk: &mut Vec<u8>) -> io::Result<u64> {
+        let len = fs::metadata(&self.path)?.len();
+        if len < self.offset {
+            // Another process of the node has opened and truncated the file.
+            *self = AntithesisFile::new(std::mem::take(&mut self.path));
+        }
+        if len == self.offset {
+            return Ok(0);
+        }
+        let mut options = File::options();
+        options
+            .read(true)
+            .write(true)
+            .custom_flags(libc::O_NOFOLLOW);
+        let file = options.open(&self.path)?;
+        let unread = len - self.offset;
+        chunk.resize(unread.min(MAX_BYTES) as usize, 0);
+        let read = file
+            .read_at(chunk, self.offset)
+            .inspect_err(|_| chunk.clear())?;
+        chunk.truncate(read);
+        let skipped = unread.saturating_sub(MAX_BYTES);
+        self.offset += read as u64 + skipped;
+        if self.offset - self.released > MAX_BYTES {
+            // Truncating would race with the writer. Few file systems cannot punch holes.
+            let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+            let _ = fallocate(&file, flags, 0, self.offset);
+            self.released = self.offset;
+        }
+        Ok(skipped)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::os::unix::fs::MetadataExt as _;
+
+    use super::*;
+
+    fn read(reader: &mut AntithesisFile, is_last: bool) -> Vec<String> {
+        let id = IncarnationId {
+            node: 0,
+            incarnation: 0,
+        };
+        let describe = |input| match input {
+            Input::AntithesisRecord { line, .. } => String::from_utf8_lossy(&line).into_owned(),
+            Input::AssertionsLost { .. } => "lost".to_owned(),
+            other => panic!("unexpected {other:?}"),
+        };
+        reader.read(id, is_last).map(describe).collect()
+    }
+
+    #[test]
+    fn follows_appends_and_truncation() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut reader = AntithesisFile::new(dir.path().join(FILE_NAME));
+        assert_eq!(read(&mut reader, false), [""; 0]);
+        let mut file = File::create(reader.path()).unwrap();
+        file.write_all(b"assert 1\nother\nass").unwrap();
+        assert_eq!(read(&mut reader, false), ["assert 1"]);
+        file.write_all(b"ert 2\n").unwrap();
+        assert_eq!(read(&mut reader, false), ["assert 2"]);
+        fs::write(reader.path(), b"assert 3").unwrap();
+        assert_eq!(read(&mut reader, true), ["assert 3"]);
+    }
+
+    #[test]
+    fn bounds_disk_space_and_reports_loss() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut reader = AntithesisFile::new(dir.path().join(FILE_NAME));
+        let mut file = File::create(reader.path()).unwrap();
+        let mut line = vec![b'x'; 1 << 20];
+        line.push(b'\n');
+        for _ in 0..20 {
+            file.write_all(&line).unwrap();
+            assert_eq!(read(&mut reader, false), [""; 0]);
+        }
+        assert!(file.metadata().unwrap().blocks() * 512 < MAX_BYTES);
+        file.write_all(&line.repeat(17)).unwrap();
+        assert_eq!(read(&mut reader, false), ["lost"]);
+        file.write_all(b"assert\n").unwrap();
+        assert_eq!(read(&mut reader, true), ["assert"]);
+        assert!(!reader.path().exists());
+    }
+}
