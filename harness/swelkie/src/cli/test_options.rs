@@ -229,7 +229,7 @@ pub(crate) struct TestOptions {
 
     /// Also check the run with this program, which gets the run directory and exits with 0
     /// (valid), 1 (invalid) or 2 (unknown)
-    #[arg(long, value_name = "PROGRAM", help_heading = VERDICT)]
+    #[arg(long, value_name = "PROGRAM", help_heading = VERDICT, hide_short_help = true)]
     pub checker: Option<Setting<syntax::Path>>,
 
     /// Wait this long for --checker [default: 1m]
