@@ -112,6 +112,22 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
     verdict
 }
 
+/// Checks that at least one operation succeeded. Use this if the operations have no known roles.
+#[must_use]
+pub fn check_any_succeeded(history: &History) -> Verdict {
+    let mut verdict = Verdict::valid();
+    let succeeded = |operation: &Operation| operation.outcome == Outcome::Ok;
+    if !history.operations.iter().any(succeeded) {
+        let problem = match history.operations.len() {
+            0 => "no request was sent",
+            _ => "no request succeeded",
+        };
+        let text = format!("{problem}, so the run tested nothing");
+        verdict.add_anomaly(Validity::Unknown, Anomaly::new("no-operations", text));
+    }
+    verdict
+}
+
 /// Describes a kind of operation whose attempts all `failed`.
 fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     let cause = |index: usize| history.operations[index].cause.as_deref();

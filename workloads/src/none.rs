@@ -1,4 +1,6 @@
 //! The `none` workload: nodes run and faults are injected, but there are no client operations.
+//!
+//! A run with client programs also uses this workload. The engine handles their operations.
 
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
@@ -49,6 +51,7 @@ impl Workload for NoOperations {
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {
-        stats::register_metrics(catalog, &[]);
+        // Client programs choose the names of their operations.
+        stats::register_metrics(catalog, &["*"]);
     }
 }

@@ -503,11 +503,13 @@ impl Driver<'_> {
         let input = match halt {
             Halt::Idle | Halt::Interrupted => return Ok(()),
             Halt::InfiniteLoop => Input::Runaway {
+                node,
                 description: format!(
                     "{name} ran for several seconds without blocking, and may be in an infinite loop"
                 ),
             },
             Halt::MemoryLimit => Input::Runaway {
+                node,
                 description: format!(
                     "{name} uses more than 2 GiB of memory, and may have a memory leak"
                 ),

@@ -28,6 +28,9 @@ pub struct Config {
     pub rate: Rate,
     /// Number of client slots. Slot `i` sends its requests to node `i % nodes.len()`.
     pub concurrency: usize,
+    /// `true` if each slot is a client program, which chooses its own requests and nodes. See
+    /// [`Engine::client_programs`](super::Engine::client_programs).
+    pub client_programs: bool,
     /// The timeout for each node's replies to `init` (counted from its own start) and `topology`.
     pub init_timeout: Duration,
     /// The timeout for a reply to a client request.

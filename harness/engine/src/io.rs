@@ -10,6 +10,9 @@ use swelkie_protocol::{Body, NodeId};
 ///
 /// `incarnation` starts at 0 and increases with each [`Output::Start`] for the node. The engine
 /// uses it to ignore stale events from a process that has since been replaced.
+///
+/// Here and in [`Output`], a `node` index beyond the last node refers to one of the
+/// [client programs](crate::Engine::client_programs).
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The process was started.
@@ -146,6 +149,8 @@ pub enum Input {
     },
     /// A node is doing something that would never terminate. Ends the run.
     Runaway {
+        /// The node's index.
+        node: usize,
         /// A description naming the node and its activity.
         description: String,
     },
@@ -164,6 +169,34 @@ pub enum Input {
         /// The signal number: 2 (`SIGINT`) or 15 (`SIGTERM`).
         signal: i32,
     },
+}
+
+impl Input {
+    /// Returns the index of the process that the event is about, if there is one.
+    pub(crate) fn process(&self) -> Option<usize> {
+        match self {
+            Input::Started { node, .. }
+            | Input::SpawnFailed { node, .. }
+            | Input::Line { node, .. }
+            | Input::DiscardedLine { node, .. }
+            | Input::PartialLine { node, .. }
+            | Input::StdoutClosed { node, .. }
+            | Input::StdinClosed { node, .. }
+            | Input::Exited { node, .. }
+            | Input::Log { node, .. }
+            | Input::AntithesisRecord { node, .. }
+            | Input::AssertionsLost { node, .. }
+            | Input::Message { node, .. }
+            | Input::Runaway { node, .. }
+            | Input::SimulatorLimit { node, .. } => Some(*node),
+            Input::Deadline
+            | Input::Suspended { .. }
+            | Input::ReaperExited { .. }
+            | Input::Overload { .. }
+            | Input::NeverIdle
+            | Input::Interrupt { .. } => None,
+        }
+    }
 }
 
 /// The exit status of a process.

@@ -93,7 +93,7 @@ use swelkie_network::{Network, NetworkSettings, Packet};
 use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
-use clients::{Clients, PeerMonitor, RecoveryState};
+use clients::{ClientPrograms, Clients, PeerMonitor, RecoveryState};
 use lifecycle::{ControlClient, Fleet};
 use nemesis::Nemesis;
 use storm::StormDetector;
@@ -138,6 +138,7 @@ pub struct Engine {
     fleet: Fleet,
     control: ControlClient,
     clients: Clients,
+    programs: ClientPrograms,
     nemesis: Nemesis,
     recovery: RecoveryState,
     history: History,
@@ -195,6 +196,10 @@ impl Engine {
         let control = ControlClient::new(&mut directory);
         Engine {
             clients: Clients::new(config.concurrency, config.nodes.len(), &mut directory),
+            programs: match config.client_programs {
+                true => ClientPrograms::new(config.concurrency),
+                false => ClientPrograms::default(),
+            },
             fleet: Fleet::new(config.nodes.len(), config.options.spawn_limit),
             recovery: RecoveryState::default(),
             journal: Journal::new(config.journal),
@@ -233,6 +238,9 @@ impl Engine {
         if self.stage == Stage::Finished {
             return;
         }
+        if let Some(slot) = self.program_slot(&input) {
+            return self.handle_program_event(now, slot, input);
+        }
         match input {
             // Assertions only observe a run, so they must not change the order of its events.
             Input::Log { .. } | Input::AntithesisRecord { .. } | Input::AssertionsLost { .. } => {
@@ -255,7 +263,9 @@ impl Engine {
                 let description = format!("{description}; {}", self.describe_busiest_links());
                 self.finish(now, EndReason::Overload { description });
             }
-            Input::Runaway { description } => self.finish(now, EndReason::Overload { description }),
+            Input::Runaway { description, .. } => {
+                self.finish(now, EndReason::Overload { description })
+            }
             Input::SimulatorLimit { node, reason } => {
                 self.finish(now, EndReason::SimulatorLimit { node, reason });
             }
@@ -350,8 +360,10 @@ impl Engine {
         let startup = self.control.next_deadline().unwrap_or(Time::MAX);
         let stage = match self.stage {
             Stage::Starting if !self.fleet.has_started() => Time::ZERO,
-            Stage::Starting | Stage::Draining | Stage::Finished => Time::MAX,
+            Stage::Starting => self.programs.init_deadline(),
+            Stage::Draining | Stage::Finished => Time::MAX,
             Stage::Operating => self.milestones.limit.min(self.operation_deadline()),
+            Stage::Recovering if self.programs.is_enabled() => self.final_phase_deadline(),
             Stage::Recovering => self.recovery.next_deadline(),
         };
         faults.min(timeout).min(startup).min(stage)
@@ -367,9 +379,13 @@ impl Engine {
             self.time_out_operation(now, slot);
         } else {
             match self.stage {
-                Stage::Starting => self.start_nodes(),
+                Stage::Starting if !self.fleet.has_started() => self.start_nodes(),
+                Stage::Starting => self.handle_program_init_timeout(),
                 Stage::Operating if self.milestones.limit <= deadline => self.heal(now),
                 Stage::Operating => self.invoke_next(now),
+                Stage::Recovering if self.programs.is_enabled() => {
+                    self.step_final_phase(now, deadline)
+                }
                 Stage::Recovering => self.recovery_round(now),
                 Stage::Draining | Stage::Finished => {}
             }
@@ -387,6 +403,7 @@ impl Engine {
             Stage::Draining if self.clients.is_idle() && self.fleet.is_settled() => {
                 self.start_recovery(now);
             }
+            Stage::Recovering if self.programs.is_enabled() => self.maybe_finish_final_phase(now),
             Stage::Recovering => self.maybe_finish_round(now),
             _ => {}
         }

@@ -6,7 +6,7 @@ use swelkie_protocol::Time;
 use crate::{Engine, Input};
 
 /// The start of the line that the Antithesis SDKs for Python and Java print on stdout.
-const ANTITHESIS_BANNER: &[u8] = b"Assertion output will be sent to: \"";
+pub(crate) const ANTITHESIS_BANNER: &[u8] = b"Assertion output will be sent to: \"";
 
 impl Engine {
     /// Returns `true` if the driver must report every line of stderr as an
@@ -20,7 +20,10 @@ impl Engine {
     /// Evaluates the assertions in `input`, whichever incarnation or stage they are from.
     pub(crate) fn record_assertions(&mut self, time: Time, input: &Input) {
         let origin = |node: usize, incarnation| Origin {
-            node: self.config.nodes[node].clone(),
+            node: match node.checked_sub(self.config.nodes.len()) {
+                Some(slot) => self.directory.name(self.clients.slot(slot).client).clone(),
+                None => self.config.nodes[node].clone(),
+            },
             incarnation,
             time,
         };

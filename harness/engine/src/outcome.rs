@@ -41,6 +41,13 @@ pub enum EndReason {
         /// The behavior that cannot be simulated.
         reason: String,
     },
+    /// A client program crashed, broke the protocol or missed a deadline.
+    ClientFailed {
+        /// A description of the failure, which starts with the client's id.
+        description: String,
+        /// The last few lines of the client's stderr.
+        stderr_tail: String,
+    },
     /// The nodes caused a [message storm](crate::storm).
     Storm(StormEvidence),
     /// The reaper process was terminated externally, which also terminated the nodes.
@@ -64,6 +71,7 @@ impl EndReason {
             EndReason::Interrupted { .. }
                 | EndReason::ReaperExited { .. }
                 | EndReason::SimulatorLimit { .. }
+                | EndReason::ClientFailed { .. }
                 | EndReason::Storm(_)
                 | EndReason::Overload { .. }
         )
@@ -108,6 +116,8 @@ pub struct FinishedRun {
     pub workload: Box<dyn Workload>,
     /// The ids of the nodes.
     pub nodes: Vec<NodeId>,
+    /// `true` if the operations came from client programs instead of the workload.
+    pub client_programs: bool,
     /// The client operations.
     pub history: History,
     /// The network statistics.
@@ -156,12 +166,12 @@ pub struct Progress {
 }
 
 impl Engine {
-    /// Starts the main phase if all nodes are up.
+    /// Starts the main phase if all nodes and client programs are up.
     pub(super) fn maybe_start_operations(&mut self, now: Time) {
         // The last nodes come up last, so checking in reverse fails fastest.
         let mut nodes = (0..self.config.nodes.len()).rev();
         let all_up = self.fleet.has_started() && nodes.all(|node| self.fleet.is_up(node));
-        if !all_up {
+        if !all_up || !self.programs.is_initialized() {
             return;
         }
         self.stage = Stage::Operating;
@@ -206,6 +216,7 @@ impl Engine {
         let complete = self.end_reason == Some(EndReason::Complete);
         let has_final_reads = self.config.workload.final_invocation(0, 0).is_some();
         FinishedRun {
+            client_programs: self.config.client_programs,
             nodes: self.config.nodes,
             workload: self.config.workload,
             history: self.history,

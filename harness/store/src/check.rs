@@ -117,6 +117,8 @@ pub fn check_run(
             workload_verdict = workload_verdict.merge(coverage::check(&run.history, |operation| {
                 run.workload.role(operation)
             }));
+        } else if run.client_programs && run.end_reason == EndReason::Complete {
+            workload_verdict = workload_verdict.merge(coverage::check_any_succeeded(&run.history));
         }
         if run.end_reason.is_early() {
             (workload_verdict, provisional) = workload_verdict.split_provisional();
@@ -156,7 +158,9 @@ pub fn check_run(
         && !interrupted
         && !matches!(
             run.end_reason,
-            EndReason::ReaperExited { .. } | EndReason::SimulatorLimit { .. }
+            EndReason::ReaperExited { .. }
+                | EndReason::SimulatorLimit { .. }
+                | EndReason::ClientFailed { .. }
         )
     {
         for assertion in &requirements.assertions {
@@ -295,7 +299,12 @@ fn describe_violation(violation: &Violation) -> String {
     if violation.count > 1 {
         let _ = write!(text, " ({} times)", violation.count);
     }
-    let tail = printable(violation.stderr_tail.trim());
+    with_stderr(text, &violation.stderr_tail)
+}
+
+/// Appends the end of a process's stderr, if there is any, to `text`.
+fn with_stderr(mut text: String, stderr_tail: &str) -> String {
+    let tail = printable(stderr_tail.trim());
     if !tail.is_empty() {
         text.push_str("; its stderr ends with:");
         for line in tail.lines() {
@@ -329,6 +338,15 @@ fn check_termination(run: &FinishedRun) -> Verdict {
             let mut anomaly = Anomaly::new(SIMULATOR_LIMIT, text);
             anomaly.node = Some(*node);
             anomaly.time = Some(time.nanos());
+            verdict.add_anomaly(Validity::Unknown, anomaly);
+        }
+        EndReason::ClientFailed {
+            description,
+            stderr_tail,
+        } => {
+            let text = with_stderr(format!("client {description}"), stderr_tail);
+            let mut anomaly = Anomaly::new("client-failed", text);
+            anomaly.time = Some(run.milestones.end.nanos());
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }
         EndReason::Storm(evidence) => {

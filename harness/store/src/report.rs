@@ -95,6 +95,9 @@ pub struct PlanSummary {
     pub rate: Option<f64>,
     /// The number of concurrent clients.
     pub concurrency: usize,
+    /// The client program, or `None` if the workload generated the operations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     /// The network latency and its distribution, such as `100ms exponential`.
     pub latency: String,
     /// The topology's name, for workloads that have one.

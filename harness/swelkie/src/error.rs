@@ -93,6 +93,12 @@ pub enum UsageError {
         /// The maximum number of clients.
         max: usize,
     },
+    /// A client program was combined with the named workload, which has its own clients.
+    #[error(
+        "--client cannot be used with -w {0}, which generates its own operations\n\
+         help: omit -w, and check the history with --checker"
+    )]
+    ClientWithWorkload(String),
     /// Clients would time out before any reply can arrive.
     #[error(
         "--rpc-timeout {} is too short: with a client latency of {latency}, a round trip takes {}\n\

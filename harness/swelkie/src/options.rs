@@ -39,6 +39,9 @@ pub struct Options {
     pub rate: Rate,
     /// The number of clients, or `None` for the workload's default.
     pub concurrency: Option<Concurrency>,
+    /// A program to run as each client, or `None` for the workload's own clients. Requires the
+    /// workload `none`.
+    pub client: Option<PathBuf>,
     /// Latency between nodes, and between nodes and services.
     pub latency: Latency,
     /// Latency of links with a client at either end.
@@ -265,6 +268,7 @@ impl Options {
             time_limit: Duration::from_secs(60),
             rate: Rate::PerSecond(5.0),
             concurrency: None,
+            client: None,
             latency: Latency::constant(Duration::ZERO),
             client_latency: Latency::constant(Duration::ZERO),
             topology: TopologyChoice::Shape(Shape::Grid),

@@ -3,6 +3,7 @@
 //! Invalid options are detected here, before any node starts.
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use swelkie_checkers::assertion::Assertion;
@@ -30,6 +31,8 @@ use crate::timeouts::Timeouts;
 
 /// The maximum number of clients. A larger number is almost certainly a typo.
 const MAX_CLIENTS: usize = 1_000_000;
+/// The maximum number of clients with `--client`, each of which is a process.
+const MAX_CLIENT_PROGRAMS: usize = 1_000;
 
 /// A validated run, ready to be executed with [`Plan::run`].
 pub struct Plan {
@@ -47,6 +50,7 @@ pub struct Plan {
     pub(crate) requirements: Requirements,
     pub(crate) checker: Option<Checker>,
     pub(crate) nodes: Nodes,
+    pub(crate) client: Option<NodeCommand>,
     pub(crate) fault_plan: faults::Plan,
     pub(crate) cluster: Participants,
     pub(crate) header: String,
@@ -88,6 +92,7 @@ impl Options {
             workloads::build(&self.workload, &options).map_err(UsageError::unresolved)?;
         let assertions = self.parse_assertions(&*workload)?;
         let nodes = self.resolve_nodes(&names)?;
+        let client = self.resolve_client()?;
         let topology = if workload.uses_topology() {
             Some(self.topology(&names)?)
         } else {
@@ -163,6 +168,7 @@ impl Options {
             topology,
             config,
             nodes,
+            client,
             fault_plan,
             cluster,
             header,
@@ -192,9 +198,10 @@ impl Options {
         let agreement = self.agreement(&*parts.workload);
         let logs_net = self.log_net_send || self.log_net_recv;
         let has_records = !self.no_store || self.checker.is_some();
-        let has_operations = parts.workload.schema().is_checked();
+        let has_operations = parts.workload.schema().is_checked() || self.client.is_some();
         Config {
             concurrency: self.clients(),
+            client_programs: self.client.is_some(),
             nodes: parts.nodes,
             workload: parts.workload,
             topology: parts.topology,
@@ -268,6 +275,7 @@ impl Options {
                 Rate::Max => None,
             },
             concurrency: config.concurrency,
+            client: self.client.as_ref().map(|path| path.display().to_string()),
             latency: config.network.latency.to_string(),
             topology: config.topology.as_ref().map(|_| self.topology.to_string()),
             labels,
@@ -304,13 +312,17 @@ impl Options {
             }
             _ => {}
         }
+        let max = match self.client {
+            Some(_) => MAX_CLIENT_PROGRAMS,
+            None => MAX_CLIENTS,
+        };
         match self.clients() {
             0 => Err(UsageError::NoClients),
-            1..=MAX_CLIENTS => Ok(()),
+            clients if clients <= max => Ok(()),
             clients => Err(UsageError::TooManyClients {
                 clients,
                 nodes: self.nodes.len(),
-                max: MAX_CLIENTS,
+                max,
             }),
         }
     }
@@ -356,7 +368,8 @@ impl Options {
                 if self.sim && entry.process_only {
                     return Err(UsageError::ProcessOnlyNode(entry.name));
                 }
-                if self.sim {
+                // Client programs need the traced driver, which runs only processes.
+                if self.sim && self.client.is_none() {
                     return Ok(Nodes::InProcess(spec.clone()));
                 }
                 let command = builtin::command(spec).map_err(UsageError::unresolved)?;
@@ -393,20 +406,28 @@ impl Options {
         let Some(name) = &self.checker else {
             return Ok(None);
         };
-        let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
-        let path = std::env::var_os("PATH");
-        let program = resolve_program(name.as_os_str(), &current_dir, path.as_deref());
-        let program = program.map_err(|error| match error {
-            ProgramError::ContainsArguments { lookup, .. } => UsageError::invalid(
-                "--checker",
-                format!("{lookup}; a checker takes no arguments, so wrap the command in a script"),
-            ),
-            error => UsageError::invalid("--checker", error),
-        })?;
         Ok(Some(Checker {
             name: name.display().to_string(),
-            program,
+            program: resolve_helper("checker", name)?,
             timeout: self.checker_timeout,
+        }))
+    }
+
+    /// Resolves the command of the client program. Clients share the nodes' `--env`.
+    fn resolve_client(&self) -> Result<Option<NodeCommand>, UsageError> {
+        let Some(program) = &self.client else {
+            return Ok(None);
+        };
+        if self.workload != "none" {
+            return Err(UsageError::ClientWithWorkload(self.workload.clone()));
+        }
+        Ok(Some(NodeCommand {
+            program: resolve_helper("client", program)?,
+            env: match &self.target {
+                Target::Binary(binary) => binary.env.clone(),
+                Target::Builtin(_) => Vec::new(),
+            },
+            ..NodeCommand::default()
         }))
     }
 
@@ -463,6 +484,20 @@ impl Options {
         };
         self.effective_assertions().iter().map(parse).collect()
     }
+}
+
+/// Resolves the program of `--checker` or `--client`. `role` is the name of the flag.
+fn resolve_helper(role: &str, name: &Path) -> Result<PathBuf, UsageError> {
+    let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
+    let path = std::env::var_os("PATH");
+    let flag = format!("--{role}");
+    resolve_program(name.as_os_str(), &current_dir, path.as_deref()).map_err(|error| match error {
+        ProgramError::ContainsArguments { lookup, .. } => UsageError::invalid(
+            flag,
+            format!("{lookup}; a {role} takes no arguments, so wrap the command in a script"),
+        ),
+        error => UsageError::invalid(flag, error),
+    })
 }
 
 /// Checks that `name` is safe in file names, JSON and TOML, and cannot be confused with the name

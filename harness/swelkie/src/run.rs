@@ -145,7 +145,13 @@ impl Plan {
         let driver_report = match self.nodes {
             Nodes::InProcess(spec) => simulate(&mut engine, &options, &spec, &mut recorder)
                 .map(|()| DriverReport::default()),
-            Nodes::Processes(nodes) => {
+            Nodes::Processes(mut nodes) => {
+                if let Some(command) = &self.client {
+                    nodes.extend(engine.client_programs().map(|name| NodeSettings {
+                        name: name.clone(),
+                        command: command.clone(),
+                    }));
+                }
                 let mut faults = self.fault_plan.schedule.faults.iter();
                 let has_power_faults = faults.any(|fault| fault.action.is_power_failure());
                 run_processes(
@@ -389,7 +395,7 @@ struct DriverReport {
     warnings: Vec<String>,
 }
 
-/// Runs the nodes as processes.
+/// Runs the nodes and any client programs as processes.
 fn run_processes(
     engine: &mut Engine,
     options: &Options,
@@ -405,7 +411,7 @@ fn run_processes(
             (scratch.path().to_owned(), Some(scratch))
         }
     };
-    let names: Vec<String> = options.nodes.clone();
+    let names: Vec<NodeId> = nodes.iter().map(|node| node.name.clone()).collect();
     let trace = options
         .trace
         .map(|format| Trace::start(format, &directory))

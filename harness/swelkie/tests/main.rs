@@ -5,6 +5,7 @@
 mod bad_nodes;
 mod causes;
 mod ci;
+mod client_programs;
 mod command_line;
 mod common;
 mod compare;

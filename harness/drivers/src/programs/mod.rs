@@ -41,7 +41,8 @@ pub struct NodeSettings {
 /// The configuration of a run whose nodes are child processes.
 #[derive(Clone, Debug)]
 pub struct ProgramSettings {
-    /// The nodes. The `node` field of the engine's inputs and outputs is an index into this list.
+    /// The nodes, followed by any client programs. The `node` field of the engine's inputs and
+    /// outputs is an index into this list.
     pub nodes: Vec<NodeSettings>,
     /// The run directory. The driver creates `nodes/<name>.stderr.log`, `nodes/<name>/data` and an
     /// empty `shared` directory in it.

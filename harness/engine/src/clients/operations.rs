@@ -11,7 +11,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::Deserialize;
 use swelkie_checkers::{Cause, Operation, Outcome, Phase, Value};
-use swelkie_network::Endpoint;
+use swelkie_network::{Endpoint, Role};
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, ErrorCode, Time};
 use swelkie_workloads::{GeneratorContext, Invocation, Reply, ReplyFields};
@@ -23,28 +23,35 @@ use crate::{DropReason, Engine, Packet, Payload, Stage, ViolationKind};
 
 /// The delay before an unthrottled generator tries again when it could not send a request.
 const IDLE_WAIT: Duration = Duration::from_millis(1);
+/// The kind of [`Cause`] for a request without a reply.
+pub(super) const TIMEOUT: &str = "timeout";
+/// The kind of [`Cause`] for a reply that cannot be interpreted.
+pub(super) const MALFORMED_REPLY: &str = "malformed-reply";
 
 impl Engine {
-    /// Returns the time of the next invocation, or [`Time::MAX`] while no client is free.
+    /// Returns the time of the next invocation, or [`Time::MAX`] while no client is ready.
     pub(crate) fn operation_deadline(&self) -> Time {
-        if self.clients.free().is_empty() {
+        let ready = match self.programs.is_enabled() {
+            true => self.programs.ready(),
+            false => self.clients.free(),
+        };
+        if ready.is_empty() {
             Time::MAX
         } else {
             self.next_operation
         }
     }
 
-    /// Invokes the next operation of the generator on a free client.
+    /// Invokes the next operation of the generator or of a client program.
     pub(crate) fn invoke_next(&mut self, now: Time) {
-        let free = self.clients.free();
-        let slot = free[self.arrivals_rng.random_range(0..free.len())];
-        self.next_operation = match self.config.rate {
+        let slot = match self.programs.is_enabled() {
+            true => self.invoke_held(now),
+            false => self.invoke_generated(now),
+        };
+        self.next_operation = match self.current_rate() {
             Rate::Max => now,
             Rate::PerSecond(rate) => now + interval(rate, self.arrivals_rng.random::<f64>()),
         };
-        if let Some(invocation) = self.generate(slot) {
-            self.invoke(now, slot, invocation, Phase::Main);
-        }
         if self.history.operations.len() >= self.config.options.max_operations {
             self.milestones.limit = self.milestones.limit.min(now);
         }
@@ -53,6 +60,16 @@ impl Engine {
         if idle && self.config.rate == Rate::Max {
             self.next_operation = now + IDLE_WAIT;
         }
+    }
+
+    /// Invokes the generator's next operation on a random free client, and returns its slot.
+    fn invoke_generated(&mut self, now: Time) -> usize {
+        let free = self.clients.free();
+        let slot = free[self.arrivals_rng.random_range(0..free.len())];
+        if let Some(invocation) = self.generate(slot) {
+            self.invoke(now, slot, invocation, Phase::Main);
+        }
+        slot
     }
 
     /// Asks the workload for the next operation of `slot`.
@@ -72,6 +89,33 @@ impl Engine {
 
     /// Invokes an operation and returns its index in the history.
     pub(crate) fn invoke(
+        &mut self,
+        now: Time,
+        slot: usize,
+        invocation: Invocation,
+        phase: Phase,
+    ) -> usize {
+        let request = self
+            .config
+            .workload
+            .request(&invocation, &self.history.values);
+        let ends_client = self.config.workload.resets_client(invocation.f);
+        let op = self.begin_operation(now, slot, invocation, phase);
+        let Some(request) = request else {
+            self.succeed(now, slot, Value::Nothing, None);
+            if ends_client {
+                self.clients.retire(slot, &mut self.directory);
+            }
+            return op;
+        };
+        if !self.fail_if_down(now, slot) {
+            self.send_request(now, slot, &request);
+        }
+        op
+    }
+
+    /// Records an invocation and starts its timeout. Returns its index in the history.
+    pub(super) fn begin_operation(
         &mut self,
         now: Time,
         slot: usize,
@@ -98,35 +142,29 @@ impl Engine {
             output: Value::Nothing,
             cause: None,
         });
-        self.journal_operation(now, slot, op, "invoke", None);
-        let request = self
-            .config
-            .workload
-            .request(&invocation, &self.history.values);
+        self.journal_operation(now, slot, op, "invoke", None, None);
         let deadline = now + self.config.rpc_timeout;
-        let ends_client = self.config.workload.resets_client(invocation.f);
         let pending = PendingOperation {
             op,
             invocation,
             undelivered: false,
             result: None,
+            reply: None,
         };
         self.clients.start_operation(slot, pending, deadline);
-        let Some(request) = request else {
-            self.succeed(now, slot, Value::Nothing, None);
-            if ends_client {
-                self.clients.retire(slot, &mut self.directory);
-            }
-            return op;
-        };
-        if self.fleet.is_up(node) {
-            self.send_request(now, slot, &request);
-        } else {
+        op
+    }
+
+    /// Fails the slot's operation if its node is down. Returns `true` if it did.
+    pub(super) fn fail_if_down(&mut self, now: Time, slot: usize) -> bool {
+        let node = self.clients.slot(slot).node;
+        let is_down = !self.fleet.is_up(node);
+        if is_down {
             let name = &self.config.nodes[node];
             let text = format!("{name} is down; nothing was sent");
             self.complete(now, slot, Outcome::Fail, Some(cause("node-down", text)));
         }
-        op
+        is_down
     }
 
     /// Sends a request from the client of `slot` to its node.
@@ -141,6 +179,10 @@ impl Engine {
 
     /// Handles a message that was delivered to a client.
     pub(crate) fn arrive_at_client(&mut self, now: Time, packet: &Packet<Payload>) {
+        if self.directory.role(packet.src) == Role::Client {
+            self.arrive_from_client(now, packet);
+            return;
+        }
         if packet.dest == self.control.client {
             self.handle_control_reply(now, packet);
             return;
@@ -165,13 +207,35 @@ impl Engine {
         self.mark_served(packet.src, invoked);
         // The node that was asked may have forwarded the request to the one that replied.
         self.mark_served(Endpoint(self.clients.slot(slot).node as u32), invoked);
-        if kind == "error" {
+        if self.programs.is_enabled() {
+            self.handle_reply_to_program(now, slot, packet, &kind);
+        } else if kind == "error" {
             self.note_error_reply(slot);
             self.handle_error_reply(now, slot, packet);
         } else {
             self.handle_ok_reply(now, slot, packet, &fields);
         }
         self.update_stage(now);
+    }
+
+    /// Completes the operation of a client program. Any reply other than an `error` is a success.
+    fn handle_reply_to_program(
+        &mut self,
+        now: Time,
+        slot: usize,
+        packet: &Packet<Payload>,
+        kind: &str,
+    ) {
+        let mut reply = Box::new(packet.clone());
+        reply.payload.body = reply.payload.body.on_one_line();
+        let body = reply.payload.body.clone();
+        let pending = self.clients.pending_mut(slot);
+        pending.expect("the operation should be in flight").reply = Some(reply);
+        match kind {
+            "error" => self.handle_error_reply(now, slot, packet),
+            "" => self.handle_malformed_reply(now, slot, packet, "expected a `type`"),
+            _ => self.succeed(now, slot, Value::Nothing, Some(body.text())),
+        }
     }
 
     fn handle_ok_reply(
@@ -242,7 +306,7 @@ impl Engine {
         let Some(pending) = self.clients.take_operation(slot) else {
             return;
         };
-        self.journal_operation(now, slot, pending.op, "ok", json);
+        self.journal_operation(now, slot, pending.op, "ok", json, None);
         let operation = &mut self.history.operations[pending.op];
         operation.output = value;
         operation.outcome = Outcome::Ok;
@@ -250,6 +314,9 @@ impl Engine {
         self.config.workload.completed(operation);
         self.history.completions.push(pending.op);
         self.completed[0] += 1;
+        if self.programs.is_enabled() {
+            self.answer_program(now, slot, pending);
+        }
     }
 
     fn handle_error_reply(&mut self, now: Time, slot: usize, packet: &Packet<Payload>) {
@@ -307,7 +374,7 @@ impl Engine {
             .record(ViolationKind::MalformedReply, node, now, || {
                 format!("{name} replied to {f} with `{snippet}`: {reason}")
             });
-        let cause = cause("malformed-reply", reason.to_owned());
+        let cause = cause(MALFORMED_REPLY, reason.to_owned());
         self.complete(now, slot, Outcome::Info, Some(cause));
     }
 
@@ -381,7 +448,7 @@ impl Engine {
         }
         let (name, partial_line) = (&self.config.nodes[node], self.partial_line_note(node));
         let text = format!("no reply from {name} within {timeout:?}{partial_line}");
-        self.complete(now, slot, Outcome::Info, Some(cause("timeout", text)));
+        self.complete(now, slot, Outcome::Info, Some(cause(TIMEOUT, text)));
     }
 
     /// Completes the slot's operation, if any, because its node went down.
@@ -428,8 +495,15 @@ impl Engine {
         self.config.workload.completed(operation);
         self.history.completions.push(pending.op);
         self.completed[if outcome == Outcome::Fail { 1 } else { 2 }] += 1;
-        self.journal_operation(now, slot, pending.op, kind, None);
-        if outcome == Outcome::Info {
+        let reply = pending.reply.as_ref();
+        let reply = reply.map(|reply| reply.payload.body.text());
+        self.journal_operation(now, slot, pending.op, kind, None, reply);
+        if self.programs.is_enabled() {
+            if outcome == Outcome::Info {
+                self.clients.replace_process(slot);
+            }
+            self.answer_program(now, slot, pending);
+        } else if outcome == Outcome::Info {
             self.clients.retire(slot, &mut self.directory);
         }
     }
@@ -442,6 +516,7 @@ impl Engine {
         op: usize,
         kind: &'static str,
         value: Option<&str>,
+        reply: Option<&str>,
     ) {
         let operation = &self.history.operations[op];
         let invocation = Invocation {
@@ -468,6 +543,7 @@ impl Engine {
             incarnation: operation.incarnation,
             client: self.directory.name(self.clients.slot(slot).client),
             error: error.map(|cause| (cause.kind.as_str(), cause.text.as_str())),
+            reply,
             recovery: self.stage == Stage::Recovering,
         });
     }

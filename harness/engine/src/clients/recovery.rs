@@ -76,6 +76,9 @@ impl Engine {
         self.stage = Stage::Recovering;
         self.milestones.settled = Some(now);
         self.traffic.at_settled = self.traffic.servers;
+        if self.programs.is_enabled() {
+            return self.schedule_final_phase(now);
+        }
         // A user's checker may expect the nodes to have had the time to converge.
         let must_wait = self.config.recovery.fixed && !self.config.workload.schema().is_checked();
         if self.nodes_to_read().is_empty() && !must_wait {

@@ -5,6 +5,9 @@
 //! slot also gets a fresh client id, so that a late reply cannot be taken for a reply to a new
 //! request.
 //!
+//! The slot of a [client program](super::programs) instead keeps its client id, and moves to the
+//! node of each request.
+//!
 //! ```text
 //!   slot 2 (n0)   process 2, c3  |--read--|ok |--broadcast 7 ···· timeout: info
 //!                 process 7, c9                                  |--read--|ok
@@ -14,11 +17,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use swelkie_checkers::Value;
-use swelkie_network::Endpoint;
+use swelkie_network::{Endpoint, Packet};
 use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
-use crate::Directory;
+use crate::{Directory, Payload};
 
 /// A sequential client of one node.
 pub(crate) struct Slot {
@@ -44,6 +47,8 @@ pub(crate) struct PendingOperation {
     pub undelivered: bool,
     /// The result and its JSON text, held while a follow-up request is in flight.
     pub result: Option<(Value, String)>,
+    /// The node's reply, held while the operation of a client program is being completed.
+    pub reply: Option<Box<Packet<Payload>>>,
 }
 
 /// All client slots.
@@ -148,6 +153,12 @@ impl Clients {
         slot.last_msg_id
     }
 
+    /// Sets the node and the `msg_id` that a client program chose for its next request.
+    pub(crate) fn assign(&mut self, slot: usize, node: usize, msg_id: u64) {
+        let slot = &mut self.slots[slot];
+        (slot.node, slot.last_msg_id) = (node, msg_id);
+    }
+
     /// Removes and returns the slot's operation in flight.
     pub(crate) fn take_operation(&mut self, slot: usize) -> Option<PendingOperation> {
         let pending = self.slots[slot].pending.take()?;
@@ -157,12 +168,17 @@ impl Clients {
         Some(pending)
     }
 
+    /// Gives a slot a new process number.
+    pub(crate) fn replace_process(&mut self, index: usize) {
+        self.slots[index].process += self.concurrency as u64;
+    }
+
     /// Gives a slot a new process number and client id.
     pub(crate) fn retire(&mut self, index: usize, directory: &mut Directory) {
+        self.replace_process(index);
         let client = directory.add_client();
         let slot = &mut self.slots[index];
         self.slot_of[directory.client_index(slot.client)] = None;
-        slot.process += self.concurrency as u64;
         slot.client = client;
         slot.last_msg_id = 0;
         self.register(client, index, directory);

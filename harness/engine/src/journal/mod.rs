@@ -153,6 +153,8 @@ pub(crate) struct OpLine<'a> {
     pub client: &'a NodeId,
     /// The kind and text of the error, if any.
     pub error: Option<(&'a str, &'a str)>,
+    /// The body of the reply with which a client program's operation failed, as JSON text.
+    pub reply: Option<&'a str>,
     /// `true` for operations of the recovery phase.
     pub recovery: bool,
 }
@@ -206,7 +208,8 @@ impl Journal {
         if !self.config.history {
             return;
         }
-        let omit_value = self.history.total() > self.config.body_limit && line.value.len() > 256;
+        let size = line.value.len() + line.reply.map_or(0, str::len);
+        let omit_value = self.history.total() > self.config.body_limit && size > 256;
         let value = if omit_value { "null" } else { line.value };
         self.omitted += u64::from(omit_value);
         let out = &mut self.history.lines;
@@ -234,6 +237,10 @@ impl Journal {
         if let Some((kind, detail)) = line.error {
             write_str(out, ",\"error\":");
             write_json(out, &[kind, detail]);
+        }
+        if let Some(reply) = line.reply.filter(|_| !omit_value) {
+            write_str(out, ",\"reply\":");
+            write_str(out, reply);
         }
         if line.recovery {
             write_str(out, ",\"recovery\":true");

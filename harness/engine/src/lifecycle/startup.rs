@@ -125,6 +125,7 @@ impl Engine {
             self.fleet.enqueue(node);
         }
         self.spawn_queued();
+        self.spawn_programs(self.config.options.spawn_limit.max(1));
     }
 
     /// Spawns queued nodes, up to the spawn limit.

@@ -132,7 +132,9 @@ fn header(report: &Report, data: &ReportData, label: &str) -> Markup {
     let limit = exact_duration(Duration::try_from_secs_f64(plan.time_limit_s).unwrap_or_default());
     let clients = counted(plan.concurrency as u64, "client");
     let load = match plan.rate {
-        _ if plan.workload == "none" => format!("no operations for {limit}"),
+        _ if plan.workload == "none" && plan.client.is_none() => {
+            format!("no operations for {limit}")
+        }
         Some(rate) => {
             let rate = three_digits(rate);
             format!("{rate} operations per second for {limit} from {clients}")
@@ -155,6 +157,7 @@ fn header(report: &Report, data: &ReportData, label: &str) -> Markup {
                 (fact("workload", &format!("{} on {}", plan.workload, plan.target)))
                 (fact("nodes", &format!("{}, {} ({took})", counted(plan.nodes.len() as u64, "node"), plan.mode)))
                 (fact("load", &load))
+                @if let Some(client) = &plan.client { (fact("client", client)) }
                 (fact("network", &match &plan.topology {
                     Some(topology) => format!("latency {}, topology {topology}", plan.latency),
                     None => format!("latency {}", plan.latency),

@@ -19,6 +19,7 @@ fn report(change: impl FnOnce(&mut Report)) -> Report {
         time_limit_s: 4.0,
         rate: Some(1.0),
         concurrency: 1,
+        client: None,
         latency: "0s".into(),
         topology: None,
         labels: None,

@@ -87,6 +87,7 @@ fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
         time_limit_s: 4.0,
         rate: Some(1.0),
         concurrency: 1,
+        client: None,
         latency: "100ms".into(),
         topology: None,
         labels: None,

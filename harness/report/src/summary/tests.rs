@@ -55,6 +55,7 @@ fn valid() -> Report {
             time_limit_s: 20.0,
             rate: Some(5.0),
             concurrency: 5,
+            client: None,
             latency: "100ms exponential".into(),
             topology: Some("grid".into()),
             labels: None,

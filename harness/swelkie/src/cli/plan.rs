@@ -33,10 +33,13 @@ pub(crate) fn format_plan(plan: &Plan) -> String {
     };
     let clients = counted(summary.concurrency as u64, "client", "clients");
     let operations = match &*summary.workload {
-        "none" => format!("none for {limit}"),
+        "none" if summary.client.is_none() => format!("none for {limit}"),
         _ => format!("{rate} for {limit} from {clients}"),
     };
     out.fact("operations", &operations);
+    if let Some(client) = &summary.client {
+        out.fact("client", &safe(client));
+    }
     if let Some(labels) = &summary.labels {
         out.fact("labels", labels);
     }

@@ -68,9 +68,11 @@ fn opening_line(plan: &PlanSummary) -> String {
     let limit = exact_duration(Duration::from_secs_f64(plan.time_limit_s));
     let mode = if plan.mode == "sim" { " simulated" } else { "" };
     let target = swelkie_protocol::text::excerpt(plan.target.as_bytes(), 80);
+    let load = plan.client.as_ref().unwrap_or(&plan.workload);
+    let load = swelkie_protocol::text::excerpt(load.as_bytes(), 80);
     format!(
-        "{} on {nodes} of {target}, {limit}{mode}, seed {}",
-        plan.workload, plan.seed
+        "{load} on {nodes} of {target}, {limit}{mode}, seed {}",
+        plan.seed
     )
 }
 
@@ -128,6 +130,7 @@ mod tests {
             time_limit_s: 20.0,
             rate: Some(5.0),
             concurrency: 1,
+            client: None,
             latency: "0s".into(),
             topology: None,
             labels: None,

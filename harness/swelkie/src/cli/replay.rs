@@ -226,6 +226,9 @@ fn recorded_command(arguments: &ReplayArguments) -> Result<Command> {
     let options = recorded_options(&results)
         .ok_or_else(|| no_command("the nodes' command is not recorded".to_owned()))?;
     let node = &arguments.node;
+    if !options.nodes.contains(node) {
+        return Err(no_command(format!("{node} is a client, not a node")));
+    }
     let mut command = match &options.target {
         Target::Builtin(spec) => {
             let mut command = Command::new(std::env::current_exe()?);

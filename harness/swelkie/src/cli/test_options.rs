@@ -127,6 +127,10 @@ pub(crate) struct TestOptions {
     #[arg(long, value_name = "CLIENTS", help_heading = OPERATIONS)]
     pub concurrency: Option<Setting<syntax::Concurrency>>,
 
+    /// Run this program as each client, instead of a workload; --rate paces its requests
+    #[arg(long, value_name = "PROGRAM", help_heading = OPERATIONS, hide_short_help = true)]
+    pub client: Option<Setting<syntax::Path>>,
+
     /// Time out client requests after this long [default: 5s, lin-kv: 1s, or ten latencies]
     #[arg(long, value_name = "TIME", help_heading = OPERATIONS, hide_short_help = true)]
     pub rpc_timeout: Option<Setting<syntax::PositiveSeconds>>,
@@ -414,10 +418,11 @@ impl TestOptions {
                 *setting = Setting::parse(text).expect("the path is not empty");
             }
         }
-        if let Some(setting) = &mut self.checker
-            && setting.text().to_string_lossy().contains('/')
-        {
-            rebase(setting, directory);
+        let has_slash =
+            |program: &&mut Setting<_>| program.text().as_encoded_bytes().contains(&b'/');
+        let programs = self.checker.iter_mut().chain(&mut self.client);
+        for program in programs.filter(has_slash) {
+            rebase(program, directory);
         }
         let is_not_stdin = |text: &OsStr| text != "-";
         let schedule = self

@@ -40,7 +40,9 @@ type SyscallLogs = Vec<Vec<String>>;
 pub(crate) fn run(arguments: &TestArguments) -> Result<u8> {
     let mut test = arguments.options.clone();
     test.sim = Some(true);
-    test.workload = test.workload.or(Setting::parse("echo").ok());
+    if test.client.is_none() {
+        test.workload = test.workload.or(Setting::parse("echo").ok());
+    }
     let scratch = tempfile::tempdir()?;
     let mut options = test.resolve(value(&test.seed).unwrap_or(1))?;
     (options.log_syscalls, options.report) = (true, false);

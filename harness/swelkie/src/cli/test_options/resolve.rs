@@ -46,6 +46,7 @@ impl TestOptions {
             time_limit: value(&self.time_limit).unwrap_or(default.time_limit),
             rate: value(&self.rate).unwrap_or(default.rate),
             concurrency: value(&self.concurrency),
+            client: value(&self.client),
             latency: self.node_latency(default.latency)?,
             client_latency: value(&self.client_latency).unwrap_or(default.client_latency),
             topology: value(&self.topology).unwrap_or(default.topology),
@@ -154,7 +155,7 @@ impl TestOptions {
 
     /// Returns the name of the workload, or a placeholder for reports if there is none.
     pub(crate) fn workload_name(&self) -> String {
-        value(&self.workload).unwrap_or_else(|| "swelkie".to_owned())
+        self.workload().unwrap_or_else(|_| "swelkie".to_owned())
     }
 
     /// Returns the name of the node under test, or a placeholder for reports if there is none.
@@ -176,7 +177,8 @@ impl TestOptions {
     }
 
     fn workload(&self) -> Result<String> {
-        value(&self.workload).ok_or_else(|| {
+        let implied = self.client.as_ref().map(|_| "none".to_owned());
+        value(&self.workload).or(implied).ok_or_else(|| {
             usage_error(anyhow!(
                 "no workload specified; pass -w with one of {}\n\
                  help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv",
