@@ -63,7 +63,7 @@
 //! | module | responsibility |
 //! |---|---|
 //! | `clients` | invokes operations, records the history, performs final reads |
-//! | `nemesis` | executes the fault schedule |
+//! | `nemesis` | executes the fault schedule and evaluates its triggers |
 //! | `lifecycle` | starts, initializes, pauses and kills nodes |
 //! | `logs` | passes the assertions in the nodes' logs to their checker |
 //! | `messaging` | parses, routes and counts messages |
@@ -89,23 +89,27 @@ use std::collections::{BTreeMap, VecDeque};
 
 use swelkie_checkers::node_assertions::NodeAssertions;
 use swelkie_checkers::{History, NodeRecord};
-use swelkie_network::{Network, NetworkSettings, Packet};
+use swelkie_network::faults::Participants;
+use swelkie_network::{NetworkSettings, Packet};
 use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
 use clients::{ClientPrograms, Clients, PeerMonitor, RecoveryState};
 use lifecycle::{ControlClient, Fleet};
-use nemesis::Nemesis;
+use nemesis::{Nemesis, Selections};
 use storm::StormDetector;
 
 pub use config::{Config, EngineOptions, JournalConfig, NetworkConfig, Rate, Recovery};
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
-pub use nemesis::FaultRecord;
+pub use nemesis::{FaultRecord, MessageTypes, UnfiredFault};
 pub use outcome::{EndReason, FinishedRun, Milestones, Progress, Suspension};
 pub use swelkie_checkers::node_assertions::MARKER as ASSERTION_MARKER;
 pub use violations::{Violation, ViolationKind, ViolationLog};
+
+/// The network, whose link faults consult the nemesis about each message.
+type Network = swelkie_network::Network<Payload, Selections>;
 
 /// The contents of a network packet.
 #[derive(Clone, Debug)]
@@ -134,7 +138,7 @@ enum Stage {
 pub struct Engine {
     config: Config,
     directory: Directory,
-    network: Network<Payload>,
+    network: Network,
     fleet: Fleet,
     control: ControlClient,
     clients: Clients,
@@ -181,8 +185,14 @@ impl Engine {
             client_latency: config.network.client_latency,
         };
         let seed = config.seed;
-        let mut network = Network::new(settings, seed.child("network"));
-        let nemesis = Nemesis::new(&config.schedule, &config.network.permanent_faults);
+        let mut network =
+            Network::with_filter(settings, seed.child("network"), Selections::default());
+        let cluster = Participants {
+            nodes: config.nodes.clone(),
+            services: services.iter().map(|&name| name.into()).collect(),
+            time_limit: config.time_limit,
+        };
+        let mut nemesis = Nemesis::new(&config.schedule, cluster);
         nemesis.apply_permanent(&config.network.permanent_faults, &mut network);
         let nodes = config.nodes.iter().map(|name| NodeRecord {
             name: name.to_string(),
@@ -242,6 +252,13 @@ impl Engine {
             return self.handle_program_event(now, slot, input);
         }
         match input {
+            Input::Log {
+                node,
+                incarnation,
+                line,
+            } if self.needs_all_logs() && self.fleet.is_current(node, incarnation) => {
+                self.observe_log(now, node, &line);
+            }
             // Assertions only observe a run, so they must not change the order of its events.
             Input::Log { .. } | Input::AntithesisRecord { .. } | Input::AssertionsLost { .. } => {
                 return;
@@ -306,13 +323,6 @@ impl Engine {
         self.network.in_flight().bytes + self.fleet.queued_bytes()
     }
 
-    /// Returns `true` if something that a node writes can start or end a fault. A simulation must
-    /// then execute the engine's outputs after each write, before the node runs any further.
-    #[must_use]
-    pub fn reacts_to_output(&self) -> bool {
-        false
-    }
-
     /// Returns `true` if the run has ended.
     #[must_use]
     pub fn is_finished(&self) -> bool {
@@ -340,6 +350,7 @@ impl Engine {
     /// faults, timeouts, operations, messages.
     fn advance(&mut self, now: Time) {
         while self.stage != Stage::Finished {
+            self.expire_counted_faults(now);
             let timer = self.timer_deadline();
             match self.network.next_deadline() {
                 Some(due) if due <= now && due < timer => {

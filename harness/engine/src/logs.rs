@@ -14,7 +14,7 @@ impl Engine {
     /// [`ASSERTION_MARKER`](crate::ASSERTION_MARKER).
     #[must_use]
     pub fn needs_all_logs(&self) -> bool {
-        false
+        self.nemesis.has_log_triggers()
     }
 
     /// Evaluates the assertions in `input`, whichever incarnation or stage they are from.

@@ -10,7 +10,9 @@ use swelkie_workloads::Workload;
 
 use crate::config::Rate;
 use crate::storm::StormEvidence;
-use crate::{Directory, Engine, Exit, FaultRecord, Stage, Traffic, ViolationLog};
+use crate::{
+    Directory, Engine, Exit, FaultRecord, MessageTypes, Stage, Traffic, UnfiredFault, ViolationLog,
+};
 
 /// The reason that a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,8 +128,12 @@ pub struct FinishedRun {
     pub violations: ViolationLog,
     /// The assertions that the nodes reported.
     pub assertions: NodeAssertions,
-    /// The outcome of each scheduled fault.
+    /// The outcome of each activation of a fault, followed by the faults that never started.
     pub faults: Vec<FaultRecord>,
+    /// The faults whose trigger, `match` or dynamic targets never fired before the time limit.
+    pub unfired: Vec<UnfiredFault>,
+    /// The types of the messages sent in the main phase. Empty unless the schedule has a pattern.
+    pub message_types: MessageTypes,
     /// Number of times that a node came up again after being killed.
     pub restarts: u64,
     /// The reason that the run ended.
@@ -215,13 +221,18 @@ impl Engine {
     pub fn into_outcome(self) -> FinishedRun {
         let complete = self.end_reason == Some(EndReason::Complete);
         let has_final_reads = self.config.workload.final_invocation(0, 0).is_some();
+        let restarts = self.nemesis.restarts();
+        let healed = self.milestones.healed.is_some();
+        let (faults, unfired, message_types) = self.nemesis.into_outcome(&self.network, healed);
         FinishedRun {
             client_programs: self.config.client_programs,
             nodes: self.config.nodes,
             workload: self.config.workload,
             history: self.history,
-            faults: self.nemesis.records(&self.network),
-            restarts: self.nemesis.restarts(),
+            faults,
+            unfired,
+            message_types,
+            restarts,
             traffic: self.traffic,
             violations: self.violations,
             assertions: self.assertions,

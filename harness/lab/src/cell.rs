@@ -134,6 +134,7 @@ fn immunity_fault(nodes: Vec<usize>) -> Fault {
             fault: ProcessFault::Kill,
             forever: true,
         },
+        reactive: faults::Reactive::default(),
         summary: String::new(),
         scope: Scope::default(),
     }
@@ -297,13 +298,19 @@ impl Cell {
         };
         let mut faults = match &self.faults {
             None => None,
-            Some((_, file)) => {
+            Some((name, file)) => {
                 let participants = Participants {
                     nodes: node_ids(self.nodes),
                     services: Vec::new(),
                     time_limit: self.horizon,
                 };
-                Some(faults::resolve(file, &participants, seed.child("faults"))?)
+                let plan = faults::resolve(file, &participants, seed.child("faults"))?;
+                let mut faults = plan.schedule.faults.iter();
+                if let Some(fault) = faults.rfind(|fault| !fault.reactive.is_static()) {
+                    let (file, fault) = (name.clone(), fault.name.clone());
+                    return Err(CellError::ReactiveFault { file, fault });
+                }
+                Some(plan)
             }
         };
         let immune = self.draw_immune(neighbors.as_deref(), seed);
@@ -393,6 +400,17 @@ pub enum CellError {
     /// The fault schedule does not fit the cluster.
     #[error(transparent)]
     Faults(#[from] Diagnostic),
+    /// A fault depends on the course of the run, which only the engine can evaluate.
+    #[error(
+        "fault `{fault}` in {file} reacts to the run, but the lab supports only timed faults with \
+         fixed targets; use `swelkie test` for this schedule"
+    )]
+    ReactiveFault {
+        /// The name of the schedule file.
+        file: String,
+        /// The name of the fault.
+        fault: String,
+    },
     /// The product of nodes and broadcasts would need too much memory.
     #[error(
         "`nodes` times `broadcasts` is {0}: expected at most {MAX_NODE_RUMOR_PAIRS}, to limit \

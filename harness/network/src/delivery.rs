@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashSet;
 
-use super::{Endpoint, FaultId, Links};
+use super::{FaultId, Filter, InFlight, Links};
 
 /// The combined effect of all holds and partitions on a message that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,16 +10,6 @@ pub(crate) enum Delivery {
     Deliver,
     Hold,
     Drop(FaultId),
-}
-
-/// The properties of a message that delivery-time faults depend on.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Header {
-    pub id: u64,
-    pub src: Endpoint,
-    pub dest: Endpoint,
-    /// `true` if this message has a duplicate, or is one.
-    pub duplicated: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -32,18 +22,19 @@ struct ActiveFault {
 }
 
 impl ActiveFault {
-    fn covers(&self, message: Header) -> bool {
-        self.links.contains(message.src, message.dest)
+    fn covers<P>(&self, message: &InFlight<P>, filter: &mut impl Filter<P>) -> bool {
+        let packet = &message.packet;
+        self.links.contains(packet.src, packet.dest) && filter.applies(self.id, packet)
     }
 
-    fn count(&mut self, message: Header) {
+    fn count<P>(&mut self, message: &InFlight<P>) {
         // The second copy removes the entry of the first, so the set stays small.
-        if message.duplicated && self.counted.remove(&message.id) {
+        if message.duplicated && self.counted.remove(&message.packet.id) {
             return;
         }
         self.affected += 1;
         if message.duplicated {
-            self.counted.insert(message.id);
+            self.counted.insert(message.packet.id);
         }
     }
 }
@@ -73,15 +64,16 @@ impl DeliveryFaults {
     }
 
     /// Starts a hold. Messages that are already held count as affected if it covers them too.
-    pub(crate) fn start_hold(
+    pub(crate) fn start_hold<'a, P: 'a>(
         &mut self,
         id: FaultId,
         links: Links,
-        held: impl Iterator<Item = Header>,
+        held: impl Iterator<Item = &'a InFlight<P>>,
+        filter: &mut impl Filter<P>,
     ) {
         let mut hold = new_fault(id, links);
         for message in held {
-            if hold.covers(message) {
+            if hold.covers(message, filter) {
                 hold.count(message);
             }
         }
@@ -106,17 +98,25 @@ impl DeliveryFaults {
     }
 
     /// Returns `true` if a hold covers the message.
-    pub(crate) fn is_held(&self, message: Header) -> bool {
-        self.holds.iter().any(|hold| hold.covers(message))
+    pub(crate) fn is_held<P>(&self, message: &InFlight<P>, filter: &mut impl Filter<P>) -> bool {
+        self.holds.iter().any(|hold| hold.covers(message, filter))
     }
 
     /// Applies all active faults to a message that is due.
     ///
     /// A hold takes precedence over a partition, which is checked again when the message is
     /// released.
-    pub(crate) fn apply(&mut self, message: Header) -> Delivery {
+    pub(crate) fn apply<P>(
+        &mut self,
+        message: &InFlight<P>,
+        filter: &mut impl Filter<P>,
+    ) -> Delivery {
         let mut held = false;
-        for hold in self.holds.iter_mut().filter(|hold| hold.covers(message)) {
+        for hold in self
+            .holds
+            .iter_mut()
+            .filter(|hold| hold.covers(message, filter))
+        {
             hold.count(message);
             held = true;
         }
@@ -127,7 +127,7 @@ impl DeliveryFaults {
         for fault in self
             .partitions
             .iter_mut()
-            .filter(|partition| partition.covers(message))
+            .filter(|partition| partition.covers(message, filter))
         {
             fault.count(message);
             dropped_by.get_or_insert(fault.id);

@@ -50,6 +50,8 @@
 //! others active. Each fault has its own random stream, so adding a fault changes neither the base
 //! latencies nor the random decisions of other faults.
 //!
+//! A [`Filter`] can limit a fault to some of the messages on its links.
+//!
 //! # Performance
 //! A message costs one queue entry and no allocation. While no fault is active, fault handling
 //! costs two emptiness checks.
@@ -69,7 +71,7 @@ use compact_str::format_compact;
 use rand::distr::Bernoulli;
 use swelkie_protocol::{Rng, Seed, Time};
 
-use delivery::{Delivery, DeliveryFaults, Header};
+use delivery::{Delivery, DeliveryFaults};
 use sending::{Outgoing, Route, SendEffect, SendFaults};
 
 pub use latency::{Latency, LatencyShape, Sampler};
@@ -101,6 +103,25 @@ pub struct Packet<P> {
     pub size: u32,
     /// The content, which the network never inspects.
     pub payload: P,
+}
+
+/// A caller's decision on which messages a fault applies to.
+pub trait Filter<P> {
+    /// Returns `true` if `fault` applies to `packet`, which is on one of the fault's links.
+    ///
+    /// A partition or a hold asks when the message is due, and any other fault when it is sent. The
+    /// question is repeated for a duplicated or held message, and the answer must not change.
+    fn applies(&mut self, fault: FaultId, packet: &Packet<P>) -> bool;
+}
+
+/// The [`Filter`] with which every fault applies to all messages on its links.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Unfiltered;
+
+impl<P> Filter<P> for Unfiltered {
+    fn applies(&mut self, _: FaultId, _: &Packet<P>) -> bool {
+        true
+    }
 }
 
 /// The result of [`Network::send`].
@@ -182,7 +203,7 @@ pub struct InFlightTotals {
 
 /// A simulated network with payloads of type `P`. See the [crate documentation](crate).
 #[derive(Clone, Debug)]
-pub struct Network<P> {
+pub struct Network<P, F = Unfiltered> {
     /// The lowest endpoint index that belongs to a client.
     first_client: u32,
     link: LatencySource,
@@ -196,6 +217,7 @@ pub struct Network<P> {
     /// The number of messages affected by each fault that has ended.
     affected_by_ended: BTreeMap<FaultId, u64>,
     seed: Seed,
+    filter: F,
 }
 
 const LATENCY_STREAM: &str = "latency";
@@ -215,21 +237,18 @@ struct InFlight<P> {
     duplicated: bool,
 }
 
-impl<P> InFlight<P> {
-    fn header(&self) -> Header {
-        Header {
-            id: self.packet.id,
-            src: self.packet.src,
-            dest: self.packet.dest,
-            duplicated: self.duplicated,
-        }
-    }
-}
-
 impl<P: Clone> Network<P> {
     /// Creates an empty, fault-free network. All of its randomness derives from `seed`.
     #[must_use]
     pub fn new(settings: NetworkSettings, seed: Seed) -> Network<P> {
+        Network::with_filter(settings, seed, Unfiltered)
+    }
+}
+
+impl<P: Clone, F: Filter<P>> Network<P, F> {
+    /// Creates a network like [`Network::new`], whose faults consult `filter`.
+    #[must_use]
+    pub fn with_filter(settings: NetworkSettings, seed: Seed, filter: F) -> Network<P, F> {
         let source = |latency: Latency, name| LatencySource {
             latency: latency.sampler(),
             rng: seed.fork(name),
@@ -245,7 +264,18 @@ impl<P: Clone> Network<P> {
             delivery_faults: DeliveryFaults::default(),
             affected_by_ended: BTreeMap::new(),
             seed,
+            filter,
         }
+    }
+
+    /// Returns the filter.
+    pub fn filter(&self) -> &F {
+        &self.filter
+    }
+
+    /// Returns the filter mutably.
+    pub fn filter_mut(&mut self) -> &mut F {
+        &mut self.filter
     }
 
     /// Returns to time zero with a new seed, keeping allocated memory.
@@ -276,6 +306,7 @@ impl<P: Clone> Network<P> {
             self.enqueue(Time(now.0.saturating_add(latency)), packet, false);
             return SendOutcome::Queued;
         }
+        self.send_faults.select(&packet, &mut self.filter);
         let route = self.send_faults.route(Outgoing {
             now,
             src: packet.src,
@@ -305,7 +336,7 @@ impl<P: Clone> Network<P> {
             let decision = if self.delivery_faults.is_empty() {
                 Delivery::Deliver
             } else {
-                self.delivery_faults.apply(message.header())
+                self.delivery_faults.apply(&message, &mut self.filter)
             };
             match decision {
                 Delivery::Deliver => {
@@ -358,8 +389,8 @@ impl<P: Clone> Network<P> {
         let effect = match fault {
             LinkFault::Partition => return self.delivery_faults.start_partition(id, links),
             LinkFault::Hold => {
-                let held_headers = self.held.iter().map(|(_, message)| message.header());
-                return self.delivery_faults.start_hold(id, links, held_headers);
+                let held = self.held.iter().map(|(_, message)| message);
+                return (self.delivery_faults).start_hold(id, links, held, &mut self.filter);
             }
             LinkFault::Loss(probability) => SendEffect::Loss(bernoulli(probability)),
             LinkFault::Duplicate(probability) => SendEffect::Duplicate(bernoulli(probability)),
@@ -387,7 +418,7 @@ impl<P: Clone> Network<P> {
         };
         *self.affected_by_ended.entry(id).or_default() += affected;
         let is_released = |(_, message): &mut (Time, InFlight<P>)| {
-            !self.delivery_faults.is_held(message.header())
+            !self.delivery_faults.is_held(message, &mut self.filter)
         };
         for (due, message) in self.held.extract_if(.., is_released) {
             self.queue.push_first(due.max(now), message);

@@ -86,6 +86,22 @@ impl EndpointSet {
         }
     }
 
+    /// Adds the endpoints of `other`, which must have the same layout.
+    pub(crate) fn insert_all(&mut self, other: &EndpointSet) {
+        for (word, other) in self.words.iter_mut().zip(&other.words) {
+            *word |= other;
+        }
+        self.clients |= other.clients;
+    }
+
+    /// Removes the endpoints of `other`, which must have the same layout.
+    pub(crate) fn remove_all(&mut self, other: &EndpointSet) {
+        for (word, other) in self.words.iter_mut().zip(&other.words) {
+            *word &= !other;
+        }
+        self.clients &= !other.clients;
+    }
+
     /// Adds all clients.
     pub(crate) fn insert_clients(&mut self) {
         self.clients = true;

@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 use swelkie_protocol::{Rng, Seed, Time};
 
 use super::latency::Sampler;
-use super::{Endpoint, FaultId, Links};
+use super::{Endpoint, FaultId, Filter, Links, Packet};
 
 /// The effect of a send-time fault, with its distributions ready to sample.
 #[derive(Clone, Debug)]
@@ -32,6 +32,8 @@ struct ActiveFault {
     effect: SendEffect,
     rng: Rng,
     affected: u64,
+    /// `true` if the fault's links and the filter select the current message.
+    covers: bool,
     /// `true` if the fault affected the current message or its duplicate.
     applied: bool,
 }
@@ -89,6 +91,7 @@ impl SendFaults {
             effect,
             rng,
             affected: 0,
+            covers: false,
             applied: false,
         });
     }
@@ -106,16 +109,23 @@ impl SendFaults {
         fault.map(|fault| fault.affected)
     }
 
-    /// Applies all active faults to a message.
+    /// Determines the faults that cover the next message to be routed.
+    pub(crate) fn select<P>(&mut self, packet: &Packet<P>, filter: &mut impl Filter<P>) {
+        for fault in &mut self.active {
+            fault.covers =
+                fault.links.contains(packet.src, packet.dest) && filter.applies(fault.id, packet);
+        }
+    }
+
+    /// Applies the faults that [`SendFaults::select`] has chosen to a message.
     pub(crate) fn route(&mut self, message: Outgoing) -> Route {
-        let Outgoing { src, dest, .. } = message;
         let (mut loss, mut duplicator) = (None, None);
         for (index, fault) in self.active.iter_mut().enumerate() {
             let (SendEffect::Loss(bernoulli) | SendEffect::Duplicate(bernoulli)) = fault.effect
             else {
                 continue;
             };
-            if fault.links.contains(src, dest) && bernoulli.sample(&mut fault.rng) {
+            if fault.covers && bernoulli.sample(&mut fault.rng) {
                 fault.applied = true;
                 if let SendEffect::Loss(_) = fault.effect {
                     loss.get_or_insert(fault.id);
@@ -124,7 +134,7 @@ impl SendFaults {
                 }
             }
         }
-        let latency = self.latency(message, message.latency, None);
+        let latency = self.latency(message.latency, None);
         let route = if let Some(id) = loss {
             Route::Lost(id)
         } else {
@@ -142,7 +152,7 @@ impl SendFaults {
     fn duplicate(&mut self, message: Outgoing, index: usize) -> Time {
         let mut rng = self.active[index].rng.clone();
         let base = message.sampler.sample(&mut rng);
-        let latency = self.latency(message, base, Some(&mut rng));
+        let latency = self.latency(base, Some(&mut rng));
         self.active[index].rng = rng;
         Time(self.transmit(message).0.saturating_add(latency))
     }
@@ -150,11 +160,11 @@ impl SendFaults {
     /// Returns the latency in nanoseconds, given the fault-free latency `base`.
     ///
     /// Faults draw from `stream` if it is given, and otherwise from their own streams.
-    fn latency(&mut self, message: Outgoing, base: u64, mut stream: Option<&mut Rng>) -> u64 {
+    fn latency(&mut self, base: u64, mut stream: Option<&mut Rng>) -> u64 {
         let (mut latency, mut extra) = (base, 0u64);
         let mut replaced_by = None;
         for (index, fault) in self.active.iter_mut().enumerate() {
-            if !fault.links.contains(message.src, message.dest) {
+            if !fault.covers {
                 continue;
             }
             let rng = stream.as_deref_mut().unwrap_or(&mut fault.rng);
@@ -183,7 +193,7 @@ impl SendFaults {
         let mut lowest: Option<(&mut bool, f64)> = None;
         for fault in &mut self.active {
             if let SendEffect::Bandwidth(rate) = fault.effect
-                && fault.links.contains(message.src, message.dest)
+                && fault.covers
                 && lowest.as_ref().is_none_or(|(_, lowest)| rate < *lowest)
             {
                 lowest = Some((&mut fault.applied, rate));

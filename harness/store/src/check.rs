@@ -8,6 +8,7 @@ pub mod external;
 pub(crate) mod headline;
 mod storm;
 mod storm_stats;
+mod unfired;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -205,8 +206,12 @@ pub fn check_run(
         propagation,
         requests: &analysis.requests,
     };
+    let finding = checker.and_then(|checker| checker.finding(&run.nodes));
+    if !matches!(finding, Some((Validity::Invalid, _))) {
+        unfired::check(run, &mut verdict);
+    }
     let mut causes = find_causes(&verdict, &records);
-    if let Some((validity, anomaly)) = checker.and_then(|checker| checker.finding(&run.nodes)) {
+    if let Some((validity, anomaly)) = finding {
         // The first cause represents the run, so it must be one that determines the verdict.
         let is_decisive = validity < verdict.validity;
         let cause = Cause {
@@ -553,7 +558,10 @@ fn stall_warning(stalls: &[Suspension]) -> Option<String> {
 
 /// Warns about faults that tested nothing.
 fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
-    let started = || run.faults.iter().filter(|fault| fault.start.is_some());
+    // Faults that never fired have their own explanation.
+    let unfired: FxHashSet<usize> = run.unfired.iter().map(|fault| fault.index).collect();
+    let faults = || (run.faults.iter()).filter(|fault| !unfired.contains(&fault.index));
+    let started = || faults().filter(|fault| fault.start.is_some());
     let on_links: Vec<_> = started().filter(|fault| fault.on_links).collect();
     if !on_links.is_empty() && on_links.iter().all(|fault| fault.affected == 0) {
         let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
@@ -568,11 +576,7 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
             "this run's link faults affected no messages, so they tested nothing: {hint}"
         ));
     }
-    let not_started = run
-        .faults
-        .iter()
-        .filter(|fault| fault.start.is_none())
-        .count();
+    let not_started = faults().filter(|fault| fault.start.is_none()).count();
     if not_started > 0 {
         warnings.push(format!(
             "{not_started} planned faults never started because the run ended first"

@@ -167,7 +167,12 @@ impl Plan {
         let driver_report = driver_report?;
         let outcome = engine.into_outcome();
         let (traced, trace_warnings) = merge_traces(driver_report.trace, &outcome, &store);
-        let describe_fault = |fault: usize| describe(&outcome.faults[fault]);
+        let mut comments = vec![String::new(); self.fault_plan.schedule.faults.len()];
+        for record in &outcome.faults {
+            let planned = &self.fault_plan.schedule.faults[record.index];
+            comments[record.index] += &describe(record, &planned.summary);
+        }
+        let describe_fault = |fault: usize| Some(comments[fault].clone());
         let (schedule, network) = (&self.fault_plan.schedule, &self.fault_plan.network);
         let faults = to_toml(
             schedule,
@@ -528,17 +533,22 @@ fn storm_copies(outcome: &FinishedRun, store: &Store) -> Option<StormStats> {
     (copies.total > 0).then_some(copies)
 }
 
-/// Describes the effect of a fault, for a comment in `faults.toml`.
-fn describe(fault: &FaultRecord) -> Option<String> {
-    let Some(start) = fault.start else {
-        return Some("not started: the run ended first".to_owned());
+/// Describes an activation of the fault with the summary `planned`, as a line for a comment in
+/// `faults.toml`.
+fn describe(fault: &FaultRecord, planned: &str) -> String {
+    let mut text = match fault.start {
+        Some(start) => format!("started at {start}, affected {}", fault.describe_affected()),
+        None if fault.notes.is_empty() => "not started: the run ended first".to_owned(),
+        None => "not started".to_owned(),
     };
-    let mut text = format!("started at {start}, affected {}", fault.describe_affected());
+    if fault.summary != planned {
+        text = format!("{}: {text}", fault.summary);
+    }
     for note in &fault.notes {
         text.push_str("; ");
         text.push_str(note);
     }
-    Some(text)
+    text + "\n"
 }
 
 fn host() -> String {

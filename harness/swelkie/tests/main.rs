@@ -43,5 +43,6 @@ mod suites;
 mod thresholds;
 mod traces;
 mod transactions;
+mod triggers;
 mod unresponsive;
 mod virtual_time;

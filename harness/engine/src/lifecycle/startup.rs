@@ -518,10 +518,17 @@ impl Engine {
     }
 
     /// Drops the queued messages of a node that went down, and completes its operations.
-    pub(crate) fn abandon(&mut self, now: Time, node: usize) {
+    ///
+    /// If `awaits_replies` is set, an operation whose reply is in flight stays pending.
+    pub(crate) fn abandon(&mut self, now: Time, node: usize, awaits_replies: bool) {
         self.drop_queued(now, node);
+        let mut answered = BTreeSet::new();
+        if awaits_replies {
+            answered.extend(self.network.queued().map(|packet| packet.dest));
+        }
         for slot in 0..self.clients.len() {
-            if self.clients.slot(slot).node == node {
+            let state = self.clients.slot(slot);
+            if state.node == node && !answered.contains(&state.client) {
                 self.abandon_operation(now, slot);
             }
         }
@@ -547,7 +554,7 @@ impl Engine {
         self.violations.record(kind, node, now, description);
         self.fleet.set_status(node, NodeStatus::Crashed);
         self.history.nodes[node].checked = false;
-        self.abandon(now, node);
+        self.abandon(now, node, false);
         let is_running = !matches!(kind, ViolationKind::Crashed | ViolationKind::SpawnFailed);
         if is_running {
             let power_loss = false;

@@ -70,6 +70,12 @@ pub(crate) struct NodeState {
 }
 
 impl NodeState {
+    /// Returns `true` if the node was sent `SIGKILL` and its exit has not been reported yet.
+    #[must_use]
+    pub(crate) fn is_killed(&self) -> bool {
+        self.status == NodeStatus::Dying && !self.stopping
+    }
+
     /// Returns `true` if a process fault has affected the node since `since`, which excuses
     /// requests that failed in that period.
     #[must_use]

@@ -125,6 +125,7 @@ impl Engine {
             size: u32::try_from(size).unwrap_or(u32::MAX),
             payload,
         };
+        self.observe_send(now, &packet);
         // `init` and `topology` are not part of the test, so they bypass faults.
         if src == self.control.client || dest == self.control.client {
             let due = now;
@@ -221,7 +222,10 @@ impl Engine {
         match self.directory.role(packet.dest) {
             Role::Node => self.arrive_at_node(now, packet, due),
             Role::Service => self.arrive_at_service(now, packet),
-            Role::Client => self.arrive_at_client(now, &packet),
+            Role::Client => {
+                self.observe_delivery(now, &packet);
+                self.arrive_at_client(now, &packet);
+            }
         }
     }
 
@@ -316,6 +320,7 @@ impl Engine {
     }
 
     fn record_arrival(&mut self, now: Time, packet: &Packet<Payload>) {
+        self.observe_delivery(now, packet);
         // `init` and `topology` carry no values.
         if packet.src == self.control.client {
             return self.journal.record_delivery(now, packet.id);

@@ -84,6 +84,7 @@ impl<'a> CellParser<'a> {
                 CellError::Faults(diagnostic) => return diagnostic,
                 CellError::Strategy(_) | CellError::MessageStorm { .. } => "strategy",
                 CellError::Topology(_) => "topology",
+                CellError::ReactiveFault { .. } => "faults",
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) => "horizon",
             };

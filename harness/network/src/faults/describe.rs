@@ -2,11 +2,88 @@
 //! `kill n3` or `loss 25% between nodes`.
 
 use super::kinds::FaultEffect;
-use super::{Action, Participants};
+use super::{Action, DynamicTargets, Members, Participants, Reactive, Trigger};
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
 /// The maximum number of names in a description. Longer lists of names are abbreviated.
 const MAX_LISTED_NAMES: usize = 8;
+
+/// Describes a fault as it is planned, such as `kill sender on sent { type = "add_ok" }`.
+pub(super) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants) -> String {
+    let mut text = match &reactive.targets {
+        None => self::action(action, cluster),
+        Some(targets) => dynamic_action(action, targets, cluster),
+    };
+    text += &filter(reactive);
+    if let Some(after) = &reactive.after {
+        text += &format!(" after {after}");
+    }
+    for (key, trigger) in [("on", &reactive.on), ("until", &reactive.until)] {
+        if let Some(trigger) = trigger {
+            text += &format!(" {key} {}", trigger.describe(cluster));
+        }
+    }
+    text
+}
+
+/// Describes the `match` of a fault with a leading space, or returns an empty string.
+pub(super) fn filter(reactive: &Reactive) -> String {
+    match &reactive.filter {
+        Some(filter) if !filter.pattern.fields().is_empty() => {
+            format!(" matching {}", filter.pattern)
+        }
+        _ => String::new(),
+    }
+}
+
+impl Trigger {
+    /// Describes the event and its endpoints, such as `sent { type = "vote" } from n0`.
+    #[must_use]
+    pub fn describe(&self, cluster: &Participants) -> String {
+        let mut text = self.event.to_string();
+        for (key, members) in [("from", &self.from), ("to", &self.to)] {
+            if let Some(members) = members {
+                text += &format!(" {key} {}", dynamic_set(members, cluster));
+            }
+        }
+        text
+    }
+}
+
+fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participants) -> String {
+    let effect = action.effect();
+    let names = |members| dynamic_set(members, cluster);
+    let targets = match targets {
+        DynamicTargets::Targets(targets) => {
+            let kind = effect.kind();
+            let is_direct = kind.targets_processes() || kind.is_partitioning();
+            format!(
+                "{}{}",
+                if is_direct { "" } else { "around " },
+                names(targets)
+            )
+        }
+        DynamicTargets::Between(a, b) => format!("between {} and {}", names(a), names(b)),
+        DynamicTargets::FromTo(from, to) => {
+            let [from, to] = [from, to].map(|end| end.as_ref().map_or("others".to_owned(), names));
+            format!("{from} → {to}")
+        }
+        DynamicTargets::Sides(sides) => sides.iter().map(names).collect::<Vec<_>>().join(" | "),
+    };
+    format!("{} {targets}", effect.describe())
+}
+
+fn dynamic_set(set: &Members, cluster: &Participants) -> String {
+    if set.dynamic.is_empty() {
+        return self::set(&set.fixed, cluster);
+    }
+    let dynamic = set.dynamic.iter().map(|reference| reference.name());
+    abbreviate(
+        &dynamic
+            .chain(members(&set.fixed, cluster))
+            .collect::<Vec<_>>(),
+    )
+}
 
 /// Describes the effect and the targets of an action.
 pub(super) fn action(action: &Action, cluster: &Participants) -> String {

@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 use swelkie_protocol::diagnostic::{Source, did_you_mean};
 use swelkie_protocol::text::alternatives;
 
-use super::format::{NameList, SendersByReceiver, Sides, Spanned};
+use super::format::{GroupValue, NameList, SendersByReceiver, Sides, Spanned};
 use super::kinds::{FaultEffect, FaultKind};
+use super::reactive::{Event, MessageFilter};
 use crate::{Latency, LinkFault};
 
 /// The faults requested by a schedule file, by `--nemesis`, or by both.
@@ -136,7 +137,7 @@ pub(super) struct LinkSection {
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) name: Spanned<String>,
-    pub(super) members: Vec<Spanned<String>>,
+    pub(super) members: GroupValue,
 }
 
 /// A `[[fault]]` table.
@@ -150,6 +151,49 @@ pub(super) struct FaultEntry {
     pub(super) selection: Selection,
     pub(super) effect: FaultEffect,
     pub(super) forever: bool,
+    pub(super) after: Option<Spanned<String>>,
+    pub(super) on: Option<TriggerEntry>,
+    pub(super) until: Option<TriggerEntry>,
+    pub(super) filter: Option<MessageFilter>,
+    pub(super) optional: bool,
+}
+
+impl FaultEntry {
+    fn count(&self) -> Option<u64> {
+        self.filter.as_ref()?.count
+    }
+
+    fn has_end(&self) -> bool {
+        self.duration.is_some() || self.until.is_some()
+    }
+
+    /// Returns `true` if the fault can end before the final heal.
+    pub(super) fn can_end(&self) -> bool {
+        self.has_end() || self.count().is_some() || self.kind.get_ref().is_instantaneous()
+    }
+
+    /// Returns `true` for a hold that its first message ends, and that therefore delays nothing.
+    pub(super) fn is_instant_hold(&self) -> bool {
+        *self.kind.get_ref() == FaultKind::Hold && self.count() == Some(1) && !self.has_end()
+    }
+}
+
+/// The value of `on` or `until`.
+#[derive(Clone, Debug)]
+pub(super) struct TriggerEntry {
+    pub(super) event: Event,
+    pub(super) from: Option<Spanned<NameList>>,
+    pub(super) to: Option<Spanned<NameList>>,
+    pub(super) skip: u64,
+    pub(super) times: u32,
+}
+
+impl TriggerEntry {
+    /// Returns the names and keywords in `from` and `to`.
+    pub(super) fn names(&self) -> Vec<Spanned<String>> {
+        let lists = self.from.iter().chain(&self.to);
+        lists.flat_map(Spanned::to_list).collect()
+    }
 }
 
 /// The unresolved targets of a fault.
@@ -165,6 +209,19 @@ pub(super) enum Selection {
 }
 
 impl Selection {
+    /// Returns the names and keywords in those places where a dynamic name is valid.
+    pub(super) fn names(&self) -> Vec<Spanned<String>> {
+        match self {
+            Selection::AllLinks | Selection::Grudge(_) => Vec::new(),
+            Selection::Targets(names) => names.to_list(),
+            Selection::Between(a, b) => [a.to_list(), b.to_list()].concat(),
+            Selection::FromTo(from, to) => {
+                from.iter().chain(to).flat_map(Spanned::to_list).collect()
+            }
+            Selection::Sides(sides) => sides.get_ref().concat(),
+        }
+    }
+
     /// Returns `true` if the selection contains a keyword for a random choice.
     fn is_random(&self) -> bool {
         let is_keyword = |names: &Spanned<NameList>| match names.get_ref() {

@@ -11,6 +11,7 @@
 mod values;
 
 use std::collections::BTreeMap;
+use std::num::{NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -19,10 +20,14 @@ use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
 use super::file::Keyword;
 use super::kinds::{FaultKind, ProcessFault};
-use super::schema::{add_rules_per_kind, require_unique_items, suggest_keywords};
+use super::reactive::Pattern;
+use super::schema::{
+    add_rules_per_kind, require_one_event, require_unique_items, suggest_dynamic_names,
+    suggest_keywords,
+};
 use crate::{Latency, LinkFault};
 
-pub(super) use values::{OneOrMany, Spanned};
+pub(super) use values::{GroupValue, OneOrMany, Spanned};
 
 /// A fault schedule: the faults to inject, with their targets and times.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -31,9 +36,9 @@ pub(super) use values::{OneOrMany, Spanned};
 pub(super) struct Document {
     /// Network conditions for the whole run. They override the command line.
     pub network: Option<NetworkTable>,
-    /// Named lists of nodes.
+    /// Named sets of nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub groups: BTreeMap<Spanned<String>, Vec<Spanned<String>>>,
+    pub groups: BTreeMap<Spanned<String>, GroupValue>,
     /// Scheduled faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fault: Vec<FaultTable>,
@@ -105,14 +110,29 @@ pub(super) struct FaultTable {
     pub name: Option<Spanned<String>>,
     /// The kind of fault.
     pub kind: Spanned<FaultKind>,
-    /// The start time. Time zero is when operations start.
-    pub at: Spanned<HumanDuration>,
+    /// The name of a fault that must end first. `at` then counts from that end.
+    pub after: Option<Spanned<String>>,
+    /// The start time, or with `on` the time from which the trigger can fire. Time zero, the
+    /// default, is when operations start.
+    pub at: Option<Spanned<HumanDuration>>,
+    /// The event that starts the fault.
+    pub on: Option<Spanned<TriggerTable>>,
+    /// The event that ends the fault, unless `for` or `count` ends it first.
+    pub until: Option<Spanned<TriggerTable>>,
     /// The duration. By default, the fault lasts until the final heal.
     #[serde(rename = "for")]
     pub duration: Option<Spanned<HumanDuration>>,
     /// The period at which the fault repeats until the time limit.
     pub every: Option<Spanned<HumanDuration>>,
-    /// The probability that a message is affected.
+    /// Limits a link fault to messages whose body contains these fields.
+    #[serde(rename = "match")]
+    pub pattern: Option<Pattern>,
+    /// The number of matching messages, over all links, that pass before the fault applies.
+    pub skip: Option<u64>,
+    /// The number of matching messages, over all links, after which the fault ends. A hold with
+    /// `for` or `until` keeps that many messages until then.
+    pub count: Option<NonZeroU64>,
+    /// The probability that a message is affected. 100% by default with `match` or `count`.
     pub probability: Option<Percentage>,
     /// The additional delay of an affected message.
     pub delay: Option<Latency>,
@@ -125,7 +145,8 @@ pub(super) struct FaultTable {
     /// The rate at which clocks gain time. Zero by default.
     pub drift: Option<Percentage>,
     /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
-    #[schemars(transform = suggest_keywords)]
+    /// `sender`, `receiver`, `busiest` and the name of another fault are resolved at the start.
+    #[schemars(transform = suggest_keywords, transform = suggest_dynamic_names)]
     pub targets: Option<Spanned<NameList>>,
     /// Selects the links between two sets of endpoints, in both directions.
     #[schemars(length(equal = 2))]
@@ -143,6 +164,38 @@ pub(super) struct FaultTable {
     pub forever: Option<bool>,
     /// If true, the kill is a power failure. Equivalent to `kind = "power"`.
     pub power: Option<bool>,
+    /// If true, the run can be valid even if this fault never fires.
+    pub optional: Option<bool>,
+}
+
+/// An event that starts or ends a fault. Exactly one of `sent`, `delivered` and `log` is required.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[serde(expecting = r#"an event such as { sent = { type = "add_ok" } }"#)]
+#[schemars(transform = require_one_event)]
+pub(super) struct TriggerTable {
+    /// Fires when a message whose body contains these fields is sent.
+    pub sent: Option<Pattern>,
+    /// Fires when a message whose body contains these fields is delivered.
+    pub delivered: Option<Pattern>,
+    /// Fires when a node writes a line to stderr in which this regular expression is found.
+    pub log: Option<Spanned<String>>,
+    /// Limits the event to these senders, or to the stderr of these nodes.
+    pub from: Option<Spanned<NameList>>,
+    /// Limits the event to these recipients.
+    pub to: Option<Spanned<NameList>>,
+    /// The number of matching events to ignore first.
+    pub skip: Option<u64>,
+    /// The number of times that `on` fires. Once by default.
+    pub times: Option<Spanned<NonZeroU32>>,
+}
+
+/// A group whose node is determined each time a fault starts.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(super) struct DynamicGroupTable {
+    /// Selects the node that most recently sent a message whose body contains these fields.
+    pub last_sent: Pattern,
 }
 
 /// The `[random]` table.
@@ -243,9 +296,15 @@ impl FaultTable {
         FaultTable {
             name: None,
             kind: kind.into(),
-            at: HumanDuration(at).into(),
+            after: None,
+            at: Some(HumanDuration(at).into()),
+            on: None,
+            until: None,
             duration: None,
             every: None,
+            pattern: None,
+            skip: None,
+            count: None,
             probability: None,
             delay: None,
             latency: None,
@@ -260,6 +319,7 @@ impl FaultTable {
             grudge: selector.grudge,
             forever: None,
             power: None,
+            optional: None,
         }
     }
 

@@ -293,11 +293,6 @@ impl FaultKind {
         self.spec().selectors
     }
 
-    /// Returns `true` if a selector is required. Other kinds default to all links between nodes.
-    pub(super) fn requires_selector(self) -> bool {
-        self.targets_processes() || matches!(self, FaultKind::Partition | FaultKind::OneWay)
-    }
-
     /// Returns the parameters that such a fault must have.
     pub(super) fn required_keys(self) -> &'static [&'static str] {
         self.spec().required
@@ -313,7 +308,8 @@ impl FaultKind {
             lists.iter().any(|keys| keys.contains(&key))
         };
         match key {
-            "for" => !self.is_instantaneous(),
+            "for" | "until" => !self.is_instantaneous(),
+            "match" | "skip" | "count" => !self.targets_processes(),
             "forever" => self.takes_down(),
             _ => lists_key(self) || !FaultKind::ALL.into_iter().any(lists_key),
         }

@@ -20,6 +20,73 @@ pub(super) fn between_nodes(cluster: &Participants) -> Links {
     }
 }
 
+impl Participants {
+    pub(super) fn empty_set(&self) -> EndpointSet {
+        EndpointSet::empty(self.layout())
+    }
+
+    pub(super) fn node_set(&self, nodes: &[usize]) -> EndpointSet {
+        let mut set = self.empty_set();
+        for &node in nodes {
+            set.insert(Endpoint(node as u32));
+        }
+        set
+    }
+
+    /// Returns the indices of the nodes in `set`.
+    pub(super) fn nodes_in(&self, set: &EndpointSet) -> Vec<usize> {
+        let nodes = 0..self.nodes.len();
+        (nodes.filter(|&node| set.contains(Endpoint(node as u32)))).collect()
+    }
+
+    /// Returns the nodes that are not in `targets`.
+    pub(super) fn other_nodes(&self, targets: &EndpointSet) -> EndpointSet {
+        let mut rest = EndpointSet::nodes(self.layout());
+        rest.remove_all(targets);
+        rest
+    }
+
+    /// Returns the links between `targets` and all other nodes.
+    pub(super) fn isolate(&self, targets: EndpointSet) -> Links {
+        let rest = self.other_nodes(&targets);
+        self.sides(&[targets, rest])
+    }
+
+    /// Returns the links between disjoint sets. Clients count only if there are two sets.
+    pub(super) fn sides(&self, sides: &[EndpointSet]) -> Links {
+        let is_irregular = |set: &EndpointSet| set.is_empty() || set.contains(Endpoint(u32::MAX));
+        if let [a, b] = sides
+            && (is_irregular(a) || is_irregular(b))
+        {
+            return Links::Both(a.clone(), b.clone());
+        }
+        let side = |endpoint| {
+            let side = sides
+                .iter()
+                .position(|set| set.contains(Endpoint(endpoint)));
+            side.map_or(Links::NO_SIDE, |side| side as u16)
+        };
+        let layout = self.layout();
+        Links::Sides((0..layout.nodes + layout.services).map(side).collect())
+    }
+
+    /// Returns the links from one set to another. A missing set stands for all other nodes.
+    pub(super) fn directed(&self, from: Option<EndpointSet>, to: Option<EndpointSet>) -> Links {
+        match (from, to) {
+            (Some(from), Some(to)) => Links::Between { from, to },
+            (Some(from), None) => Links::Between {
+                to: self.other_nodes(&from),
+                from,
+            },
+            (None, Some(to)) => Links::Between {
+                from: self.other_nodes(&to),
+                to,
+            },
+            (None, None) => between_nodes(self),
+        }
+    }
+}
+
 impl Resolver<'_> {
     /// Resolves `selection` for a fault of the given kind, or for `[[network.link]]` if `None`.
     pub(super) fn resolve_links(
@@ -38,7 +105,7 @@ impl Resolver<'_> {
                     return Ok(self.random_partition(keyword, rng));
                 }
                 let targets = self.resolve_set(kind, names, rng)?;
-                Ok(self.isolate(targets))
+                Ok(self.cluster.isolate(targets))
             }
             Selection::Targets(names) => {
                 Ok(Links::Both(self.resolve_set(kind, names, rng)?, nodes))
@@ -55,20 +122,9 @@ impl Resolver<'_> {
                     set.transpose()
                 };
                 let (from, to) = (resolve(from)?, resolve(to)?);
-                Ok(match (from, to) {
-                    (Some(from), Some(to)) => Links::Between { from, to },
-                    (Some(from), None) => Links::Between {
-                        to: self.other_nodes(&from),
-                        from,
-                    },
-                    (None, Some(to)) => Links::Between {
-                        from: self.other_nodes(&to),
-                        to,
-                    },
-                    (None, None) => between_nodes(self.cluster),
-                })
+                Ok(self.cluster.directed(from, to))
             }
-            Selection::Sides(sides) => self.sides(sides),
+            Selection::Sides(sides) => Ok(self.cluster.sides(&self.sides(sides)?)),
             Selection::Grudge(grudge) => self.grudge(grudge, rng),
         }
     }
@@ -77,7 +133,7 @@ impl Resolver<'_> {
     pub(super) fn random_partition(&self, keyword: Keyword, rng: &mut Rng) -> Links {
         let n = self.cluster.nodes.len();
         if keyword == Keyword::MajoritiesRing {
-            let mut grudge = vec![self.empty_set(); n + self.cluster.services.len()];
+            let mut grudge = vec![self.cluster.empty_set(); n + self.cluster.services.len()];
             for (node, senders) in majorities_ring(n, rng).into_iter().enumerate() {
                 senders
                     .iter()
@@ -85,52 +141,12 @@ impl Resolver<'_> {
             }
             return Links::Grudge(grudge);
         }
-        self.isolate(self.node_set(&choose_side(keyword, n, rng)))
+        self.cluster
+            .isolate(self.cluster.node_set(&choose_side(keyword, n, rng)))
     }
 
-    /// Returns the links between `targets` and all other nodes.
-    fn isolate(&self, targets: EndpointSet) -> Links {
-        let rest = self.other_nodes(&targets);
-        self.two_sides(targets, rest)
-    }
-
-    fn two_sides(&self, a: EndpointSet, b: EndpointSet) -> Links {
-        let clients = Endpoint(u32::MAX);
-        let empty = self.empty_set();
-        if a == empty || b == empty || a.contains(clients) || b.contains(clients) {
-            return Links::Both(a, b);
-        }
-        let layout = self.cluster.layout();
-        let side = |endpoint| match (a.contains(endpoint), b.contains(endpoint)) {
-            (true, _) => 0,
-            (_, true) => 1,
-            _ => Links::NO_SIDE,
-        };
-        Links::Sides(
-            (0..layout.nodes + layout.services)
-                .map(|endpoint| side(Endpoint(endpoint)))
-                .collect(),
-        )
-    }
-
-    /// Returns the nodes that are not in `targets`.
-    pub(super) fn other_nodes(&self, targets: &EndpointSet) -> EndpointSet {
-        let nodes = 0..self.cluster.nodes.len();
-        let rest: Vec<usize> = nodes
-            .filter(|&node| !targets.contains(Endpoint(node as u32)))
-            .collect();
-        self.node_set(&rest)
-    }
-
-    pub(super) fn node_set(&self, nodes: &[usize]) -> EndpointSet {
-        let mut set = self.empty_set();
-        nodes
-            .iter()
-            .for_each(|&node| set.insert(Endpoint(node as u32)));
-        set
-    }
-
-    fn sides(&mut self, sides: &Spanned<Sides>) -> Result<Links, Diagnostic> {
+    /// Resolves each side, and checks that the sides are disjoint.
+    pub(super) fn sides(&mut self, sides: &Spanned<Sides>) -> Result<Vec<EndpointSet>, Diagnostic> {
         let clients = Endpoint(u32::MAX);
         let layout = self.cluster.layout();
         let mut side_of = vec![Links::NO_SIDE; (layout.nodes + layout.services) as usize];
@@ -155,20 +171,17 @@ impl Resolver<'_> {
                 }
             }
         }
-        if let [a, b] = &sets[..] {
-            return Ok(self.two_sides(a.clone(), b.clone()));
-        }
-        if client_side.is_some() {
+        if client_side.is_some() && sets.len() > 2 {
             let message = "`clients` can be on a side only if there are exactly two sides";
             let help = r#"partition them with a separate fault: between = ["clients", "n0"]"#;
             return Err(self.source.error(sides.span(), message).with_help(help));
         }
-        Ok(Links::Sides(side_of))
+        Ok(sets)
     }
 
     fn grudge(&mut self, grudge: &SendersByReceiver, rng: &mut Rng) -> Result<Links, Diagnostic> {
         let layout = self.cluster.layout();
-        let mut senders = vec![self.empty_set(); (layout.nodes + layout.services) as usize];
+        let mut senders = vec![self.cluster.empty_set(); (layout.nodes + layout.services) as usize];
         for (receiver, names) in grudge {
             let endpoint = self.cluster.index_of(receiver.get_ref());
             let endpoint = endpoint.ok_or_else(|| self.unknown_name(receiver))?;

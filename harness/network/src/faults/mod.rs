@@ -15,17 +15,23 @@
 //! stream derived from its name, so adding a fault does not change the others. [`to_toml`] writes
 //! an ordinary schedule file without random choices, which resolves to the same plan for any seed.
 //!
+//! A fault can also depend on the course of the run: see [`Reactive`]. A plan keeps those parts
+//! unresolved, and the engine evaluates them.
+//!
 //! Time zero is when operations start. Faults compose: ending one leaves the others active.
 
 mod choice;
 mod describe;
+mod dynamic;
 mod file;
 mod format;
 mod kinds;
 mod links;
 mod names;
 mod random;
+mod reactive;
 mod read;
+mod references;
 mod resolve;
 mod restrict;
 mod schema;
@@ -42,9 +48,11 @@ use swelkie_protocol::diagnostic::Diagnostic;
 use crate::{Latency, Layout, LinkFault, Links};
 use kinds::FaultEffect;
 
+pub use dynamic::{Binding, DynamicTargets, Members, Reference};
 pub use file::{DEFAULT_INTERVAL, NemesisError, ScheduleSpec};
 pub use kinds::{FaultKind, ProcessFault};
 pub use random::random_kind;
+pub use reactive::{Event, LogPattern, MessageFilter, Pattern, Reactive, Trigger};
 pub use read::parse;
 pub use resolve::resolve;
 pub use schema::schema;
@@ -130,7 +138,7 @@ fn group_by_side(sides: &[u16]) -> Vec<Vec<usize>> {
     members.into_values().collect()
 }
 
-/// Faults with resolved targets, ordered by start time.
+/// Faults ordered by [`Fault::at`], followed by those that wait for another fault.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Schedule {
     /// The faults. A [`FaultId`](crate::FaultId) is an index into this vector.
@@ -150,7 +158,7 @@ impl Schedule {
     /// Returns the starts and ends of all faults as sorted `(time, edge, fault index)` tuples.
     ///
     /// Times are in nanoseconds since time zero. A fault that lasts until the final heal has no
-    /// end step.
+    /// end step. [`Fault::reactive`] is ignored.
     #[must_use]
     pub fn steps(&self) -> Vec<(u64, FaultEdge, usize)> {
         let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
@@ -166,21 +174,44 @@ impl Schedule {
     }
 }
 
-/// A fault with resolved targets and times.
+/// A fault whose random choices have been made.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fault {
     /// The name in reports and in `faults.toml`: user-defined, or generated like `partition-1`.
     pub name: String,
-    /// The start time, relative to time zero.
+    /// The time at which the fault is armed, relative to time zero or to [`Reactive::after`].
     pub at: Duration,
     /// The duration. `None` means until the final heal. Ignored for `restart`.
     pub duration: Option<Duration>,
-    /// The effect and its targets.
+    /// The effect and its targets. It has no targets if [`Reactive::targets`] is set.
     pub action: Action,
+    /// The parts that depend on the course of the run.
+    pub reactive: Reactive,
     /// A short description, such as `partition n0 | n1 n2`, `kill n2` or `loss 25% between nodes`.
     pub summary: String,
     /// A machine-readable form of `summary`.
     pub scope: Scope,
+}
+
+impl Fault {
+    /// Creates a fault and derives its `summary` and `scope`.
+    fn new(
+        name: String,
+        (at, duration): (Duration, Option<Duration>),
+        action: Action,
+        reactive: Reactive,
+        cluster: &Participants,
+    ) -> Fault {
+        Fault {
+            summary: describe::fault(&action, &reactive, cluster),
+            scope: Scope::new(&action, cluster),
+            name,
+            at,
+            duration,
+            action,
+            reactive,
+        }
+    }
 }
 
 /// The effect of a fault together with its targets.

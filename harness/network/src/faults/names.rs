@@ -2,13 +2,14 @@
 //!
 //! A string on its own may be a keyword for a random choice, but a string in a list is always a
 //! name. Nodes and services take precedence over groups, and groups over `nodes`, `services` and
-//! `clients`.
+//! `clients`. Dynamic names come last: see `references.rs`.
 
 use swelkie_protocol::Rng;
 use swelkie_protocol::diagnostic::{Diagnostic, did_you_mean};
 use swelkie_protocol::text::alternatives;
 
 use super::choice::{choose, choose_side};
+use super::dynamic::Reference;
 use super::file::Keyword;
 use super::format::{NameList, Spanned};
 use super::kinds::FaultKind;
@@ -77,7 +78,7 @@ impl Resolver<'_> {
         } else {
             choose(keyword, n, rng)
         };
-        Ok(self.node_set(&nodes))
+        Ok(self.cluster.node_set(&nodes))
     }
 
     /// Resolves a list of names to a set of endpoints.
@@ -85,7 +86,7 @@ impl Resolver<'_> {
         &mut self,
         names: &[Spanned<String>],
     ) -> Result<EndpointSet, Diagnostic> {
-        let mut set = self.empty_set();
+        let mut set = self.cluster.empty_set();
         for name in names {
             let text = name.get_ref().as_str();
             let layout = self.cluster.layout();
@@ -97,7 +98,7 @@ impl Resolver<'_> {
                 }
                 set.insert(endpoint);
             } else if let Some(group) = self.groups.get(text) {
-                union(&mut set, group, layout.nodes + layout.services);
+                set.insert_all(group);
             } else {
                 match text {
                     "nodes" => (0..layout.nodes).for_each(|node| set.insert(Endpoint(node))),
@@ -119,17 +120,25 @@ impl Resolver<'_> {
                 .error(name.span(), format!("`{text}` is a keyword, not a name"))
                 .with_help(format!("write \"{text}\" on its own, outside of a list"));
         }
+        if self.references.contains_key(text) {
+            return self
+                .source
+                .error(name.span(), format!("`{text}` is not valid here"))
+                .with_label("its nodes are known only when a fault starts");
+        }
         let endpoints = self.cluster.nodes.iter().chain(&self.cluster.services);
         let mut candidates: Vec<&str> = endpoints.map(|endpoint| endpoint.as_str()).collect();
         candidates.extend(self.groups.keys().map(String::as_str));
+        candidates.extend(self.references.keys().map(String::as_str));
         candidates.extend(SET_KEYWORDS);
         candidates.extend(Keyword::ALL.map(Keyword::name));
-        let groups = match self.groups.len() {
-            0 => String::new(),
-            _ => format!(
-                "; groups: {}",
-                self.groups.keys().cloned().collect::<Vec<_>>().join(" ")
-            ),
+        let dynamic_groups = (self.references.values())
+            .filter(|reference| matches!(reference, Reference::LastSent { .. }))
+            .map(Reference::name);
+        let groups = self.groups.keys().map(String::as_str).chain(dynamic_groups);
+        let groups = match groups.collect::<Vec<_>>() {
+            groups if groups.is_empty() => String::new(),
+            groups => format!("; groups: {}", groups.join(" ")),
         };
         self.source
             .error(name.span(), format!("unknown node or group `{text}`"))
@@ -148,15 +157,5 @@ impl Resolver<'_> {
             [first, .., last] if names.len() > 8 => format!("{first} … {last}"),
             _ => names.join(" "),
         }
-    }
-}
-
-fn union(set: &mut EndpointSet, other: &EndpointSet, bound: u32) {
-    let endpoints = (0..bound)
-        .map(Endpoint)
-        .filter(|&endpoint| other.contains(endpoint));
-    endpoints.for_each(|endpoint| set.insert(endpoint));
-    if other.contains(Endpoint(u32::MAX)) {
-        set.insert_clients();
     }
 }

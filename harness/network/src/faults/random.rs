@@ -24,7 +24,7 @@ use super::file::{Keyword, RandomFaults};
 use super::kinds::{FaultEffect, FaultKind};
 use super::links::between_nodes;
 use super::resolve::{MAX_FAULTS, Resolver, unique_name};
-use super::{Action, Fault, Scope, describe};
+use super::{Action, Fault, Reactive};
 use crate::{EndpointSet, LinkFault, Links};
 
 /// Appends the faults of `section` to `faults`, up to its `until` or the time limit.
@@ -74,14 +74,9 @@ pub(super) fn expand(
             let duration = (!timing.instant && span.end < limit).then(|| span.end - at);
             let mut rng = seed.fork(&count.to_string());
             let action = draw_action(section, kind, &keywords, resolver, &mut rng);
-            faults.push(Fault {
-                name: unique_name(&format!("{}-{kind}-", section.prefix), &mut number, names),
-                at,
-                duration,
-                summary: describe::action(&action, resolver.cluster),
-                scope: Scope::new(&action, resolver.cluster),
-                action,
-            });
+            let name = unique_name(&format!("{}-{kind}-", section.prefix), &mut number, names);
+            let (reactive, cluster) = (Reactive::default(), resolver.cluster);
+            faults.push(Fault::new(name, (at, duration), action, reactive, cluster));
         }
         if spans.is_empty() {
             let message = format!("no random {kind} was generated for this run");
@@ -232,8 +227,10 @@ fn draw_links(
     let n = resolver.cluster.nodes.len();
     match (kind, fault) {
         (FaultKind::OneWay, _) => {
-            let targets = resolver.node_set(&super::choice::choose_side(keyword, n, rng));
-            let others = resolver.other_nodes(&targets);
+            let targets = resolver
+                .cluster
+                .node_set(&super::choice::choose_side(keyword, n, rng));
+            let others = resolver.cluster.other_nodes(&targets);
             if rng.random() {
                 Links::Between {
                     from: targets,
@@ -249,7 +246,9 @@ fn draw_links(
         (_, LinkFault::Partition | LinkFault::Hold) => resolver.random_partition(keyword, rng),
         _ if keyword == Keyword::All => between_nodes(resolver.cluster),
         _ => {
-            let targets = resolver.node_set(&super::choice::choose(keyword, n, rng));
+            let targets = resolver
+                .cluster
+                .node_set(&super::choice::choose(keyword, n, rng));
             Links::Both(targets, EndpointSet::nodes(resolver.cluster.layout()))
         }
     }

@@ -3,22 +3,26 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use regex_lite::Regex;
 use rustc_hash::FxHashSet;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
 use swelkie_protocol::text::alternatives;
-use swelkie_protocol::units::HumanDuration;
+use swelkie_protocol::units::{HumanDuration, Percentage};
 
 use super::file::{
     FaultEntry, Group, Keyword, LinkSection, NetworkSection, RandomFaults, ScheduleSpec, Selection,
+    TriggerEntry,
 };
 use super::format::{
-    ClockTable, Document, FaultTable, LinkTable, NetworkTable, OneOrMany, RandomTable,
-    ReorderTable, Selector, Spanned,
+    ClockTable, Document, FaultTable, GroupValue, LinkTable, NetworkTable, OneOrMany, RandomTable,
+    ReorderTable, Selector, Spanned, TriggerTable,
 };
 use super::kinds::{FaultEffect, FaultKind};
 use super::names::SET_KEYWORDS;
+use super::reactive::{Event, LogPattern, MessageFilter};
+use super::resolve::MAX_FAULTS;
 use crate::LinkFault;
 
 /// Parses a schedule file. `name` identifies the file in diagnostics.
@@ -118,6 +122,12 @@ fn suggest_synonym(error: Diagnostic, source: &Source) -> Diagnostic {
         "nemesis" => "random",
         "partitions" | "components" => "sides",
         "permanent" => "forever",
+        "filter" | "matches" | "matching" => "match",
+        "received" | "receive" | "recv" => "delivered",
+        "stderr" => "log",
+        "trigger" => "on",
+        "count" => "times",
+        "times" | "limit" => "count",
         _ => return error,
     };
     let key = format!("`{key}`");
@@ -154,7 +164,9 @@ fn misplaced_key(key: &Spanned<String>, kind: FaultKind) -> Diagnostic {
             Some(r#"use kind = "one-way" for one direction, or `between` for both"#)
         }
         (FaultKind::OneWay, "targets" | "between" | "sides") => Some("use `from`, `to` or both"),
-        (FaultKind::Restart, "for") => {
+        (_, "match") => Some("use on = { sent = { … } } to start the fault on a message"),
+        (_, "skip" | "count") => Some("use `skip` and `times` inside `on`"),
+        (FaultKind::Restart, "for" | "until") => {
             Some(r#"a restart is instantaneous; use kind = "kill" to keep nodes down"#)
         }
         _ => None,
@@ -179,7 +191,7 @@ fn check_fault_names(faults: &[FaultTable]) -> Result<(), Diagnostic> {
     Ok(())
 }
 
-fn group((name, members): (Spanned<String>, Vec<Spanned<String>>)) -> Result<Group, Diagnostic> {
+fn group((name, members): (Spanned<String>, GroupValue)) -> Result<Group, Diagnostic> {
     let text = name.get_ref().as_str();
     if Keyword::parse(text).is_some() || SET_KEYWORDS.contains(&text) {
         return Err(error(name.span(), format!("invalid group name `{text}`"))
@@ -230,23 +242,68 @@ fn fault(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
     check_timing(&table)?;
     let kind = *table.kind.get_ref();
     let selection = selection(table.take_selector())?;
-    if matches!(selection, Selection::AllLinks) && kind.requires_selector() {
-        let example = match kind {
-            FaultKind::Partition => r#"targets = "majority", or sides = [["n0"], ["n1", "n2"]]"#,
-            FaultKind::OneWay => r#"from = "one""#,
-            _ => r#"targets = "one""#,
-        };
-        return Err(missing_key(&table, kind.selector_keys()).with_help(format!("add {example}")));
+    if matches!(selection, Selection::AllLinks) && kind.targets_processes() {
+        let example = if table.on.is_some() { "sender" } else { "one" };
+        let help = format!("add targets = \"{example}\"");
+        return Err(missing_key(&table, kind.selector_keys()).with_help(help));
     }
+    let has_filter = table.pattern.is_some() || table.skip.is_some() || table.count.is_some();
+    let time_zero = Spanned::new(table.kind.span(), Duration::ZERO);
     Ok(FaultEntry {
         effect: effect(&table)?,
         kind: table.kind,
         name: table.name,
-        at: table.at.map(|at| at.0),
+        at: table.at.map_or(time_zero, |at| at.map(|at| at.0)),
         duration: table.duration.map(|duration| duration.into_inner().0),
         every: table.every.map(|every| every.map(|every| every.0)),
         selection,
         forever: table.forever.unwrap_or(false),
+        after: table.after,
+        on: table.on.map(trigger).transpose()?,
+        until: table.until.map(trigger).transpose()?,
+        filter: has_filter.then(|| MessageFilter {
+            pattern: table.pattern.unwrap_or_default(),
+            skip: table.skip.unwrap_or(0),
+            count: table.count.map(u64::from),
+        }),
+        optional: table.optional.unwrap_or(false),
+    })
+}
+
+fn trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic> {
+    let span = table.span();
+    let table = table.into_inner();
+    let event = match (table.sent, table.delivered, table.log) {
+        (Some(pattern), None, None) => Event::Sent(pattern),
+        (None, Some(pattern), None) => Event::Delivered(pattern),
+        (None, None, Some(regex)) => {
+            if let Some(to) = &table.to {
+                return Err(error(to.span(), "`to` cannot be used with `log`")
+                    .with_help("use `from` to select the nodes whose stderr is searched"));
+            }
+            Event::Log(LogPattern(Regex::new(regex.get_ref()).map_err(
+                |reason| {
+                    error(regex.span(), "invalid regular expression").with_label(reason.to_string())
+                },
+            )?))
+        }
+        _ => {
+            return Err(error(span, "a trigger needs exactly one event")
+                .with_label("expected `sent`, `delivered` or `log`"));
+        }
+    };
+    if let Some(times) = &table.times
+        && times.get_ref().get() as usize > MAX_FAULTS
+    {
+        return Err(error(times.span(), "`times` is too large")
+            .with_label(format!("expected at most {MAX_FAULTS}")));
+    }
+    Ok(TriggerEntry {
+        event,
+        from: table.from,
+        to: table.to,
+        skip: table.skip.unwrap_or(0),
+        times: table.times.map_or(1, |times| times.into_inner().get()),
     })
 }
 
@@ -257,7 +314,7 @@ fn missing_key(table: &FaultTable, keys: &[&str]) -> Diagnostic {
     error(table.kind.span(), format!("a `{kind}` fault needs {keys}"))
 }
 
-/// Checks `for`, `every` and `forever` against each other.
+/// Checks `for`, `until`, `every` and `forever` against each other.
 fn check_timing(table: &FaultTable) -> Result<(), Diagnostic> {
     if let Some(duration) = &table.duration {
         positive(duration, "for")
@@ -267,9 +324,20 @@ fn check_timing(table: &FaultTable) -> Result<(), Diagnostic> {
             return Err(error(duration.span(), message));
         }
     }
+    if let Some(until) = &table.until {
+        if table.forever == Some(true) {
+            let message = "`until` cannot be used with `forever = true`";
+            return Err(error(until.span(), message));
+        }
+        if let Some(times) = (until.get_ref().times.as_ref()).filter(|n| n.get_ref().get() > 1) {
+            return Err(error(times.span(), "`until` can fire only once")
+                .with_help("use `skip` to end the fault on a later event"));
+        }
+    }
     if let Some(every) = &table.every {
         positive(every, "every")?;
-        if table.duration.is_none() && !table.kind.get_ref().is_instantaneous() {
+        let has_end = table.duration.is_some() || table.until.is_some() || table.count.is_some();
+        if !has_end && !table.kind.get_ref().is_instantaneous() {
             return Err(error(every.span(), "`every` requires `for`")
                 .with_label("the fault would repeat without having ended")
                 .with_help(r#"add for = "5s""#));
@@ -292,7 +360,8 @@ fn effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
     use FaultEffect::{Link, Process};
 
     let missing = |key| missing_key(table, &[key]);
-    let probability = || table.probability.ok_or_else(|| missing("probability"));
+    let certain = (table.pattern.is_some() || table.count.is_some()).then_some(Percentage(1.0));
+    let probability = || (table.probability.or(certain)).ok_or_else(|| missing("probability"));
     let delay = || table.delay.ok_or_else(|| missing("delay"));
     let latency = || table.latency.ok_or_else(|| missing("latency"));
     let bandwidth = || table.bandwidth.ok_or_else(|| missing("bandwidth"));

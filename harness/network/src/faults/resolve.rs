@@ -13,13 +13,14 @@ use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
+use super::dynamic::Reference;
 use super::file::{FaultEntry, ScheduleSpec, Selection};
-use super::format::{NameList, Spanned};
+use super::format::{GroupValue, NameList, Spanned};
 use super::kinds::{FaultEffect, FaultKind};
 use super::links::between_nodes;
+use super::references::Dependencies;
 use super::{
-    Action, Fault, NetworkPlan, Participants, PermanentFault, Plan, Schedule, Scope, describe,
-    random,
+    Action, Fault, NetworkPlan, Participants, PermanentFault, Plan, Schedule, describe, random,
 };
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
@@ -48,6 +49,7 @@ pub fn resolve(
             .filter_map(|entry| entry.name.as_ref().map(|name| name.get_ref().clone())),
     );
     let mut unnamed = FxHashMap::default();
+    let mut entry_names = Vec::new();
     for entry in &file.faults {
         let name = match &entry.name {
             Some(name) => name.get_ref().clone(),
@@ -57,7 +59,12 @@ pub fn resolve(
                 &mut names,
             ),
         };
-        resolver.expand_entry(entry, &name, seed.child(&name), &mut names, &mut faults)?;
+        resolver.define(Reference::Fault(name.clone()));
+        entry_names.push(name);
+    }
+    resolver.dependencies = resolver.check_dependencies(&file.faults, &entry_names)?;
+    for (entry, name) in file.faults.iter().zip(&entry_names) {
+        resolver.expand_entry(entry, name, seed.child(name), &mut names, &mut faults)?;
     }
     for section in &file.random {
         random::expand(
@@ -74,7 +81,10 @@ pub fn resolve(
         return Err(Diagnostic::error(message).with_help("check the unit of `every` or `interval`"));
     }
     // The sort is stable, so simultaneous faults start in file order.
-    faults.sort_by_key(|fault| fault.at);
+    faults.sort_by_key(|fault| match fault.reactive.after {
+        None => fault.at,
+        Some(_) => Duration::MAX,
+    });
     let mut warnings = resolver.warnings;
     warnings.sort_by_key(|warning| warning.span().map(|span| span.start));
     Ok(Plan {
@@ -99,11 +109,15 @@ pub(super) fn unique_name(
     }
 }
 
-/// The state of name and keyword resolution. More methods are in `names.rs` and `links.rs`.
+/// The state of name and keyword resolution. More methods are in `names.rs`, `links.rs` and
+/// `references.rs`.
 pub(super) struct Resolver<'a> {
     pub(super) source: &'a Source,
     pub(super) cluster: &'a Participants,
     pub(super) groups: BTreeMap<String, EndpointSet>,
+    /// The names that are resolved during the run.
+    pub(super) references: BTreeMap<String, Reference>,
+    dependencies: Dependencies,
     warnings: Vec<Diagnostic>,
 }
 
@@ -113,16 +127,14 @@ impl<'a> Resolver<'a> {
             source,
             cluster,
             groups: BTreeMap::new(),
+            references: BTreeMap::new(),
+            dependencies: Dependencies::default(),
             warnings: Vec::new(),
         }
     }
 
     pub(super) fn warn(&mut self, warning: Diagnostic) {
         self.warnings.push(warning);
-    }
-
-    pub(super) fn empty_set(&self) -> EndpointSet {
-        EndpointSet::empty(self.cluster.layout())
     }
 
     fn resolve_groups(&mut self, file: &ScheduleSpec) -> Result<(), Diagnostic> {
@@ -133,10 +145,21 @@ impl<'a> Resolver<'a> {
                 let message = format!("group `{name}` has the name of a node or a service");
                 return Err(self.source.error(group.name.span(), message));
             }
-            // Groups cannot contain groups: `self.groups` is still empty.
-            groups.insert(name.clone(), self.resolve_list(&group.members)?);
+            match &group.members {
+                // Groups cannot contain groups: `self.groups` is still empty.
+                GroupValue::List(members) => {
+                    groups.insert(name.clone(), self.resolve_list(members)?);
+                }
+                GroupValue::Dynamic(table) => self.define(Reference::LastSent {
+                    group: name.clone(),
+                    pattern: table.last_sent.clone(),
+                }),
+            }
         }
         self.groups = groups;
+        for reference in Reference::BUILT_IN {
+            self.define(reference);
+        }
         Ok(())
     }
 
@@ -187,33 +210,40 @@ impl<'a> Resolver<'a> {
     ) -> Result<(), Diagnostic> {
         let first = *entry.at.get_ref();
         let count = self.occurrences(entry, name)?;
-        if count == 0 {
-            // Validate the targets even though the fault never starts.
-            self.action(entry, &mut seed.fork("1"))?;
+        let is_targeted = self.dependencies.targeted.contains(name);
+        let is_awaited = self.dependencies.awaited.contains(name);
+        if entry.is_instant_hold() {
+            let message = "this hold releases its message immediately";
+            let warning = self.source.warning(entry.kind.span(), message);
+            self.warn(warning.with_help("add `for` or `until` to keep the message back"));
         }
         let every = entry
             .every
             .as_ref()
             .map_or(Duration::ZERO, |entry| *entry.get_ref());
         let mut suffix = 0;
-        for number in 0..count {
+        // The targets are validated even if the fault never starts.
+        for number in 0..count.max(1) {
             let before = self.warnings.len();
-            let action = self.action(entry, &mut seed.fork(&(number + 1).to_string()))?;
+            let mut rng = seed.fork(&(number + 1).to_string());
+            let mut reactive = self.reactive(entry, name, is_targeted, &mut rng)?;
+            let action = self.action(entry, reactive.targets.is_some(), &mut rng)?;
+            // A reactive fault stays, so that the run reports that it never fired.
+            if count == 0 && reactive.is_static() && !is_awaited {
+                break;
+            }
             if number > 0 {
                 // Only the first occurrence reports warnings; later ones would repeat them.
                 self.warnings.truncate(before);
+                // The time limit may leave a later occurrence no time to fire.
+                reactive.optional |= !reactive.is_static();
             }
-            faults.push(Fault {
-                name: match entry.every {
-                    Some(_) => unique_name(&format!("{name}."), &mut suffix, names),
-                    None => name.to_owned(),
-                },
-                at: first + every * number,
-                duration: entry.duration,
-                summary: describe::action(&action, self.cluster),
-                scope: Scope::new(&action, self.cluster),
-                action,
-            });
+            let name = match entry.every {
+                Some(_) => unique_name(&format!("{name}."), &mut suffix, names),
+                None => name.to_owned(),
+            };
+            let timing = (first + every * number, entry.duration);
+            faults.push(Fault::new(name, timing, action, reactive, self.cluster));
         }
         Ok(())
     }
@@ -245,15 +275,29 @@ impl<'a> Resolver<'a> {
         Ok(count as u32)
     }
 
-    fn action(&mut self, entry: &FaultEntry, rng: &mut Rng) -> Result<Action, Diagnostic> {
+    /// Resolves the effect and, unless they are dynamic, the targets of a fault.
+    fn action(
+        &mut self,
+        entry: &FaultEntry,
+        is_dynamic: bool,
+        rng: &mut Rng,
+    ) -> Result<Action, Diagnostic> {
         let kind = *entry.kind.get_ref();
         Ok(match (&entry.effect, &entry.selection) {
             (FaultEffect::Process(fault), Selection::Targets(names)) => Action::Process {
-                nodes: self.nodes(kind, names, rng)?,
+                nodes: if is_dynamic {
+                    Vec::new()
+                } else {
+                    self.nodes(kind, names, rng)?
+                },
                 fault: *fault,
                 forever: entry.forever,
             },
             (FaultEffect::Process(_), _) => unreachable!("`parse` requires `targets`"),
+            (FaultEffect::Link(fault), _) if is_dynamic => Action::Link {
+                links: Links::Sides(Vec::new()),
+                fault: fault.clone(),
+            },
             (FaultEffect::Link(fault), selection) => {
                 let links = self.resolve_links(Some(kind), selection, rng)?;
                 self.warn_if_no_links(&links, entry.kind.span());
@@ -281,27 +325,8 @@ impl<'a> Resolver<'a> {
         rng: &mut Rng,
     ) -> Result<Vec<usize>, Diagnostic> {
         let set = self.resolve_set(Some(kind), names, rng)?;
-        let endpoint_count = self.cluster.layout();
-        let endpoint_count = endpoint_count.nodes + endpoint_count.services;
-        let nodes: Vec<usize> = (0..endpoint_count)
-            .filter(|&endpoint| set.contains(Endpoint(endpoint)))
-            .map(|endpoint| endpoint as usize)
-            .collect();
-        let non_node = match nodes
-            .iter()
-            .find(|&&endpoint| endpoint >= self.cluster.nodes.len())
-        {
-            Some(&service) => Some(format!("`{}` is a service", self.cluster.name(service))),
-            None if set.contains(Endpoint(u32::MAX)) => {
-                Some("`clients` are not processes".to_owned())
-            }
-            None => None,
-        };
-        if let Some(non_node) = non_node {
-            let label = format!("expected nodes: {}", self.known_nodes());
-            let message = format!("a `{kind}` fault can only target nodes, but {non_node}");
-            return Err(self.source.error(names.span(), message).with_label(label));
-        }
+        self.check_only_nodes(kind, &set, names.span())?;
+        let nodes = self.cluster.nodes_in(&set);
         if nodes.is_empty() {
             let message = format!("this `{kind}` fault targets no nodes");
             let label = match names.get_ref() {
@@ -314,6 +339,27 @@ impl<'a> Resolver<'a> {
             self.warn(self.source.warning(names.span(), message).with_label(label));
         }
         Ok(nodes)
+    }
+
+    /// Rejects services and clients among the targets of a process fault.
+    pub(super) fn check_only_nodes(
+        &self,
+        kind: FaultKind,
+        targets: &EndpointSet,
+        span: Span,
+    ) -> Result<(), Diagnostic> {
+        let layout = self.cluster.layout();
+        let mut services = (layout.nodes..layout.nodes + layout.services).map(Endpoint);
+        let non_node = match services.find(|&service| targets.contains(service)) {
+            Some(service) => format!("`{}` is a service", self.cluster.name(service.index())),
+            None if targets.contains(Endpoint(u32::MAX)) => {
+                "`clients` are not processes".to_owned()
+            }
+            None => return Ok(()),
+        };
+        let label = format!("expected nodes: {}", self.known_nodes());
+        let message = format!("a `{kind}` fault can only target nodes, but {non_node}");
+        Err(self.source.error(span, message).with_label(label))
     }
 }
 

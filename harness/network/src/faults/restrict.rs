@@ -4,26 +4,27 @@ use rustc_hash::FxHashSet;
 
 use super::resolve::has_links;
 use super::{
-    Action, Fault, Participants, PermanentFault, Plan, Schedule, Scope, describe, group_by_side,
+    Action, Fault, Members, Participants, PermanentFault, Plan, Reactive, Schedule, Trigger,
+    describe, group_by_side,
 };
 use crate::{Endpoint, EndpointSet, Links};
 
 impl Plan {
     /// Restricts a plan that was resolved for the cluster `from` to the cluster `to`.
     ///
-    /// Endpoints are matched by name. Faults are omitted if they no longer affect anything, or if
-    /// they start at or after the time limit of `to`.
+    /// Endpoints are matched by name. Faults are omitted if they no longer affect anything, if they
+    /// start at or after the time limit of `to`, or if they depend on a fault that is omitted.
     #[must_use]
     pub fn restrict(&self, from: &Participants, to: &Participants) -> Plan {
         let restriction = Restriction { from, to };
         let fault = |fault: &Fault| {
-            let action = restriction.action(&fault.action)?;
-            (fault.at < to.time_limit).then(|| Fault {
-                summary: describe::action(&action, to),
-                scope: Scope::new(&action, to),
-                action,
-                ..fault.clone()
-            })
+            let reactive = restriction.reactive(&fault.reactive)?;
+            let action = match reactive.targets {
+                Some(_) => fault.action.clone(),
+                None => restriction.action(&fault.action)?,
+            };
+            let (name, timing) = (fault.name.clone(), (fault.at, fault.duration));
+            (fault.at < to.time_limit).then(|| Fault::new(name, timing, action, reactive, to))
         };
         let permanent = |permanent: &PermanentFault| {
             let links = restriction.links(&permanent.links);
@@ -35,10 +36,12 @@ impl Plan {
         };
         let mut network = self.network.clone();
         network.permanent = network.permanent.iter().filter_map(permanent).collect();
+        let mut schedule = Schedule {
+            faults: self.schedule.faults.iter().filter_map(fault).collect(),
+        };
+        schedule.remove_orphans();
         Plan {
-            schedule: Schedule {
-                faults: self.schedule.faults.iter().filter_map(fault).collect(),
-            },
+            schedule,
             network,
             warnings: Vec::new(),
         }
@@ -55,6 +58,32 @@ impl Restriction<'_> {
     fn old_indices(&self) -> impl Iterator<Item = Option<usize>> {
         let names = self.to.nodes.iter().chain(&self.to.services);
         names.map(|name| self.from.index_of(name.as_str()))
+    }
+
+    /// Returns `None` if one of the sets that select the targets becomes empty.
+    fn reactive(&self, reactive: &Reactive) -> Option<Reactive> {
+        let members = |members: &Members| Members {
+            fixed: self.set(&members.fixed),
+            dynamic: members.dynamic.clone(),
+        };
+        let trigger = |trigger: &Trigger| Trigger {
+            from: trigger.from.as_ref().map(members),
+            to: trigger.to.as_ref().map(members),
+            ..trigger.clone()
+        };
+        let targets = reactive
+            .targets
+            .as_ref()
+            .map(|targets| targets.map(members));
+        if (targets.iter().flat_map(|targets| targets.sets())).any(Members::is_empty) {
+            return None;
+        }
+        Some(Reactive {
+            on: reactive.on.as_ref().map(trigger),
+            until: reactive.until.as_ref().map(trigger),
+            targets,
+            ..reactive.clone()
+        })
     }
 
     fn action(&self, action: &Action) -> Option<Action> {

@@ -6,6 +6,7 @@
 use schemars::{Schema, schema_for};
 use serde_json::{Map, Value, json};
 
+use super::dynamic::Reference;
 use super::file::Keyword;
 use super::format::Document;
 use super::kinds::FaultKind;
@@ -27,11 +28,16 @@ pub(super) fn add_rules_per_kind(schema: &mut Schema) {
             .filter(|key| !kind.accepts_key(key))
             .map(|key| (key.clone(), json!(false)))
             .collect();
-        let mut rule = json!({ "properties": forbidden, "required": kind.required_keys() });
-        if kind.requires_selector() {
-            let selectors = kind.selector_keys().iter();
-            rule["anyOf"] = selectors.map(|key| json!({ "required": [key] })).collect();
+        let mut required = kind.required_keys().to_vec();
+        let mut rule = json!({ "properties": forbidden });
+        if required.contains(&"probability") {
+            required.retain(|&key| key != "probability");
+            rule["anyOf"] = each_required(["probability", "match", "count"]);
         }
+        if kind.targets_processes() {
+            required.push("targets");
+        }
+        rule["required"] = json!(required);
         json!({
             "if": { "properties": { "kind": { "const": kind } }, "required": ["kind"] },
             "then": rule,
@@ -47,6 +53,26 @@ pub(super) fn suggest_keywords(schema: &mut Schema) {
         .into_iter()
         .chain(SET_KEYWORDS);
     schema.insert("examples".to_owned(), keywords.collect());
+}
+
+/// Adds the built-in dynamic names to the completions of [`suggest_keywords`].
+pub(super) fn suggest_dynamic_names(schema: &mut Schema) {
+    if let Some(Value::Array(examples)) = schema.get_mut("examples") {
+        examples.extend(Reference::BUILT_IN.map(|reference| json!(reference.name())));
+    }
+}
+
+/// Requires a trigger to have exactly one event.
+pub(super) fn require_one_event(schema: &mut Schema) {
+    let events = each_required(["sent", "delivered", "log"]);
+    schema.insert("oneOf".to_owned(), events);
+}
+
+/// Returns an array with one schema per key, which requires that key.
+fn each_required(keys: [&str; 3]) -> Value {
+    keys.iter()
+        .map(|key| json!({ "required": [key] }))
+        .collect()
 }
 
 /// Rejects an empty array and an array with duplicates.

@@ -3,17 +3,24 @@
 //! serde cannot emit comments, so each table is serialized as a document of its own and the
 //! documents are concatenated.
 
+use std::collections::BTreeMap;
+use std::num::{NonZeroU32, NonZeroU64};
+
+use serde::Serialize;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
 use super::describe::members;
 use super::format::{
-    Document, FaultTable, LinkTable, NameList, NetworkTable, ReorderTable, Selector,
-    SendersByReceiver, Sides, Spanned,
+    Document, DynamicGroupTable, FaultTable, LinkTable, NameList, NetworkTable, ReorderTable,
+    Selector, SendersByReceiver, Sides, Spanned, TriggerTable,
 };
 use super::kinds::{FaultEffect, FaultKind, ProcessFault};
 use super::links::between_nodes;
 use super::names::SET_KEYWORDS;
-use super::{Action, Fault, NetworkPlan, Participants, PermanentFault, Schedule, group_by_side};
+use super::{
+    Action, DynamicTargets, Event, Fault, Members, NetworkPlan, Participants, PermanentFault,
+    Reactive, Reference, Schedule, Trigger, group_by_side,
+};
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
 /// Serializes a resolved schedule and its network conditions as a schedule file.
@@ -46,6 +53,7 @@ pub fn to_toml(
             ..NetworkTable::default()
         });
     }
+    push_groups(&mut text, schedule);
     if schedule.faults.is_empty() {
         text += "\n# no faults\n";
     }
@@ -55,10 +63,7 @@ pub fn to_toml(
         if let Some(outcome) = outcome(number) {
             push_comment(&mut text, &outcome);
         }
-        text += &serialize(&Document {
-            fault: vec![fault_table(fault, cluster)],
-            ..Document::default()
-        });
+        text += &serialize_fault(fault_table(fault, cluster));
     }
     text
 }
@@ -83,6 +88,55 @@ fn push_comment(text: &mut String, lines: &str) {
 
 fn serialize(document: &Document) -> String {
     toml::to_string(document).expect("a schedule contains only types that TOML supports")
+}
+
+/// Serializes a value on one line, as in `{ type = "add_ok" }`.
+pub(super) fn inline(value: &impl Serialize) -> String {
+    let mut text = String::new();
+    let serializer = toml::ser::ValueSerializer::new(&mut text);
+    (value.serialize(serializer)).expect("a schedule contains only types that TOML supports");
+    text
+}
+
+/// Serializes a fault. Its patterns and triggers are inline tables, as a person would write them.
+fn serialize_fault(mut table: FaultTable) -> String {
+    let values = [
+        ("match", table.pattern.take().as_ref().map(inline)),
+        ("on", table.on.take().as_ref().map(inline)),
+        ("until", table.until.take().as_ref().map(inline)),
+    ];
+    let lines = values.map(|(key, value)| value.map(|value| format!("{key} = {value}\n")));
+    let mut text = serialize(&Document {
+        fault: vec![table],
+        ..Document::default()
+    });
+    // Keys must precede the subtable of a grudge.
+    let end_of_keys = text.find("\n[fault.").unwrap_or(text.len());
+    text.insert_str(
+        end_of_keys,
+        &lines.into_iter().flatten().collect::<String>(),
+    );
+    text
+}
+
+/// Appends the dynamic groups that the faults use. Other groups are already expanded.
+fn push_groups(text: &mut String, schedule: &Schedule) {
+    let mut groups = BTreeMap::new();
+    for reference in (schedule.faults.iter()).flat_map(|fault| fault.reactive.references()) {
+        if let Reference::LastSent { group, pattern } = reference {
+            groups.insert(group, pattern);
+        }
+    }
+    if !groups.is_empty() {
+        text.push_str("\n[groups]\n");
+    }
+    for (name, pattern) in groups {
+        let last_sent = pattern.clone();
+        // Serializing a whole entry quotes the key where necessary.
+        let entry = inline(&BTreeMap::from([(name, DynamicGroupTable { last_sent })]));
+        text.push_str(entry[1..entry.len() - 1].trim());
+        text.push('\n');
+    }
 }
 
 fn serialize_network(table: NetworkTable) -> String {
@@ -149,13 +203,6 @@ fn link_table(permanent: &PermanentFault, cluster: &Participants) -> LinkTable {
 
 fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
     let effect = fault.action.effect();
-    let kind = match &fault.action {
-        Action::Link {
-            links: Links::Between { .. },
-            fault: LinkFault::Partition,
-        } => FaultKind::OneWay,
-        _ => effect.kind(),
-    };
     let (selector, forever) = match &fault.action {
         Action::Link { links, fault } => (selector(links, fault, cluster), false),
         Action::Process { nodes, forever, .. } => {
@@ -166,6 +213,16 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
             (selector, *forever)
         }
     };
+    let selector = match &fault.reactive.targets {
+        Some(targets) => dynamic_selector(targets, cluster),
+        None => selector,
+    };
+    let kind = match effect.kind() {
+        FaultKind::Partition if selector.from.is_some() || selector.to.is_some() => {
+            FaultKind::OneWay
+        }
+        kind => kind,
+    };
     let mut table = FaultTable {
         name: Some(fault.name.clone().into()),
         duration: fault
@@ -175,7 +232,69 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
         ..FaultTable::new(kind, fault.at, selector)
     };
     set_parameters(&mut table, effect);
+    set_reactive_keys(&mut table, &fault.reactive, cluster);
     table
+}
+
+fn set_reactive_keys(table: &mut FaultTable, reactive: &Reactive, cluster: &Participants) {
+    let trigger = |trigger| trigger_table(trigger, cluster).into();
+    table.after = reactive.after.clone().map(Spanned::from);
+    table.on = reactive.on.as_ref().map(trigger);
+    table.until = reactive.until.as_ref().map(trigger);
+    table.optional = reactive.optional.then_some(true);
+    if let Some(filter) = &reactive.filter {
+        table.pattern = Some(filter.pattern.clone());
+        table.skip = (filter.skip > 0).then_some(filter.skip);
+        table.count = filter.count.and_then(NonZeroU64::new);
+    }
+}
+
+fn trigger_table(trigger: &Trigger, cluster: &Participants) -> TriggerTable {
+    let names = |members| member_names(members, cluster);
+    let times = NonZeroU32::new(trigger.times).filter(|times| times.get() > 1);
+    let mut table = TriggerTable {
+        from: trigger.from.as_ref().map(names),
+        to: trigger.to.as_ref().map(names),
+        skip: (trigger.skip > 0).then_some(trigger.skip),
+        times: times.map(Spanned::from),
+        ..TriggerTable::default()
+    };
+    match &trigger.event {
+        Event::Sent(pattern) => table.sent = Some(pattern.clone()),
+        Event::Delivered(pattern) => table.delivered = Some(pattern.clone()),
+        Event::Log(pattern) => table.log = Some(pattern.as_str().to_owned().into()),
+    }
+    table
+}
+
+fn dynamic_selector(targets: &DynamicTargets, cluster: &Participants) -> Selector {
+    let names = |members| member_names(members, cluster);
+    let mut selector = Selector::default();
+    match targets {
+        DynamicTargets::Targets(targets) => selector.targets = Some(names(targets)),
+        DynamicTargets::Between(a, b) => selector.between = Some(vec![names(a), names(b)].into()),
+        DynamicTargets::FromTo(from, to) => {
+            selector.from = from.as_ref().map(names);
+            selector.to = to.as_ref().map(names);
+        }
+        DynamicTargets::Sides(sides) => {
+            let sides: Sides = sides.iter().map(|side| names(side).to_list()).collect();
+            selector.sides = Some(sides.into());
+        }
+    }
+    selector
+}
+
+fn member_names(members: &Members, cluster: &Participants) -> Spanned<NameList> {
+    let fixed = set_names(&members.fixed, cluster);
+    match &members.dynamic[..] {
+        [] => fixed,
+        [only] if members.fixed.is_empty() => NameList::One(only.name().to_owned()).into(),
+        dynamic => {
+            let names = dynamic.iter().map(|name| name.name().to_owned().into());
+            NameList::List(names.chain(fixed.to_list()).collect()).into()
+        }
+    }
 }
 
 fn set_parameters(table: &mut FaultTable, effect: FaultEffect) {
@@ -207,7 +326,7 @@ fn selector(links: &Links, fault: &LinkFault, cluster: &Participants) -> Selecto
     let is_partitioning = matches!(fault, LinkFault::Partition | LinkFault::Hold);
     let mut selector = Selector::default();
     match links {
-        // All links between nodes are the default, but a partition always needs a selector.
+        // All links between nodes are the default, but a partition is clearer with a selector.
         _ if *links == between_nodes(cluster) && *fault != LinkFault::Partition => {}
         Links::Between { from, to } => {
             selector.from = Some(names(from));

@@ -58,6 +58,7 @@ const MESSAGES: &str = r#"{"time":0,"event":"send","id":1,"src":"c0","dest":"n1"
 fn fault(name: &str, summary: &str, action: &'static str, span: (u64, u64)) -> FaultRecord {
     let ms = |ms: u64| Some(Time(ms * 1_000_000));
     FaultRecord {
+        index: 0,
         name: name.to_owned(),
         summary: summary.to_owned(),
         scope: Scope {

@@ -85,6 +85,7 @@ fn valid() -> Report {
 
 fn fault(name: &str, summary: &str, on_links: bool, affected: u64) -> FaultRecord {
     FaultRecord {
+        index: 0,
         name: name.into(),
         summary: summary.into(),
         start: Some(Time(2_000 * MS)),

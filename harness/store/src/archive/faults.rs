@@ -32,11 +32,7 @@ pub(super) fn from_history(history: &[u8]) -> Vec<FaultRecord> {
             },
             summary,
             start: Some(Time(line.time)),
-            end: None,
-            affected: 0,
-            affected_nodes: Default::default(),
-            on_links: false,
-            notes: Vec::new(),
+            ..FaultRecord::default()
         });
     }
     faults

@@ -203,12 +203,26 @@ fn strategies() -> String {
     out
 }
 
+/// The keys with which a fault in a schedule file reacts to the run.
+const REACTIVE_KEYS: &str = r#"
+In a schedule file, a fault can also react to the run:
+    match = { type = "ack" }          Apply a link fault only to matching messages
+    skip = 2, count = 1               Let two matching messages pass, and end after one more
+    on = { sent = { type = "ack" } }  Start on an event: `sent`, `delivered` or `log = "regex"`,
+                                      with optional `from`, `to`, `skip` and `times`
+    until = { log = "elected" }       End on an event
+    after = "first-ack"               Wait until the fault with this name has ended
+    targets = "sender"                Or `receiver`, `busiest`, a `last-sent` group, a fault's name
+    optional = true                   Allow a Valid verdict even if the fault never fires
+"#;
+
 /// Returns the output of `swelkie list faults`.
 fn faults() -> String {
     let mut out = String::new();
     for (name, description) in known_faults() {
         let _ = writeln!(out, "{name}\n    {description}");
     }
+    out.push_str(REACTIVE_KEYS);
     out.push_str(
         "\nInject at random:  swelkie test -w broadcast --builtin flood --nemesis partition,kill\n\
          Use a schedule:    swelkie test -w broadcast --builtin flood --faults faults.toml\n",

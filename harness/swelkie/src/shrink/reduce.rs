@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
-use swelkie_engine::Rate;
+use swelkie_engine::{FaultRecord, Rate};
 use swelkie_network::Latency;
-use swelkie_network::faults::{Fault, Participants, Schedule};
+use swelkie_network::faults::{Fault, Participants, Reactive, Schedule};
+use swelkie_store::report::Report;
 
 use super::{FailingRun, Setup, expected_operations};
 use crate::options::Options;
@@ -21,6 +22,7 @@ pub(crate) fn reductions(reason: &str) -> Vec<Reduction> {
         remove_nodes,
         shorten_run,
         lower_rate,
+        simplify_triggers,
         shorten_faults,
         remove_latency,
     ];
@@ -39,16 +41,79 @@ fn remove_faults(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
         .iter()
         .flat_map(|cause| &cause.faults)
         .collect();
-    let blamed = all.iter().filter(|fault| blamed.contains(&fault.name));
-    let guesses = [Vec::new(), blamed.cloned().collect()];
+    let is_blamed = |fault: &&Fault| records(fault, report).any(|r| blamed.contains(&r.name));
+    let guesses = [Vec::new(), all.iter().filter(is_blamed).cloned().collect()];
     let is_smaller = |faults: &Vec<Fault>| faults.len() < all.len();
     let with_faults = |faults| {
         let mut setup = setup.clone();
-        setup.faults.schedule = Schedule { faults };
+        setup.faults.schedule = detach(faults, all, report);
         setup
     };
     let candidates = guesses.into_iter().filter(is_smaller).chain(subsets(all));
     candidates.map(with_faults).collect()
+}
+
+/// Returns the records of the activations of `fault`, which are named `name` or `name.N`.
+fn records<'a>(fault: &'a Fault, report: &'a Report) -> impl Iterator<Item = &'a FaultRecord> {
+    let repeats = fault.reactive.times() > 1;
+    report.faults.iter().filter(move |record| {
+        let numbered = record.name.rsplit_once('.').filter(|_| repeats);
+        numbered.map_or(&*record.name, |(name, _)| name) == fault.name
+    })
+}
+
+/// Makes a schedule from a subset of `all` faults.
+///
+/// A fault whose predecessor is missing waits for the time at which the predecessor ended in
+/// `report`. A fault that targets the nodes of a missing fault is removed.
+fn detach(mut faults: Vec<Fault>, all: &[Fault], report: &Report) -> Schedule {
+    let names: BTreeSet<String> = faults.iter().map(|fault| fault.name.clone()).collect();
+    let end_of = |name: &String| {
+        let predecessor = all.iter().find(|fault| fault.name == *name)?;
+        let end = (records(predecessor, report).filter_map(|record| record.end)).max()?;
+        Some(end - report.milestones.zero?)
+    };
+    for fault in &mut faults {
+        let missing = (fault.reactive.after.as_ref()).filter(|name| !names.contains(*name));
+        if let Some(end) = missing.and_then(end_of) {
+            fault.reactive.after = None;
+            fault.at += end;
+        }
+    }
+    let mut schedule = Schedule { faults };
+    schedule.remove_orphans();
+    schedule
+}
+
+/// Tries, for one fault at a time, to fire once, to skip nothing and to affect only one message.
+fn simplify_triggers(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let simplifications: [fn(&mut Reactive); 4] = [
+        |reactive| reactive.on.iter_mut().for_each(|on| on.times = 1),
+        |reactive| reactive.on.iter_mut().for_each(|on| on.skip = 0),
+        |reactive| {
+            reactive
+                .filter
+                .iter_mut()
+                .for_each(|filter| filter.skip = 0)
+        },
+        |reactive| {
+            let filter = reactive.filter.iter_mut();
+            filter.for_each(|filter| filter.count = filter.count.and(Some(1)));
+        },
+    ];
+    let mut candidates = Vec::new();
+    for (index, fault) in setup.faults.schedule.faults.iter().enumerate() {
+        for simplify in simplifications {
+            let mut reactive = fault.reactive.clone();
+            simplify(&mut reactive);
+            if reactive != fault.reactive {
+                let mut candidate = setup.clone();
+                candidate.faults.schedule.faults[index].reactive = reactive;
+                candidates.push(candidate);
+            }
+        }
+    }
+    candidates
 }
 
 /// Tries subsets of the nodes.

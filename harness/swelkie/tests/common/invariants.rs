@@ -486,27 +486,29 @@ fn is_init(message: &Message) -> bool {
     message.src == CONTROL && message.kind == "init"
 }
 
-/// Returns the faults that started, with their start and end times.
-fn faults(files: &RunFiles) -> impl Iterator<Item = (&Fault, u64, u64)> {
+/// Returns the activations of faults, with their targeted nodes and their start and end times.
+fn faults(files: &RunFiles) -> impl Iterator<Item = (Fault, u64, u64)> {
     let records = files.results["faults"].as_array().expect("missing faults");
-    let times = records.iter().map(|record| {
-        (
-            record["name"].as_str(),
-            record["start_ns"].as_u64(),
-            record["end_ns"].as_u64(),
-        )
-    });
-    times.filter_map(|(name, start, end)| {
-        let fault = files
-            .schedule
-            .faults
-            .iter()
-            .find(|fault| Some(fault.name.as_str()) == name);
-        Some((
-            fault.expect("fault is missing from faults.toml"),
-            start?,
-            end.unwrap_or(u64::MAX),
-        ))
+    records.iter().filter_map(|record| {
+        let name = record["name"].as_str().expect("missing name");
+        let named = |name| {
+            files
+                .schedule
+                .faults
+                .iter()
+                .find(|fault| fault.name == name)
+        };
+        let fault = named(name).or_else(|| named(name.rsplit_once('.')?.0));
+        let mut fault = fault.expect("fault is missing from faults.toml").clone();
+        if let (Action::Process { nodes, .. }, Some(_)) =
+            (&mut fault.action, &fault.reactive.targets)
+        {
+            let names = record["nodes"].as_array()?;
+            let is_target = |&node: &usize| names.iter().any(|name| *name == files.nodes[node]);
+            *nodes = (0..files.nodes.len()).filter(is_target).collect();
+        }
+        let end = record["end_ns"].as_u64().unwrap_or(u64::MAX);
+        Some((fault, record["start_ns"].as_u64()?, end))
     })
 }
 

@@ -74,10 +74,8 @@ fn unknown_kinds() {
 #[test]
 fn missing_keys() {
     assert_snapshot!(errors(&[
-        "[[fault]]\nkind = 'kill'\ntargets = 'one'",
+        "[[fault]]\ntargets = 'one'",
         "[[fault]]\nkind = 'kill'\nat = '1s'",
-        "[[fault]]\nkind = 'partition'\nat = '1s'",
-        "[[fault]]\nkind = 'one-way'\nat = '1s'",
         "[[fault]]\nkind = 'reorder'\nat = '1s'\nprobability = '5%'",
         "[[network.link]]\nfrom = 'n0'",
     ]));

@@ -2,6 +2,7 @@
 
 mod diagnostics;
 mod random;
+mod reactive;
 mod resolution;
 mod roundtrip;
 mod schema;

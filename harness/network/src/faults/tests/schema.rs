@@ -47,6 +47,10 @@ fn example(key: &str) -> &'static str {
         "between" => "['n0', ['n1', 'n2']]",
         "sides" => "[['n0'], ['n1', 'n2']]",
         "grudge" => "{ n0 = ['n1', 'n2'] }",
+        "match" => "{ type = 'gossip', entry = { term = 2 } }",
+        "skip" | "count" => "2",
+        "on" => "{ sent = { type = 'vote' }, from = 'n0', to = 'clients', skip = 1, times = 2 }",
+        "optional" => "true",
         "forever" | "power" => "true",
         "link" => "[]",
         _ => panic!("add an example for `{key}`"),
@@ -81,9 +85,8 @@ fn every_network_and_random_key_is_accepted() {
 
 /// Returns the keys of a minimal fault of this kind, apart from `kind`.
 fn minimal_keys(kind: FaultKind) -> Vec<&'static str> {
-    let mut keys = vec!["at"];
-    keys.extend(kind.required_keys());
-    if kind.requires_selector() {
+    let mut keys = kind.required_keys().to_vec();
+    if kind.targets_processes() {
         keys.push(kind.selector_keys()[0]);
     }
     keys
@@ -100,8 +103,16 @@ fn parser_and_schema_accept_same_keys() {
             if key == "every" && !kind.is_instantaneous() {
                 keys.push("for");
             }
-            let header = format!("[[fault]]\nkind = '{kind}'");
-            let text = table(&header, keys.into_iter().chain([key.as_str()]));
+            let mut header = format!("[[fault]]\nkind = '{kind}'");
+            match key.as_str() {
+                "until" => header += "\nuntil = { log = 'done' }",
+                "after" => {
+                    let first = "[[fault]]\nname = 'first'\nkind = 'restart'\ntargets = 'n0'";
+                    header = format!("{first}\n{header}\nafter = 'first'");
+                }
+                key => keys.push(key),
+            }
+            let text = table(&header, keys);
             if kind.accepts_key(key) {
                 assert_accepted(&text);
             } else {
@@ -146,6 +157,12 @@ fn parser_and_schema_reject_invalid_values() {
         "[random]\nkinds = []",
         "[random]\nkinds = ['kill', 'kill']",
         "[random]\nkinds = ['kill']\ntargets = 'some'",
+        "[groups]\nleader = { first-sent = {} }",
+        &format!("{partition}count = 0"),
+        &format!("{partition}match = 'gossip'"),
+        &format!("{partition}on = {{ from = 'n0' }}"),
+        &format!("{partition}on = {{ sent = {{}}, log = 'x' }}"),
+        &format!("{partition}on = {{ sent = {{}}, times = 0 }}"),
         &format!("{partition}sides = [['n0']]"),
         &format!("{partition}between = ['n0', 'n1', 'n2']"),
         &format!("{kill}at = 5\ntargets = 'one'"),

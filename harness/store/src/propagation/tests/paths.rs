@@ -207,6 +207,7 @@ fn path_follows_the_sending_incarnation() {
 
 fn fault(name: &str, span: (u64, u64), affected: u64) -> FaultRecord {
     FaultRecord {
+        index: 0,
         name: name.to_owned(),
         summary: format!("summary of {name}"),
         start: Some(Time(ms(span.0))),

@@ -1,0 +1,190 @@
+//! Matches message bodies against patterns, and decides which messages a link fault applies to.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
+use swelkie_network::faults::{MessageFilter, Pattern};
+use swelkie_network::{FaultId, Filter, Packet};
+use swelkie_protocol::Body;
+use swelkie_protocol::text::excerpt;
+
+use crate::Payload;
+
+/// The fields of a JSON object. Values are parsed only when a pattern mentions them.
+#[derive(Default)]
+pub(super) struct Fields<'a>(BTreeMap<Cow<'a, str>, &'a RawValue>);
+
+impl<'a> Fields<'a> {
+    pub(super) fn parse(body: &'a Body) -> Fields<'a> {
+        Fields(body.parse().unwrap_or_default())
+    }
+
+    pub(super) fn matches(&self, pattern: &Pattern) -> bool {
+        self.contains(pattern.fields())
+    }
+
+    fn contains(&self, expected: &Map<String, Value>) -> bool {
+        expected.iter().all(|(key, expected)| {
+            (self.0.get(key.as_str())).is_some_and(|actual| value_matches(expected, actual))
+        })
+    }
+
+    /// Returns the `type` field, shortened and escaped for display.
+    pub(super) fn kind(&self) -> Option<String> {
+        let kind: String = serde_json::from_str(self.0.get("type")?.get()).ok()?;
+        Some(excerpt(kind, 40))
+    }
+}
+
+/// Compares objects as subsets, arrays element by element, and numbers by value.
+fn value_matches(expected: &Value, actual: &RawValue) -> bool {
+    let text = actual.get();
+    match expected {
+        Value::Object(expected) => {
+            serde_json::from_str(text).is_ok_and(|fields| Fields(fields).contains(expected))
+        }
+        Value::Array(expected) => serde_json::from_str(text).is_ok_and(|items: Vec<&RawValue>| {
+            let mut pairs = expected.iter().zip(&items);
+            items.len() == expected.len() && pairs.all(|(a, b)| value_matches(a, b))
+        }),
+        _ => serde_json::from_str(text).is_ok_and(|actual: Value| {
+            let is_float = expected.is_f64() || actual.is_f64();
+            actual == *expected || (is_float && actual.as_f64() == expected.as_f64())
+        }),
+    }
+}
+
+/// The types of the messages that were sent, escaped for display. They help to correct a pattern.
+#[derive(Clone, Debug, Default)]
+pub struct MessageTypes {
+    /// The types of messages between nodes.
+    pub between_nodes: BTreeSet<String>,
+    /// The types of messages from or to a client or a service.
+    pub other: BTreeSet<String>,
+}
+
+impl MessageTypes {
+    /// The maximum number of types in each set.
+    const LIMIT: usize = 64;
+
+    pub(super) fn insert(&mut self, kind: Option<String>, is_between_nodes: bool) {
+        let types = match is_between_nodes {
+            true => &mut self.between_nodes,
+            false => &mut self.other,
+        };
+        if types.len() < Self::LIMIT {
+            types.extend(kind);
+        }
+    }
+}
+
+/// The network's [`Filter`]. A fault without a selection applies to all messages on its links.
+#[derive(Default)]
+pub(crate) struct Selections {
+    by_fault: FxHashMap<FaultId, Selection>,
+    /// The faults that have reached their `count` and that the nemesis has not seen yet.
+    exhausted: Vec<FaultId>,
+}
+
+/// The messages to which one activation of a link fault applies.
+struct Selection {
+    filter: Option<MessageFilter>,
+    /// The number of messages that have matched, including skipped ones.
+    matched: u64,
+    /// The answers that the pattern alone does not determine, by message id.
+    decided: FxHashMap<u64, bool>,
+}
+
+impl Selections {
+    /// Limits `fault` to the messages that pass `filter`, except for the message `exempt`.
+    pub(super) fn add(
+        &mut self,
+        fault: FaultId,
+        filter: Option<MessageFilter>,
+        exempt: Option<u64>,
+    ) {
+        if filter.is_some() || exempt.is_some() {
+            let selection = Selection {
+                filter,
+                matched: 0,
+                decided: exempt.map(|id| (id, false)).into_iter().collect(),
+            };
+            self.by_fault.insert(fault, selection);
+        }
+    }
+
+    /// Forgets a fault that has ended. Returns `true` if its filter selected a message.
+    pub(super) fn remove(&mut self, fault: FaultId) -> bool {
+        self.by_fault.remove(&fault).is_some_and(|selection| {
+            (selection.filter).is_some_and(|filter| selection.matched > filter.skip)
+        })
+    }
+
+    /// Takes a fault that has reached its `count`.
+    pub(super) fn pop_exhausted(&mut self) -> Option<FaultId> {
+        self.exhausted.pop()
+    }
+}
+
+impl Filter<Payload> for Selections {
+    fn applies(&mut self, fault: FaultId, packet: &Packet<Payload>) -> bool {
+        let Some(selection) = self.by_fault.get_mut(&fault) else {
+            return true;
+        };
+        if let Some(&decision) = selection.decided.get(&packet.id) {
+            return decision;
+        }
+        let Some(filter) = &selection.filter else {
+            return true;
+        };
+        let last = filter.count.map(|count| filter.skip.saturating_add(count));
+        if last == Some(selection.matched)
+            || !Fields::parse(&packet.payload.body).matches(&filter.pattern)
+        {
+            return false;
+        }
+        selection.matched += 1;
+        let applies = selection.matched > filter.skip;
+        if !applies || last.is_some() {
+            selection.decided.insert(packet.id, applies);
+        }
+        if last == Some(selection.matched) {
+            self.exhausted.push(fault);
+        }
+        applies
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_match_subsets() {
+        let body = r#"{"type":"a\u0062","n":2.0,"big":1e400,"e":{"t":3,"l":[1,{"x":1,"y":2}]}}"#;
+        let body = Body::concat(&[body]);
+        for (pattern, expected) in [
+            ("{}", true),
+            (r#"{"type":"ab","n":2}"#, true),
+            (r#"{"e":{"t":3}}"#, true),
+            (r#"{"e":{"l":[1,{"y":2}]}}"#, true),
+            (r#"{"type":"a"}"#, false),
+            (r#"{"type":"ab","n":3}"#, false),
+            (r#"{"n":"2"}"#, false),
+            (r#"{"t":3}"#, false),
+            (r#"{"type":{}}"#, false),
+            (r#"{"big":1}"#, false),
+            (r#"{"e":{"l":[1]}}"#, false),
+        ] {
+            let fields = serde_json::from_str(pattern).unwrap();
+            assert_eq!(
+                Fields::parse(&body).contains(&fields),
+                expected,
+                "{pattern}"
+            );
+        }
+    }
+}

@@ -1,0 +1,341 @@
+//! Faults that react to the run: `match`, `on`, `until`, `after` and dynamic targets.
+
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_engine::{FaultRecord, Rate};
+use swelkie_network::Latency;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use crate::common::files::{Message, RunFiles};
+use crate::common::{Run, report_json, swelkie, text};
+
+const MILLISECOND: u64 = 1_000_000;
+
+/// Creates a 4 s simulation of three built-in nodes with 10 ms of latency.
+fn simulate(workload: &str, node: &str, schedule: &str) -> Run {
+    let run = Run::sim(workload, node).nodes(3).schedule(schedule);
+    run.with(|options| {
+        options.seed = Seed(1);
+        options.time_limit = Duration::from_secs(4);
+        options.rate = Rate::PerSecond(50.0);
+        options.latency = Latency::constant(Duration::from_millis(10));
+    })
+}
+
+fn raft(schedule: &str) -> Run {
+    simulate("lin-kv", "raft", schedule).with(|options| options.time_limit *= 3)
+}
+
+fn fault<'a>(report: &'a Report, name: &str) -> &'a FaultRecord {
+    let found = report.faults.iter().find(|fault| fault.name == name);
+    found.unwrap_or_else(|| panic!("no fault {name}: {:?}", report.faults))
+}
+
+/// Returns the start and end of a fault, in nanoseconds.
+fn span(fault: &FaultRecord) -> (u64, u64) {
+    let (start, end) = fault
+        .start
+        .zip(fault.end)
+        .expect("the fault should have run");
+    (start.nanos(), end.nanos())
+}
+
+fn messages<'a>(files: &'a RunFiles, kind: &str) -> Vec<&'a Message> {
+    let messages = files.messages.values();
+    messages.filter(|message| message.kind == kind).collect()
+}
+
+fn assert_validity(report: &Report, expected: Validity) {
+    assert_eq!(report.validity, expected, "{}", report_json(report));
+}
+
+#[test]
+fn match_skip_and_count_select_messages() {
+    for kind in ["loss", "partition", "one-way"] {
+        let run = raft(&format!(
+            "[[fault]]\nkind = '{kind}'\nmatch = {{ type = 'append' }}\nskip = 2\ncount = 3"
+        ));
+        let (report, files) = (run.report(), run.files());
+        assert_validity(&report, Validity::Valid);
+        let dropped = files.messages.values().filter(|message| {
+            let mut outcomes = message.outcomes.iter();
+            outcomes.any(|outcome| outcome.fault.is_some())
+        });
+        let dropped: Vec<u64> = dropped.map(|message| message.id).collect();
+        let expected = &messages(&files, "append")[2..5];
+        let ids: Vec<u64> = expected.iter().map(|message| message.id).collect();
+        assert_eq!(dropped, ids, "{kind}");
+        assert_eq!(span(&report.faults[0]).1, expected[2].outcomes[0].time);
+    }
+}
+
+#[test]
+fn counted_hold_releases_its_messages_when_it_ends() {
+    let hold = "[[fault]]\nkind = 'hold'\nfrom = 'nodes'\nto = 'clients'\ncount = 2\n";
+    let deliveries = |schedule: &str| {
+        let run = simulate("echo", "echo", schedule);
+        let (report, files) = (run.report(), run.files());
+        let replies = messages(&files, "echo_ok");
+        let sent = [0, 1, 2].map(|index| replies[index].sent_at);
+        let delivered = [0, 1, 2].map(|index| replies[index].outcomes[0].time);
+        (sent, delivered, span(&report.faults[0]).1)
+    };
+    let (sent, delivered, end) = deliveries(hold);
+    assert_eq!((delivered, end), ([sent[1], sent[1], sent[2]], sent[1]));
+
+    let (sent, delivered, end) = deliveries(&format!("{hold}for = '500ms'"));
+    assert_eq!((delivered, end), ([end, end, sent[2]], 500 * MILLISECOND));
+}
+
+#[test]
+fn each_activation_has_its_own_record() {
+    let run = simulate(
+        "echo",
+        "echo",
+        r#"
+        [network]
+        loss = "1%"
+        client-latency = "5ms"
+        [[fault]]
+        name = "crash"
+        kind = "kill"
+        at = "1s"
+        on = { sent = { type = "echo_ok" }, from = ["n1", "n2"], skip = 1, times = 3 }
+        targets = "sender"
+        for = "100ms"
+        "#,
+    );
+    let (report, files) = (run.report(), run.files());
+    let mut replies = messages(&files, "echo_ok");
+    replies.retain(|reply| reply.sent_at >= 1000 * MILLISECOND && reply.src != "n0");
+    assert_eq!(report.faults.len(), 3);
+    for (number, reply) in replies.iter().enumerate().skip(1).take(3) {
+        let record = fault(&report, &format!("crash.{number}"));
+        assert_eq!(record.scope.nodes, [reply.src.as_str()]);
+        assert_eq!(
+            span(record),
+            (reply.sent_at, reply.sent_at + 100 * MILLISECOND)
+        );
+        let completion = files
+            .history
+            .iter()
+            .find(|line| line.client.as_ref() == Some(&reply.dest) && line.time >= reply.sent_at);
+        assert_eq!(completion.unwrap().kind, "ok");
+    }
+}
+
+const CHAIN: &str = r#"
+    [groups]
+    leader = { last-sent = { type = "append" } }
+
+    [[fault]]
+    name = "pair"
+    kind = "partition"
+    at = "4s"
+    on = { sent = { type = "append" }, from = "leader" }
+    sides = [["sender", "receiver"], ["nodes"]]
+    until = { delivered = { type = "append" }, to = "receiver", skip = 3 }
+
+    [[fault]]
+    name = "crash"
+    kind = "kill"
+    after = "pair"
+    at = "200ms"
+    targets = "pair"
+    for = "1s"
+
+    [[fault]]
+    name = "slow"
+    kind = "slow"
+    delay = "5ms exponential"
+    on = { sent = { type = "candidacy" }, times = 2 }
+    from = "sender"
+    for = "2s"
+    "#;
+
+#[test]
+fn faults_chain_and_share_targets() {
+    let run = raft(CHAIN);
+    let (report, files) = (run.report(), run.files());
+    assert_validity(&report, Validity::Valid);
+    let (pair, crash) = (fault(&report, "pair"), fault(&report, "crash"));
+    let mut appends = messages(&files, "append");
+    appends.retain(|message| message.sent_at >= 4000 * MILLISECOND);
+    let first = appends[0];
+    let mut nodes = [first.src.as_str(), first.dest.as_str()];
+    nodes.sort_unstable();
+    assert_eq!(pair.scope.sides[0], nodes);
+    assert_eq!(crash.scope.nodes, nodes);
+
+    let mut received = files.delivered_to(&first.dest);
+    received.retain(|(time, message)| *time >= first.sent_at && message.kind == "append");
+    assert_eq!(span(pair), (first.sent_at, received[3].0));
+    assert_eq!(span(crash).0, span(pair).1 + 200 * MILLISECOND);
+}
+
+#[test]
+fn recorded_schedule_replays_exactly() {
+    let run = raft(&format!(
+        "{CHAIN}\n[random]\nkinds = ['duplicate']\ninterval = '1s'"
+    ));
+    run.report();
+    let replay = raft(&text(&run.bytes("faults.toml")));
+    replay.report();
+    for file in ["history.jsonl", "messages.jsonl", "faults.toml"] {
+        assert!(run.bytes(file) == replay.bytes(file), "{file} differs");
+    }
+}
+
+#[test]
+fn triggering_message_passes_its_partition() {
+    let run = raft(
+        "[[fault]]\nkind = 'partition'\nat = '4s'\nfor = '1s'\ntargets = 'sender'\n\
+         on = { sent = { type = 'append' } }",
+    );
+    run.report();
+    let files = run.files();
+    let mut appends = messages(&files, "append");
+    appends.retain(|message| message.sent_at >= 4000 * MILLISECOND);
+    assert_eq!(
+        [0, 1].map(|index| appends[index].drops("partition")),
+        [0, 1]
+    );
+}
+
+#[test]
+fn busiest_and_last_sent_find_the_leader() {
+    for targets in ["busiest", "leader"] {
+        let run = raft(&format!(
+            "groups.leader.last-sent.type = 'append'\n\
+             [[fault]]\nkind = 'pause'\nat = '5s'\nfor = '3s'\nevery = '6s'\ntargets = '{targets}'"
+        ));
+        let (report, files) = (run.report(), run.files());
+        let leaders = report.faults.iter().map(|record| {
+            let mut appends = messages(&files, "append").into_iter();
+            let last = appends.rfind(|message| message.sent_at < span(record).0);
+            assert_eq!(record.scope.nodes, [last.unwrap().src.as_str()]);
+            &record.scope.nodes
+        });
+        let leaders: Vec<_> = leaders.collect();
+        assert_ne!(leaders[0], leaders[1]);
+    }
+}
+
+const NEVER_FIRES: &str = r#"
+    [groups]
+    leader = { last-sent = { type = "heartbeat" } }
+    [[fault]]
+    name = "typo"
+    kind = "loss"
+    match = { type = "brodcast" }
+    count = 1
+    [[fault]]
+    kind = "restart"
+    after = "typo"
+    targets = "n0"
+    [[fault]]
+    kind = "restart"
+    on = { sent = { type = "read_ok" }, skip = 1000 }
+    targets = "sender"
+    [[fault]]
+    kind = "restart"
+    at = "1s"
+    targets = "leader"
+    [[fault]]
+    kind = "slow"
+    delay = "1ms"
+    until = { log = "done" }
+    "#;
+
+#[test]
+fn unfired_faults_make_a_run_unknown() {
+    let report = simulate("broadcast", "flood", NEVER_FIRES).report();
+    assert_validity(&report, Validity::Unknown);
+    let anomalies = report.anomalies.iter().map(|anomaly| &*anomaly.text);
+    let warnings = report.warnings.iter().map(String::as_str);
+    insta::assert_snapshot!(anomalies.chain(warnings).collect::<Vec<_>>().join("\n"));
+
+    let optional = NEVER_FIRES.replace("[[fault]]", "[[fault]]\noptional = true");
+    assert_validity(
+        &simulate("broadcast", "flood", &optional).report(),
+        Validity::Valid,
+    );
+}
+
+#[test]
+fn unfired_faults_do_not_affect_an_invalid_run() {
+    let schedule = format!("{NEVER_FIRES}\n[[fault]]\nkind = 'partition'\ntargets = 'n0'");
+    let report = simulate("broadcast", "flood", &schedule).report();
+    assert_validity(&report, Validity::Invalid);
+    assert!(
+        report
+            .anomalies
+            .iter()
+            .all(|anomaly| anomaly.kind == "lost")
+    );
+}
+
+/// Runs `acknowledge.py` and kills it on `event`.
+fn kill_on(event: &str, argument: &str, sim: bool) -> Report {
+    let kill = format!("[[fault]]\nkind = 'kill'\ntargets = 'sender'\nfor = '50ms'\non = {event}");
+    let run = Run::script("g-set", "acknowledge.py", &[argument]).nodes(1);
+    let run = run.schedule(&kill).with(|options| {
+        options.sim = sim;
+        options.rate = Rate::PerSecond(50.0);
+        options.recovery.timeout = Duration::from_millis(200);
+    });
+    run.report()
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn kill_lands_before_the_next_system_call() {
+    let acknowledged = "{ sent = { type = 'add_ok' } }";
+    assert_validity(&kill_on(acknowledged, "early", true), Validity::Invalid);
+    assert_validity(&kill_on(acknowledged, "late", true), Validity::Valid);
+    assert_validity(
+        &kill_on(r"{ log = '^storing \d+$' }", "early", true),
+        Validity::Invalid,
+    );
+}
+
+#[test]
+fn log_trigger_fires_live() {
+    let report = kill_on(r"{ log = '^storing \d+$' }", "late", false);
+    assert_eq!(report.faults[0].affected, 1, "{}", report_json(&report));
+}
+
+#[test]
+fn shrink_keeps_and_simplifies_reactive_faults() {
+    let temp = tempfile::tempdir().unwrap();
+    let schedule = r#"fault = [
+        { name = "first", kind = "hold", targets = "busiest", at = "1s", for = "1s" },
+        { kind = "pause", after = "first", targets = "first", for = "10ms" },
+        { kind = "loss", after = "first", match = { type = "broadcast" }, count = 9 },
+    ]"#;
+    std::fs::write(temp.path().join("faults.toml"), schedule).unwrap();
+    let flags = "test -w broadcast --builtin flood --sim --node-count 3 --time-limit 4 --rate 20 \
+                 --seed 1 --faults faults.toml --shrink";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(run.status.code(), Some(1), "{}", text(&run.stdout));
+    let shrunk = RunFiles::read(&temp.path().join("store/latest"));
+    let [fault] = &shrunk.schedule.faults[..] else {
+        panic!("expected one fault: {:?}", shrunk.schedule);
+    };
+    let filter = fault.reactive.filter.as_ref().unwrap();
+    assert_eq!((filter.pattern.fields().len(), filter.count), (1, Some(1)));
+    assert_eq!(shrunk.results["validity"], "invalid");
+}
+
+#[test]
+fn lab_rejects_reactive_faults() {
+    let temp = tempfile::tempdir().unwrap();
+    let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'busiest'";
+    std::fs::write(temp.path().join("faults.toml"), schedule).unwrap();
+    let flags = "lab threshold --builtin sample --vary fanout --n 5 --faults faults.toml";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(run.status.code(), Some(254));
+    insta::assert_snapshot!(text(&run.stderr));
+}
