@@ -64,8 +64,8 @@ struct TracedNode {
     files: NodeFiles,
     process: Option<TracedProcess>,
     paused: bool,
-    /// The node's wall-clock offset and clock drift.
-    clock_skew: (Duration, f64),
+    /// The node's wall-clock offset in nanoseconds, and its clock drift.
+    clock_skew: (i128, f64),
 }
 
 /// One incarnation of a node.
@@ -136,7 +136,7 @@ pub fn run<'a>(
         files,
         process: None,
         paused: false,
-        clock_skew: (Duration::ZERO, 0.0),
+        clock_skew: (0, 0.0),
     });
     let mut driver = Driver {
         engine,
@@ -284,8 +284,12 @@ impl Driver<'_> {
                 wipe,
             } => self.start(IncarnationId { node, incarnation }, wipe)?,
             Output::Kill { node, power_loss } => self.kill(node, power_loss)?,
-            Output::SetClock { node, ahead, drift } => {
-                self.nodes[node].clock_skew = (ahead, drift);
+            Output::SetClock {
+                node,
+                offset_ns,
+                drift,
+            } => {
+                self.nodes[node].clock_skew = (offset_ns, drift);
                 self.set_clock(node);
             }
             Output::CloseStdin { node } => {
@@ -431,7 +435,7 @@ impl Driver<'_> {
             ..
         } = &self.nodes[node];
         if let Some(process) = process {
-            let offset_ns = (self.wall_offset + clock_skew.0).as_nanos() as u64;
+            let offset_ns = self.wall_offset.as_nanos().cast_signed() + clock_skew.0;
             let drift_ppm = (clock_skew.1 * 1e6) as i64;
             self.tracer
                 .set_clock(process.tracer_index, self.now.0, offset_ns, drift_ppm);

@@ -253,9 +253,10 @@ pub enum Output {
     SetClock {
         /// The node's index.
         node: usize,
-        /// The offset to add to the wall clock.
-        ahead: Duration,
-        /// The fraction by which all of the node's clocks run fast.
+        /// The offset to add to the wall clock, in nanoseconds. Negative if the clock is behind.
+        offset_ns: i128,
+        /// The fraction by which all of the node's clocks run fast, or slow if it is negative.
+        /// Greater than -1.
         drift: f64,
     },
     /// Close the node's stdin, so that it exits and flushes any buffered output.

@@ -133,6 +133,7 @@ fn immunity_fault(nodes: Vec<usize>) -> Fault {
             nodes,
             fault: ProcessFault::Kill,
             forever: true,
+            wipe: None,
         },
         reactive: faults::Reactive::default(),
         summary: String::new(),

@@ -26,6 +26,7 @@ mod live;
 mod live_runs;
 mod node_assertions;
 mod perfetto_command;
+mod process_faults;
 mod propagation;
 mod registers;
 mod reports;

@@ -134,7 +134,7 @@ impl Engine {
             && let Some(node) = self.fleet.next_spawn()
         {
             let incarnation = self.fleet.node(node).incarnation;
-            let wipe = incarnation > 0 && self.config.options.wipe;
+            let wipe = std::mem::take(&mut self.fleet.node_mut(node).wipe);
             self.outputs.push_back(Output::Start {
                 node,
                 incarnation,

@@ -48,6 +48,8 @@ pub(crate) struct NodeState {
     pub kills: u32,
     /// `true` if the node was killed permanently.
     pub forever: bool,
+    /// `true` if the node's data must be deleted before its next start.
+    pub wipe: bool,
     /// Number of active faults that pause the node.
     pub pauses: u32,
     /// `true` if the process is currently paused.
@@ -105,6 +107,7 @@ impl Fleet {
             incarnation: 0,
             kills: 0,
             forever: false,
+            wipe: false,
             pauses: 0,
             paused: false,
             faults: 0,

@@ -471,7 +471,14 @@ impl Engine {
                 nodes,
                 fault,
                 forever,
+                wipe,
             } => {
+                let restarts = fault.takes_down() || fault == ProcessFault::Restart;
+                if restarts && wipe.unwrap_or(self.config.options.wipe) {
+                    for &node in &nodes {
+                        self.fleet.node_mut(node).wipe = true;
+                    }
+                }
                 self.start_process_fault(now, index, &nodes, fault, forever);
                 if fault == ProcessFault::Restart {
                     self.nemesis.activations[index].record.end = Some(now);

@@ -2,8 +2,6 @@
 //!
 //! In this module, `index` is the index of an activation.
 
-use std::time::Duration;
-
 use swelkie_network::faults::{Action, ProcessFault};
 use swelkie_protocol::Time;
 
@@ -175,13 +173,14 @@ impl Engine {
 
     /// Sets a node's clock skew to the sum of its active clock faults.
     fn set_clock(&mut self, node: usize) {
-        let (mut ahead, mut drift) = (Duration::ZERO, 0.0);
+        let (mut offset_ns, mut drift) = (0, 0.0);
         for activation in &self.nemesis.activations {
             if let Action::Process {
                 nodes,
                 fault:
                     ProcessFault::Clock {
-                        ahead: offset,
+                        ahead,
+                        behind,
                         drift: rate,
                     },
                 ..
@@ -189,12 +188,15 @@ impl Engine {
                 && activation.is_active()
                 && nodes.contains(&node)
             {
-                ahead += *offset;
+                offset_ns += ahead.as_nanos().cast_signed() - behind.as_nanos().cast_signed();
                 drift += rate;
             }
         }
-        self.outputs
-            .push_back(Output::SetClock { node, ahead, drift });
+        self.outputs.push_back(Output::SetClock {
+            node,
+            offset_ns,
+            drift,
+        });
     }
 
     fn start_pause(&mut self, index: usize, node: usize) {

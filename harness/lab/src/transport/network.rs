@@ -263,15 +263,17 @@ impl NetworkTransport {
                 nodes,
                 fault,
                 forever,
+                wipe,
             } => {
                 self.update_audience(members, index, &nodes);
+                let wipe = wipe == Some(true);
                 for node in peers(nodes) {
                     match fault {
-                        _ if fault.takes_down() => self.kill(members, node, forever),
+                        _ if fault.takes_down() => self.kill(members, node, forever, wipe),
                         ProcessFault::Pause => self.state(node).pauses += 1,
                         // A restart does not affect a node that is already down.
                         ProcessFault::Restart if self.state(node).is_up() => {
-                            self.kill(members, node, false);
+                            self.kill(members, node, false, wipe);
                             self.end_kill(members, node);
                         }
                         // Other faults have no effect in the lab.
@@ -320,12 +322,15 @@ impl NetworkTransport {
         }
     }
 
-    /// Kills a node, discarding its volatile state and deferred inputs.
-    fn kill(&mut self, members: &mut Members, node: Peer, forever: bool) {
+    /// Kills a node, discarding its volatile state and deferred inputs, and its records if `wipe`.
+    fn kill(&mut self, members: &mut Members, node: Peer, forever: bool, wipe: bool) {
         let state = self.state(node);
         let was_up = state.is_up();
         state.kills += 1;
         state.forever |= forever;
+        if wipe {
+            state.store.clear();
+        }
         if was_up {
             state.incarnation += 1;
             state.overdue.clear();
@@ -336,7 +341,7 @@ impl NetworkTransport {
                 }
             }
         }
-        if forever || !members.nodes.is_durable() {
+        if forever || wipe || !members.nodes.is_durable() {
             let Members {
                 shared, counters, ..
             } = members;

@@ -50,6 +50,18 @@ impl Trigger {
     }
 }
 
+/// Describes the effect of an action without its targets, such as `kill and wipe`.
+fn effect_of(action: &Action) -> String {
+    let wipes = matches!(
+        action,
+        Action::Process {
+            wipe: Some(true),
+            ..
+        }
+    );
+    action.effect().describe() + if wipes { " and wipe" } else { "" }
+}
+
 fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participants) -> String {
     let effect = action.effect();
     let names = |members| dynamic_set(members, cluster);
@@ -70,7 +82,7 @@ fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participa
         }
         DynamicTargets::Sides(sides) => sides.iter().map(names).collect::<Vec<_>>().join(" | "),
     };
-    format!("{} {targets}", effect.describe())
+    format!("{} {targets}", effect_of(action))
 }
 
 fn dynamic_set(set: &Members, cluster: &Participants) -> String {
@@ -91,8 +103,11 @@ pub(super) fn action(action: &Action, cluster: &Participants) -> String {
         Action::Link { links, fault } => link_fault(fault, links, cluster),
         Action::Process { nodes, forever, .. } => {
             let forever = if *forever { " forever" } else { "" };
-            let effect = action.effect().describe();
-            format!("{effect} {}{forever}", node_list(nodes, cluster))
+            format!(
+                "{} {}{forever}",
+                effect_of(action),
+                node_list(nodes, cluster)
+            )
         }
     }
 }

@@ -151,6 +151,7 @@ pub(super) struct FaultEntry {
     pub(super) selection: Selection,
     pub(super) effect: FaultEffect,
     pub(super) forever: bool,
+    pub(super) wipe: Option<bool>,
     pub(super) after: Option<Spanned<String>>,
     pub(super) on: Option<TriggerEntry>,
     pub(super) until: Option<TriggerEntry>,

@@ -18,6 +18,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
+use super::drift::Drift;
 use super::file::Keyword;
 use super::kinds::{FaultKind, ProcessFault};
 use super::reactive::Pattern;
@@ -142,8 +143,10 @@ pub(super) struct FaultTable {
     pub bandwidth: Option<ByteRate>,
     /// The offset that is added to the time of day.
     pub ahead: Option<HumanDuration>,
-    /// The rate at which clocks gain time. Zero by default.
-    pub drift: Option<Percentage>,
+    /// The offset that is subtracted from the time of day.
+    pub behind: Option<HumanDuration>,
+    /// The rate at which clocks gain time, or lose time if it is negative. Zero by default.
+    pub drift: Option<Drift>,
     /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
     /// `sender`, `receiver`, `busiest` and the name of another fault are resolved at the start.
     #[schemars(transform = suggest_keywords, transform = suggest_dynamic_names)]
@@ -162,6 +165,8 @@ pub(super) struct FaultTable {
     pub grudge: Option<Spanned<SendersByReceiver>>,
     /// If true, the nodes stay down after the final heal. Such nodes are not checked.
     pub forever: Option<bool>,
+    /// If true, the nodes restart with empty data directories. Overrides `--wipe`.
+    pub wipe: Option<bool>,
     /// If true, the kill is a power failure. Equivalent to `kind = "power"`.
     pub power: Option<bool>,
     /// If true, the run can be valid even if this fault never fires.
@@ -255,16 +260,26 @@ impl From<ReorderTable> for LinkFault {
 #[serde(expecting = r#"a table such as { ahead = "5s", drift = "1%" }"#)]
 pub(super) struct ClockTable {
     /// The offset that is added to the time of day.
-    pub ahead: HumanDuration,
-    /// The rate at which clocks gain time.
     #[serde(default)]
-    pub drift: Percentage,
+    pub ahead: HumanDuration,
+    /// The offset that is subtracted from the time of day.
+    #[serde(default)]
+    pub behind: HumanDuration,
+    /// The rate at which clocks gain time, or lose time if it is negative.
+    #[serde(default)]
+    pub drift: Drift,
+}
+
+impl ClockTable {
+    /// The keys of which a clock fault needs at least one.
+    pub(super) const KEYS: [&str; 3] = ["ahead", "behind", "drift"];
 }
 
 impl From<ClockTable> for ProcessFault {
     fn from(table: ClockTable) -> ProcessFault {
         ProcessFault::Clock {
             ahead: table.ahead.0,
+            behind: table.behind.0,
             drift: table.drift.0,
         }
     }
@@ -310,6 +325,7 @@ impl FaultTable {
             latency: None,
             bandwidth: None,
             ahead: None,
+            behind: None,
             drift: None,
             targets: selector.targets,
             between: selector.between,
@@ -318,6 +334,7 @@ impl FaultTable {
             sides: selector.sides,
             grudge: selector.grudge,
             forever: None,
+            wipe: None,
             power: None,
             optional: None,
         }

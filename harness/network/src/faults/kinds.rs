@@ -10,7 +10,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
 
+use super::drift::Drift;
 use super::file::Keyword;
+use super::format::ClockTable;
 use crate::{Latency, LinkFault};
 
 /// The `kind` of a fault in a schedule file.
@@ -77,7 +79,9 @@ pub enum ProcessFault {
     Clock {
         /// The offset that is added to the time of day.
         ahead: Duration,
-        /// The rate at which all clocks gain time, as a fraction: 0.01 is 1% fast.
+        /// The offset that is subtracted from the time of day.
+        behind: Duration,
+        /// The rate at which all clocks gain time: 0.01 is 1% fast, and -0.01 is 1% slow.
         drift: f64,
     },
 }
@@ -256,13 +260,13 @@ impl FaultKind {
                 ProcessFault::Power,
             ),
             FaultKind::Clock => KindSpec {
-                required: &["ahead"],
-                optional: &["drift"],
+                optional: &ClockTable::KEYS,
                 ..process(
                     "clock",
                     "Skew the node's clocks until the fault ends (simulated programs only).",
                     ProcessFault::Clock {
                         ahead: Duration::from_secs(5),
+                        behind: Duration::ZERO,
                         drift: 0.0,
                     },
                 )
@@ -311,6 +315,7 @@ impl FaultKind {
             "for" | "until" => !self.is_instantaneous(),
             "match" | "skip" | "count" => !self.targets_processes(),
             "forever" => self.takes_down(),
+            "wipe" => self.takes_down() || self == FaultKind::Restart,
             _ => lists_key(self) || !FaultKind::ALL.into_iter().any(lists_key),
         }
     }
@@ -398,9 +403,14 @@ impl FaultEffect {
             Link(LinkFault::Latency(latency)) => format!("{name} {latency}"),
             Link(LinkFault::Delay(delay)) => format!("{name} by {delay}"),
             Link(LinkFault::Bandwidth(rate)) => format!("{name} {}", exact_rate(rate)),
-            Process(ProcessFault::Clock { ahead, drift }) => {
-                let (ahead, drift) = (exact_duration(ahead), exact_fraction(drift));
-                format!("{name} ahead by {ahead}, drift {drift}")
+            Process(ProcessFault::Clock {
+                ahead,
+                behind,
+                drift,
+            }) => {
+                let direction = if behind > ahead { "behind" } else { "ahead" };
+                let offset = exact_duration(ahead.abs_diff(behind));
+                format!("{name} {direction} by {offset}, drift {}", Drift(drift))
             }
             Link(LinkFault::Partition | LinkFault::Hold) | Process(_) => name.to_owned(),
         }

@@ -22,6 +22,7 @@
 
 mod choice;
 mod describe;
+mod drift;
 mod dynamic;
 mod file;
 mod format;
@@ -232,6 +233,9 @@ pub enum Action {
         fault: ProcessFault,
         /// `true` if the nodes stay down after the final heal. Such nodes are not checked.
         forever: bool,
+        /// `true` to empty the nodes' data directories before they restart, `false` to keep them,
+        /// and `None` to follow the run's options.
+        wipe: Option<bool>,
     },
 }
 

@@ -209,6 +209,7 @@ fn draw_action(
             nodes: super::choice::choose(keyword, n, rng),
             fault,
             forever: false,
+            wipe: None,
         },
         FaultEffect::Link(fault) => Action::Link {
             links: draw_links(kind, &fault, keyword, resolver, rng),

@@ -258,6 +258,7 @@ fn fault(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
         every: table.every.map(|every| every.map(|every| every.0)),
         selection,
         forever: table.forever.unwrap_or(false),
+        wipe: table.wipe,
         after: table.after,
         on: table.on.map(trigger).transpose()?,
         until: table.until.map(trigger).transpose()?,
@@ -376,9 +377,15 @@ fn effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
         FaultKind::Slow => Link(LinkFault::Delay(delay()?)),
         FaultKind::Bandwidth => Link(LinkFault::Bandwidth(bandwidth()?.0)),
         FaultKind::Clock => {
-            let ahead = table.ahead.ok_or_else(|| missing("ahead"))?;
-            let drift = table.drift.unwrap_or_default();
-            Process(ClockTable { ahead, drift }.into())
+            if table.ahead.or(table.behind).is_none() && table.drift.is_none() {
+                return Err(missing_key(table, &ClockTable::KEYS));
+            }
+            let clock = ClockTable {
+                ahead: table.ahead.unwrap_or_default(),
+                behind: table.behind.unwrap_or_default(),
+                drift: table.drift.unwrap_or_default(),
+            };
+            Process(clock.into())
         }
         FaultKind::Kill if table.power == Some(true) => FaultKind::Power.default_effect(),
         kind @ (FaultKind::Partition

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
+use swelkie_protocol::text::list;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
@@ -20,7 +21,8 @@ use super::kinds::{FaultEffect, FaultKind};
 use super::links::between_nodes;
 use super::references::Dependencies;
 use super::{
-    Action, Fault, NetworkPlan, Participants, PermanentFault, Plan, Schedule, describe, random,
+    Action, Fault, NetworkPlan, Participants, PermanentFault, Plan, Schedule, describe, drift,
+    random,
 };
 use crate::{Endpoint, EndpointSet, LinkFault, Links};
 
@@ -79,6 +81,22 @@ pub fn resolve(
     if faults.len() > MAX_FAULTS {
         let message = format!("the schedule has more than {MAX_FAULTS} faults");
         return Err(Diagnostic::error(message).with_help("check the unit of `every` or `interval`"));
+    }
+    if let Some((node, slow)) = drift::find_stopped_clock(&faults, cluster) {
+        let names: Vec<&str> = slow.iter().map(|fault| &*fault.name).collect();
+        let message = format!(
+            "the drift of {} can add up to -100% or less on {}, which would stop its clocks",
+            list(&names, 5),
+            cluster.name(node)
+        );
+        let error = match entry_names
+            .iter()
+            .rposition(|name| names.contains(&&**name))
+        {
+            Some(entry) => file.source.error(file.faults[entry].kind.span(), message),
+            None => Diagnostic::error(message),
+        };
+        return Err(error.with_help("use smaller drifts, or faults that cannot overlap"));
     }
     // The sort is stable, so simultaneous faults start in file order.
     faults.sort_by_key(|fault| match fault.reactive.after {
@@ -292,6 +310,7 @@ impl<'a> Resolver<'a> {
                 },
                 fault: *fault,
                 forever: entry.forever,
+                wipe: entry.wipe,
             },
             (FaultEffect::Process(_), _) => unreachable!("`parse` requires `targets`"),
             (FaultEffect::Link(fault), _) if is_dynamic => Action::Link {

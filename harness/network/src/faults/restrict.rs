@@ -97,6 +97,7 @@ impl Restriction<'_> {
                 nodes,
                 fault,
                 forever,
+                wipe,
             } => {
                 let targets: FxHashSet<usize> = nodes.iter().copied().collect();
                 let nodes = self.old_indices().enumerate();
@@ -106,6 +107,7 @@ impl Restriction<'_> {
                     nodes,
                     fault: *fault,
                     forever: *forever,
+                    wipe: *wipe,
                 })
             }
         }

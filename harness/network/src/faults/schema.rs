@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::dynamic::Reference;
 use super::file::Keyword;
-use super::format::Document;
+use super::format::{ClockTable, Document};
 use super::kinds::FaultKind;
 use super::names::SET_KEYWORDS;
 
@@ -33,6 +33,9 @@ pub(super) fn add_rules_per_kind(schema: &mut Schema) {
         if required.contains(&"probability") {
             required.retain(|&key| key != "probability");
             rule["anyOf"] = each_required(["probability", "match", "count"]);
+        }
+        if kind == FaultKind::Clock {
+            rule["anyOf"] = each_required(ClockTable::KEYS);
         }
         if kind.targets_processes() {
             required.push("targets");

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use super::describe::members;
-use super::{Action, FaultKind, Participants, group_by_side};
+use super::{Action, FaultKind, Participants, ProcessFault, group_by_side};
 use crate::{EndpointSet, Links};
 
 /// The kind and targets of a fault, by name. The name `clients` represents all clients.
@@ -22,6 +22,9 @@ pub struct Scope {
     /// Pairs of `(senders, recipients)`. The fault covers the links from the former to the latter.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<(Vec<String>, Vec<String>)>,
+    /// `true` for a clock fault that sets the wall clock back at its start rather than at its end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub behind: bool,
 }
 
 impl Scope {
@@ -44,7 +47,8 @@ impl Scope {
         let kind_name = action.effect().kind().name();
         match action {
             Action::Link { links, .. } => Scope::for_links(kind_name, links, cluster),
-            Action::Process { nodes, .. } => Scope {
+            Action::Process { nodes, fault, .. } => Scope {
+                behind: matches!(fault, ProcessFault::Clock { ahead, behind, .. } if behind > ahead),
                 action: kind_name.into(),
                 nodes: nodes
                     .iter()
@@ -93,9 +97,9 @@ impl Scope {
         }
         Scope {
             action: kind_name.into(),
-            nodes: Vec::new(),
             sides,
             links: pairs,
+            ..Scope::default()
         }
     }
 }

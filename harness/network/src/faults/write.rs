@@ -10,6 +10,7 @@ use serde::Serialize;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
 use super::describe::members;
+use super::drift::Drift;
 use super::format::{
     Document, DynamicGroupTable, FaultTable, LinkTable, NameList, NetworkTable, ReorderTable,
     Selector, SendersByReceiver, Sides, Spanned, TriggerTable,
@@ -203,14 +204,19 @@ fn link_table(permanent: &PermanentFault, cluster: &Participants) -> LinkTable {
 
 fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
     let effect = fault.action.effect();
-    let (selector, forever) = match &fault.action {
-        Action::Link { links, fault } => (selector(links, fault, cluster), false),
-        Action::Process { nodes, forever, .. } => {
+    let (selector, forever, wipe) = match &fault.action {
+        Action::Link { links, fault } => (selector(links, fault, cluster), false, None),
+        Action::Process {
+            nodes,
+            forever,
+            wipe,
+            ..
+        } => {
             let selector = Selector {
                 targets: Some(NameList::List(endpoint_names(nodes, cluster)).into()),
                 ..Selector::default()
             };
-            (selector, *forever)
+            (selector, *forever, *wipe)
         }
     };
     let selector = match &fault.reactive.targets {
@@ -229,6 +235,7 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
             .duration
             .map(|duration| HumanDuration(duration).into()),
         forever: forever.then_some(true),
+        wipe,
         ..FaultTable::new(kind, fault.at, selector)
     };
     set_parameters(&mut table, effect);
@@ -311,9 +318,14 @@ fn set_parameters(table: &mut FaultTable, effect: FaultEffect) {
         Link(LinkFault::Latency(latency)) => table.latency = Some(latency),
         Link(LinkFault::Delay(delay)) => table.delay = Some(delay),
         Link(LinkFault::Bandwidth(rate)) => table.bandwidth = Some(ByteRate(rate)),
-        Process(ProcessFault::Clock { ahead, drift }) => {
-            table.ahead = Some(HumanDuration(ahead));
-            table.drift = Some(Percentage(drift));
+        Process(ProcessFault::Clock {
+            ahead,
+            behind,
+            drift,
+        }) => {
+            table.ahead = (behind.is_zero() || !ahead.is_zero()).then_some(HumanDuration(ahead));
+            table.behind = (!behind.is_zero()).then_some(HumanDuration(behind));
+            table.drift = Some(Drift(drift));
         }
         Link(LinkFault::Partition | LinkFault::Hold) | Process(_) => {}
     }

@@ -54,10 +54,15 @@ fn explain(index: usize, anomaly: &Anomaly, records: &Records) -> Option<Cause> 
     let mut faults = records.faults.iter();
     let (reason, fault, event) = if first.incarnation == second.incarnation {
         let mut clock_faults = faults.filter(|fault| fault.scope.skews_clock(name));
-        let (fault, time) = clock_faults
-            .find_map(|fault| Some((fault, fault.end.filter(|time| is_between(time))?)))?;
+        let (fault, verb, time) = clock_faults.find_map(|fault| {
+            let (verb, time) = match fault.scope.behind {
+                true => ("started", fault.start),
+                false => ("ended", fault.end),
+            };
+            Some((fault, verb, time.filter(is_between)?))
+        })?;
         let event = format!(
-            "had its clock set back when {} ended at {time}",
+            "had its clock set back when {} {verb} at {time}",
             short(&fault.name)
         );
         ("clock-rollback", Some(fault), event)

@@ -165,8 +165,10 @@ impl Clock {
 
     /// Sets the wall-clock offset in nanoseconds, and the drift of all clocks in parts per million,
     /// effective from the run time `run`.
-    pub(crate) fn set_skew(&mut self, run: u64, offset: u64, drift_ppm: i64) {
-        self.wall_offset = Clock::WALL_OFFSET + offset;
+    pub(crate) fn set_skew(&mut self, run: u64, offset: i128, drift_ppm: i64) {
+        // The wall clock cannot be before 1970, and must leave room to advance.
+        let wall_offset = i128::from(Clock::WALL_OFFSET) + offset;
+        self.wall_offset = wall_offset.clamp(0, i64::MAX.into()) as u64;
         self.rate = Rate {
             run,
             node: self.node_time(run),
@@ -202,7 +204,9 @@ impl Clock {
         } = self.rate;
         let elapsed =
             u128::from(self.to_monotonic(deadline).saturating_sub(node)) * MILLISECOND as u128;
-        run + elapsed.div_ceil((MILLISECOND + drift_ppm) as u128) as u64
+        let elapsed = elapsed.div_ceil((MILLISECOND + drift_ppm) as u128);
+        // On a slow clock, a distant deadline may be beyond the range of run times.
+        run.saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
     }
 
     /// Converts a deadline to monotonic time.
@@ -287,6 +291,17 @@ mod tests {
         clock.advance(50);
         clock.catch_up(120, true);
         assert_eq!(clock.now(), Clock::START + 150);
+    }
+
+    #[test]
+    fn slow_clock_reaches_its_deadlines() {
+        let mut clock = Clock::new();
+        clock.set_skew(0, -5_000, -999_999);
+        assert_eq!(clock.run_time(clock.after(u64::MAX / 2)), u64::MAX);
+        let deadline = clock.after(7);
+        assert_eq!(clock.run_time(deadline), 7_000_000);
+        clock.catch_up(7_000_000, true);
+        assert_eq!(clock.remaining(deadline), 0);
     }
 
     #[test]

@@ -275,8 +275,9 @@ impl Tracer {
     }
 
     /// Skews a node's clocks from time `now` on. The wall clock is ahead by `offset_ns`
-    /// nanoseconds, and all clocks run fast by `drift_ppm` parts per million.
-    pub fn set_clock(&mut self, node: usize, now: u64, offset_ns: u64, drift_ppm: i64) {
+    /// nanoseconds, and all clocks run fast by `drift_ppm` parts per million. Both may be
+    /// negative, but `drift_ppm` must be greater than -1,000,000.
+    pub fn set_clock(&mut self, node: usize, now: u64, offset_ns: i128, drift_ppm: i64) {
         self.nodes[node].clock.set_skew(now, offset_ns, drift_ppm);
     }
 

@@ -160,6 +160,7 @@ fn kills_target_any_number_of_nodes() {
                 nodes,
                 fault: ProcessFault::Kill,
                 forever: false,
+                wipe: None,
             } => nodes.len(),
             other => panic!("{other:?}"),
         })

@@ -37,7 +37,7 @@ fn keys_of(table: &str) -> Vec<String> {
 fn example(key: &str) -> &'static str {
     match key {
         "name" => "'first'",
-        "at" | "for" | "every" | "ahead" | "interval" | "until" => "'5s'",
+        "at" | "for" | "every" | "ahead" | "behind" | "interval" | "until" => "'5s'",
         "probability" | "drift" | "loss" | "duplicate" => "'25%'",
         "delay" | "latency" | "client-latency" | "slow" => "'100ms'",
         "bandwidth" => "'1MB/s'",
@@ -51,7 +51,7 @@ fn example(key: &str) -> &'static str {
         "skip" | "count" => "2",
         "on" => "{ sent = { type = 'vote' }, from = 'n0', to = 'clients', skip = 1, times = 2 }",
         "optional" => "true",
-        "forever" | "power" => "true",
+        "forever" | "power" | "wipe" => "true",
         "link" => "[]",
         _ => panic!("add an example for `{key}`"),
     }
@@ -86,6 +86,9 @@ fn every_network_and_random_key_is_accepted() {
 /// Returns the keys of a minimal fault of this kind, apart from `kind`.
 fn minimal_keys(kind: FaultKind) -> Vec<&'static str> {
     let mut keys = kind.required_keys().to_vec();
+    if kind == FaultKind::Clock {
+        keys.push("behind");
+    }
     if kind.targets_processes() {
         keys.push(kind.selector_keys()[0]);
     }

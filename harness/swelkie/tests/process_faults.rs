@@ -1,0 +1,110 @@
+//! Tests of per-fault `wipe`, of clocks that are behind or slow, and of the timing of kills.
+
+use serde_json::Value;
+use swelkie_checkers::Validity::{Invalid, Valid};
+
+use crate::common::Run;
+
+const KILL_ON_SEND: &str = "[[fault]]\nkind = 'kill'\ntargets = 'sender'\nfor = '1s'\n";
+
+#[test]
+fn wipe_applies_to_one_fault() {
+    let fault = |kind: &str, at: u32, keys: &str| {
+        let duration = if kind == "restart" { "" } else { "for = '1s'" };
+        format!("[[fault]]\nkind = '{kind}'\ntargets = 'n0'\nat = '{at}s'\n{duration}\n{keys}\n")
+    };
+    let wipe_then_kill = fault("kill", 0, "wipe = true") + &fault("kill", 10, "");
+    for (schedule, flag, validity) in [
+        (fault("kill", 10, ""), false, Valid),
+        (fault("kill", 10, ""), true, Invalid),
+        (fault("kill", 10, "wipe = false"), true, Valid),
+        (fault("kill", 10, "wipe = true"), false, Invalid),
+        (fault("stop", 10, "wipe = true"), false, Invalid),
+        (fault("restart", 10, "wipe = true"), false, Invalid),
+        (wipe_then_kill, false, Valid),
+    ] {
+        let run = || {
+            let run = Run::sim("g-counter", "g-counter").nodes(1);
+            run.with(|options| options.engine.wipe = flag)
+        };
+        let original = run().schedule(&schedule);
+        assert_eq!(original.report().validity, validity, "{schedule}");
+        let recorded = String::from_utf8(original.bytes("faults.toml")).unwrap();
+        assert_eq!(run().schedule(&recorded).report().validity, validity);
+    }
+}
+
+#[test]
+fn builtin_node_dies_between_two_messages() {
+    let schedule = format!("{KILL_ON_SEND}on = {{ sent = {{}}, from = 'nodes', to = 'nodes' }}");
+    let run = Run::sim("broadcast", "flood").nodes(4).schedule(&schedule);
+    let start = run.report().faults[0].start.unwrap();
+    let journal = String::from_utf8(run.bytes("messages.jsonl")).unwrap();
+    let is_node = |name: &Value| name.as_str().is_some_and(|name| name.starts_with('n'));
+    let senders: Vec<Value> = (journal.lines())
+        .map(|line| serde_json::from_str::<Value>(line).unwrap())
+        .filter(|record| record["time"] == start.nanos())
+        .filter(|record| is_node(&record["src"]) && is_node(&record["dest"]))
+        .map(|record| record["src"].clone())
+        .collect();
+    // The first sender has at least two neighbors, and the neighbor that it reached forwards.
+    assert!(
+        senders.len() > 1 && !senders[1..].contains(&senders[0]),
+        "{senders:?}"
+    );
+}
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod traced {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
+        Run::script(workload, script, args)
+            .nodes(1)
+            .with(|options| {
+                options.sim = true;
+                options.time_limit = Duration::from_secs(8);
+            })
+    }
+
+    #[test]
+    fn kill_precedes_next_system_call() {
+        let schedule = format!("{KILL_ON_SEND}on = {{ sent = {{ type = 'add_ok' }} }}");
+        for argument in ["stdout", "dup"] {
+            let report = simulated("g-set", "late_store.py", &[argument])
+                .schedule(&schedule)
+                .report();
+            assert_eq!(report.headline, "lost", "{argument}");
+        }
+    }
+
+    /// Returns the seconds that passed on the wall and monotonic clocks during each sleep.
+    fn sleeps(keys: &str) -> Vec<[f64; 2]> {
+        let fault = "[[fault]]\nkind = 'clock'\ntargets = 'n0'\nat = '1500ms'\nfor = '4s'";
+        let run = simulated("none", "clocks.py", &[]).schedule(&format!("{fault}\n{keys}"));
+        let run = run.with(|options| options.time_limit = Duration::from_millis(7_500));
+        run.report();
+        let log = String::from_utf8(run.bytes("nodes/n0.stderr.log")).unwrap();
+        let times: Vec<f64> = log
+            .split_whitespace()
+            .map(|time| time.parse().unwrap())
+            .collect();
+        let steps = times.windows(4).step_by(2);
+        steps
+            .map(|times| [times[2] - times[0], times[3] - times[1]].map(f64::round))
+            .collect()
+    }
+
+    #[test]
+    fn behind_steps_only_the_wall_clock() {
+        let expected = [1.0, -4.0, 1.0, 1.0, 1.0, 6.0, 1.0].map(|wall| [wall, 1.0]);
+        assert_eq!(sleeps("behind = '5s'"), expected);
+    }
+
+    #[test]
+    fn slow_clock_delays_timers() {
+        assert_eq!(sleeps("drift = '-50%'"), [[1.0, 1.0]; 5]);
+    }
+}
