@@ -147,6 +147,11 @@ impl Tracer {
                 let node = &mut self.nodes[call.node];
                 if node.halt_after_output && call.is_write() && node.has_output() {
                     node.must_halt = true;
+                    // A thread that has used up the node's lead yields, as it would without halts.
+                    if node.clock.is_ahead() {
+                        self.make_ready(id, Resume::Run);
+                        return false;
+                    }
                     node.ready.push_front(id);
                     let thread = self.threads.get_mut(&id).expect("the thread is traced");
                     thread.state = ThreadState::Ready(Resume::AfterOutput);
