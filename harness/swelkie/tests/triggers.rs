@@ -52,6 +52,15 @@ fn assert_validity(report: &Report, expected: Validity) {
 }
 
 #[test]
+fn message_that_ends_a_fault_is_not_affected() {
+    let run = raft(
+        "[[fault]]\nname = 'drop'\nkind = 'loss'\nmatch = { type = 'append' }\n\
+         until = { sent = { type = 'append' }, skip = 2 }",
+    );
+    assert_eq!(fault(&run.report(), "drop").affected, 2);
+}
+
+#[test]
 fn match_skip_and_count_select_messages() {
     for kind in ["loss", "partition", "one-way"] {
         let run = raft(&format!(

@@ -79,14 +79,15 @@ impl LogBatch {
         results.filter_map(move |line| {
             let line = match line {
                 Ok(line) => line,
-                Err(Fragment { prefix, .. })
-                    if prefix.starts_with(b"{") && MARKER.find(&prefix).is_some() =>
-                {
+                // The `assert` key may be in the part of the line that was discarded.
+                Err(Fragment { prefix, .. }) if prefix.trim_ascii_start().starts_with(b"{") => {
                     let limit = MAX_LINE_LEN >> 20;
                     return Some(Input::AssertionsLost {
                         node,
                         incarnation,
-                        reason: format!("wrote an assertion that is longer than {limit} MiB"),
+                        reason: format!(
+                            "logged a JSON line of more than {limit} MiB, which may be an assertion"
+                        ),
                     });
                 }
                 Err(fragment) => fragment.prefix,

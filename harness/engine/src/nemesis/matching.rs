@@ -90,6 +90,7 @@ pub(crate) struct Selections {
 }
 
 /// The messages to which one activation of a link fault applies.
+#[derive(Default)]
 struct Selection {
     filter: Option<MessageFilter>,
     /// The number of messages that have matched, including skipped ones.
@@ -99,21 +100,15 @@ struct Selection {
 }
 
 impl Selections {
-    /// Limits `fault` to the messages that pass `filter`, except for the message `exempt`.
-    pub(super) fn add(
-        &mut self,
-        fault: FaultId,
-        filter: Option<MessageFilter>,
-        exempt: Option<u64>,
-    ) {
-        if filter.is_some() || exempt.is_some() {
-            let selection = Selection {
-                filter,
-                matched: 0,
-                decided: exempt.map(|id| (id, false)).into_iter().collect(),
-            };
-            self.by_fault.insert(fault, selection);
-        }
+    /// Limits `fault` to the messages that pass `filter`.
+    pub(super) fn add(&mut self, fault: FaultId, filter: MessageFilter) {
+        self.by_fault.entry(fault).or_default().filter = Some(filter);
+    }
+
+    /// Excludes the message that triggered the start or the end of `fault`.
+    pub(super) fn exempt(&mut self, fault: FaultId, message: u64) {
+        let selection = self.by_fault.entry(fault).or_default();
+        selection.decided.insert(message, false);
     }
 
     /// Forgets a fault that has ended. Returns `true` if its filter selected a message.

@@ -463,8 +463,12 @@ impl Engine {
                 links,
                 fault: effect,
             } => {
-                let exempt = cause.and_then(|cause| cause.message);
-                (self.network.filter_mut()).add(id, fault.reactive.filter.clone(), exempt);
+                if let Some(filter) = &fault.reactive.filter {
+                    self.network.filter_mut().add(id, filter.clone());
+                }
+                if let Some(message) = cause.and_then(|cause| cause.message) {
+                    self.network.filter_mut().exempt(id, message);
+                }
                 self.network.start_fault(now, id, links, effect);
             }
             Action::Process {

@@ -280,6 +280,11 @@ impl Engine {
             if firings > 0 {
                 let event = self.describe_event(observation, occurrence);
                 self.nemesis.fire(now, watch, occurrence, &event);
+                // The fault ends only after the network has seen this message.
+                if let Some((activation, message)) = watch.ends.zip(occurrence.message) {
+                    let fault = self.nemesis.fault_id(activation);
+                    self.network.filter_mut().exempt(fault, message);
+                }
             }
             keeps_waiting
         });
