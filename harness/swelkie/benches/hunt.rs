@@ -1,22 +1,39 @@
-//! Measures the time needed to find each of twelve seeded bugs, and how far the failing runs
-//! shrink.
+//! Measures the time needed to find seeded bugs, and how far the failing runs shrink.
 //!
-//!     cargo bench -p swelkie --bench hunt
+//!     cargo bench -p swelkie --bench hunt -- --skip durable_raft
+//!     cargo bench -p swelkie --bench hunt -- durable_raft
+//!     cargo bench -p swelkie --bench hunt -- 'durable_raft::(figure-8|stale-vote)/x1$'
 //!
-//! Each sample uses a different seed and times out after a minute. Takes about 15 minutes in total.
+//! The first command takes about 15 minutes. It runs twelve simple bugs, with a different seed and
+//! a timeout of one minute for each sample. The second takes up to five minutes for each variant of
+//! the `buggy_raft` example and each timer scale, or four hours in total.
+//!
+//! | Variable | Meaning | Default |
+//! |---|---|---|
+//! | `SWELKIE_BIN` | Absolute path of the binary to measure | The binary of this build |
+//! | `SWELKIE_BUDGET` | Budget of each `durable_raft` hunt, in seconds | 60 |
+//! | `SWELKIE_SEEDS` | Number of hunts for each `durable_raft` case | 5 |
 
+#[path = "../tests/common/buggy_raft.rs"]
+mod buggy_raft;
 mod notes;
 #[path = "../tests/common/runtimes.rs"]
 #[expect(dead_code, reason = "this benchmark uses its own list of nodes")]
 mod runtimes;
 
 use std::cell::Cell;
-use std::fmt;
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
+use std::{env, fmt};
 
 use divan::Bencher;
+use itertools::Itertools;
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
 use tempfile::TempDir;
 
 const TIMEOUT_SECONDS: &str = "60";
@@ -105,7 +122,7 @@ impl Fixture {
         let mut command = Command::new("timeout");
         command
             .args(["--foreground", "--signal=KILL", TIMEOUT_SECONDS])
-            .arg(env!("CARGO_BIN_EXE_swelkie"))
+            .arg(binary())
             .args(arguments.split(' '))
             .args(["-w", self.bug.workload])
             .args((self.bug.argument == Some("race")).then_some("--node-count=1"))
@@ -129,6 +146,20 @@ impl Fixture {
 fn seeds() -> impl Fn() -> u64 {
     let next = Cell::new(10_000);
     move || next.replace(next.get() + 10_000)
+}
+
+/// Returns the path of the `swelkie` binary to measure.
+fn binary() -> OsString {
+    env::var_os("SWELKIE_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_swelkie").into())
+}
+
+/// Returns the positive integer in the environment variable `name`, or `default` if it is unset.
+fn setting(name: &str, default: usize) -> usize {
+    let Ok(text) = env::var(name) else {
+        return default;
+    };
+    let value = text.parse().ok().filter(|&value| value > 0);
+    value.unwrap_or_else(|| panic!("invalid {name}: expected a positive integer, found `{text}`"))
 }
 
 fn main() {
@@ -197,5 +228,147 @@ fn shrink(bencher: Bencher, bug: Bug) {
                 notes::add(format!("    {line}"));
             }
         }
+    });
+}
+
+/// A variant of the `buggy_raft` example, and the factor by which its timers are slowed.
+#[derive(Clone, Copy)]
+struct RaftCase {
+    variant: &'static str,
+    timer_scale: u32,
+}
+
+/// The result of one hunt on a [`RaftCase`].
+struct RaftHunt {
+    /// Whether the hunt found a safety violation. Other findings do not identify the bug.
+    found: bool,
+    /// The CPU time of Swelkie and the nodes, until the violation or the end of the hunt.
+    cpu_seconds: f64,
+    /// The causes that a hunt without a safety violation reported.
+    other_causes: Vec<String>,
+}
+
+impl RaftCase {
+    fn all() -> impl Iterator<Item = RaftCase> {
+        let variants = buggy_raft::CORRECT
+            .into_iter()
+            .chain(buggy_raft::BUGS.map(|(bug, _)| bug));
+        variants
+            .cartesian_product([1, 10])
+            .map(|(variant, timer_scale)| RaftCase {
+                variant,
+                timer_scale,
+            })
+    }
+
+    /// Runs `swelkie hunt` with default flags until it finds a safety violation.
+    fn hunt(self, seed: u64, budget_seconds: usize) -> RaftHunt {
+        let is_violation = |text: &str| {
+            buggy_raft::SAFETY_VIOLATIONS
+                .iter()
+                .any(|kind| text.contains(kind))
+        };
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let results = directory.path().join("results.json");
+        let arguments = format!(
+            "hunt -w lin-kv --json --budget {budget_seconds} --seed {seed} {} {} --bin",
+            self.variant, self.timer_scale
+        );
+        let mut command = Command::new(binary());
+        command
+            .args(arguments.split(' '))
+            .arg(&*buggy_raft::PROGRAM)
+            .current_dir(directory.path())
+            .env("TMPDIR", directory.path())
+            .stdout(File::create(&results).expect("the directory is writable"))
+            .stderr(Stdio::piped());
+
+        let start = child_cpu_seconds();
+        let mut hunt = command.spawn().expect("swelkie starts");
+        // The hunt reports each new cause on stderr. Killing it excludes the time for shrinking.
+        let mut stderr = String::new();
+        let mut reader = BufReader::new(hunt.stderr.take().expect("piped"));
+        while !is_violation(&stderr) && reader.read_line(&mut stderr).expect("UTF-8") > 0 {}
+        let found = is_violation(&stderr);
+        if found {
+            hunt.kill().expect("the process exists");
+        }
+        let status = hunt.wait().expect("the process exits");
+        let cpu_seconds = child_cpu_seconds() - start;
+
+        let mut other_causes = Vec::new();
+        if !found {
+            let results = fs::read(results).expect("the file exists");
+            let results: Value = serde_json::from_slice(&results)
+                .unwrap_or_else(|_| panic!("swelkie failed ({status}): {stderr}"));
+            let findings = results["findings"].as_array().expect("a list of findings");
+            other_causes.extend(findings.iter().map(|finding| finding["cause"].to_string()));
+            assert!(
+                !other_causes.iter().any(|cause| is_violation(cause)),
+                "the hunt did not report its finding on stderr"
+            );
+            other_causes.extend((status.code() == Some(2)).then(|| "no verdict".to_owned()));
+        }
+        RaftHunt {
+            found,
+            cpu_seconds,
+            other_causes,
+        }
+    }
+}
+
+impl fmt::Display for RaftCase {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "{}/x{}", self.variant, self.timer_scale)
+    }
+}
+
+/// Returns the user and system time of all descendants that have been reaped.
+fn child_cpu_seconds() -> f64 {
+    // SAFETY: `rusage` consists of integers, and getrusage(2) writes only to its argument.
+    let usage = unsafe {
+        let mut usage = std::mem::zeroed();
+        libc::getrusage(libc::RUSAGE_CHILDREN, &raw mut usage);
+        usage
+    };
+    let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
+    seconds(usage.ru_utime) + seconds(usage.ru_stime)
+}
+
+/// Hunts for one Raft bug with several seeds. The notes show the find rate and the CPU times.
+///
+/// A miss ranks above every find, and its time is a lower bound, marked with `>`. The correct
+/// variants must have no finds and no other findings.
+#[divan::bench(args = RaftCase::all(), sample_count = 1, sample_size = 1)]
+fn durable_raft(bencher: Bencher, case: RaftCase) {
+    let (count, budget) = (setting("SWELKIE_SEEDS", 5), setting("SWELKIE_BUDGET", 60));
+    LazyLock::force(&buggy_raft::PROGRAM);
+    bencher.bench_local(|| {
+        let seed = seeds();
+        let mut hunts: Vec<RaftHunt> = (0..count).map(|_| case.hunt(seed(), budget)).collect();
+        hunts.sort_by(|a, b| {
+            b.found
+                .cmp(&a.found)
+                .then(a.cpu_seconds.total_cmp(&b.cpu_seconds))
+        });
+        let time = |hunt: &RaftHunt| {
+            format!(
+                "{}{:.1}",
+                if hunt.found { "" } else { ">" },
+                hunt.cpu_seconds
+            )
+        };
+        let mut note = format!(
+            "{:<22}found {}/{count}  median {:>6} CPU s  ({})",
+            case.to_string(),
+            hunts.iter().filter(|hunt| hunt.found).count(),
+            time(&hunts[count / 2]),
+            hunts.iter().map(time).join(" "),
+        );
+        let others: BTreeSet<_> = hunts.iter().flat_map(|hunt| &hunt.other_causes).collect();
+        if !others.is_empty() {
+            note += &format!("  other findings: {}", others.iter().join(", "));
+        }
+        notes::add(note);
     });
 }

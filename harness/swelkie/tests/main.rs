@@ -3,6 +3,8 @@
 //! To run one module, pass its name: `cargo test -p swelkie --test main storms`.
 
 mod bad_nodes;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod buggy_raft;
 mod causes;
 mod ci;
 mod client_programs;

@@ -2,6 +2,7 @@
 //! programs under `tests/nodes`.
 #![allow(dead_code, reason = "some helpers are unused on some platforms")]
 
+pub(crate) mod buggy_raft;
 pub(crate) mod files;
 pub(crate) mod invariants;
 pub(crate) mod runtimes;
