@@ -30,6 +30,7 @@ mod node_assertions;
 mod perfetto_command;
 mod process_faults;
 mod propagation;
+mod recipes;
 mod registers;
 mod reports;
 mod schedules;
