@@ -14,6 +14,7 @@
 //! the size of each read.
 
 use compact_str::CompactString;
+use serde::{Deserialize, Serialize};
 
 use crate::value_table::{ValueId, ValueTable};
 
@@ -21,7 +22,8 @@ use crate::value_table::{ValueId, ValueTable};
 pub type Nanos = u64;
 
 /// The completion type of an operation, as in Jepsen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Outcome {
     /// The operation never completed.
     Pending,

@@ -64,6 +64,7 @@ pub mod availability;
 mod canonical;
 pub mod catalog;
 pub mod counter;
+pub mod counterexample;
 pub mod coverage;
 pub mod echo;
 mod history;

@@ -17,6 +17,7 @@ mod cycles;
 mod dag;
 mod decide;
 mod dependencies;
+mod diagram;
 mod evidence;
 mod explain;
 mod graph;
@@ -41,6 +42,7 @@ use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::units::timestamp;
 
 use crate::catalog::{MetricCatalog, MetricKind};
+use crate::counterexample::Counterexample;
 use crate::history::{History, Outcome, Value};
 use crate::liveness;
 use crate::verdict::{Anomaly, Validity, Verdict};
@@ -203,7 +205,7 @@ fn report_anomalies(
             for evidence in &findings.examples {
                 verdict.add_anomaly(
                     Validity::Invalid,
-                    anomaly(history, analysis.log, kind, evidence),
+                    anomaly(history, analysis, kind, evidence),
                 );
             }
             match findings.omitted() {
@@ -288,10 +290,11 @@ fn undecided(model: Model) -> Anomaly {
 
 fn anomaly(
     history: &History,
-    log: &TransactionLog,
+    analysis: &Analysis,
     kind: &'static str,
     evidence: &Evidence,
 ) -> Anomaly {
+    let log = analysis.log;
     let operation = |&transaction: &u32| log.transactions[transaction as usize].operation;
     let operations: Vec<usize> = evidence.transactions.iter().map(operation).collect();
     let last = operations.iter().map(|&index| &history.operations[index]);
@@ -309,7 +312,10 @@ fn anomaly(
         );
         text += &format!("\nand {more}; see the JSON results");
     }
-    let mut anomaly = Anomaly::new(kind, text).with_operations(operations);
+    let transactions = diagram::build(history, log, &analysis.versions, evidence);
+    let mut anomaly = Anomaly::new(kind, text)
+        .with_operations(operations)
+        .with_counterexample(Counterexample::Transactions(transactions));
     if let Some(key) = evidence.key {
         anomaly = anomaly.with_value(log.interned.text(key));
     }

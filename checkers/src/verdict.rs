@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::counterexample::Counterexample;
 use crate::history::{History, Nanos};
 use crate::value_table::ValueId;
 
@@ -46,6 +47,9 @@ pub struct Anomaly {
     /// The name of the [node assertion](crate::node_assertions) that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assertion: Option<String>,
+    /// The evidence in structured form, for linearizability and transaction anomalies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counterexample: Option<Box<Counterexample>>,
     /// If set, this entry is a placeholder for that many anomalies that are not listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
@@ -68,6 +72,7 @@ impl Anomaly {
             time: None,
             operations: Vec::new(),
             assertion: None,
+            counterexample: None,
             omitted: None,
             provisional: false,
         }
@@ -109,6 +114,13 @@ impl Anomaly {
     #[must_use]
     pub(crate) fn with_time(mut self, time: Nanos) -> Anomaly {
         self.time = Some(time);
+        self
+    }
+
+    /// Sets the structured evidence.
+    #[must_use]
+    pub(crate) fn with_counterexample(mut self, counterexample: Counterexample) -> Anomaly {
+        self.counterexample = Some(Box::new(counterexample));
         self
     }
 

@@ -5,12 +5,13 @@ use std::fmt::Write as _;
 use swelkie_protocol::text::{alternatives, counted, short};
 use swelkie_protocol::units::timestamp;
 
-use super::Position;
 use super::accesses::{Accesses, KeyAccess, NO_KEY};
 use super::chains::{Guarantee, INITIAL};
 use super::excerpt::Excerpt;
 use super::keys::{Rejections, Violation};
 use super::models::{Access, Value};
+use super::{Position, timeline};
+use crate::counterexample::Counterexample;
 use crate::history::{History, Operation};
 use crate::value_table::ValueId;
 use crate::verdict::Anomaly;
@@ -29,7 +30,7 @@ const EVENT_WIDTH: usize = 3;
 /// Returns the anomaly for a violation. Its operations are a counterexample on their own, and the
 /// first one is the operation that the text blames.
 pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Violation) -> Anomaly {
-    let counterexample = Counterexample {
+    let explainer = Explainer {
         history,
         accesses,
         entries: key_entries(accesses, violation.key),
@@ -38,17 +39,17 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
         let ignored = entry.rejected && violation.rejections == Rejections::Irrelevant;
         entry.call.begin < violation.prefix_end && !ignored
     };
-    let entries: Vec<&KeyAccess> = counterexample.entries.iter().filter(relevant).collect();
+    let entries: Vec<&KeyAccess> = explainer.entries.iter().filter(relevant).collect();
     let calls: Vec<_> = entries.iter().map(|entry| entry.call.clone()).collect();
     let excerpt = Excerpt::new(&calls, violation.prefix_end);
     let shown: Vec<&KeyAccess> = excerpt.calls.iter().map(|&index| entries[index]).collect();
     let failing = entries[excerpt.blamed];
-    let mut text = counterexample.describe(failing);
+    let mut text = explainer.describe(failing);
     if excerpt.possible.is_empty() {
         text.push_str(", but no linearization allows this");
     } else {
         let listed = excerpt.possible.iter().take(MAX_LISTED_VALUES);
-        let listed: Vec<String> = listed.map(|&value| counterexample.value(value)).collect();
+        let listed: Vec<String> = listed.map(|&value| explainer.value(value)).collect();
         let listed = alternatives(listed.iter().map(String::as_str), "");
         let _ = write!(text, ", but the value at that point could only be {listed}");
         if excerpt.possible.len() > MAX_LISTED_VALUES {
@@ -63,16 +64,16 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
     if excerpt.any_initial_value {
         text.push_str("any initial value");
     } else {
-        let _ = write!(text, "the initial value {}", counterexample.value(INITIAL));
+        let _ = write!(text, "the initial value {}", explainer.value(INITIAL));
     }
     if let Some(expected) = failing.call.operation.expected()
         && expected != INITIAL
-        && !counterexample.has_writer(expected, failing)
+        && !explainer.has_writer(expected, failing)
     {
         let _ = write!(
             text,
             "; no other operation had written {}",
-            counterexample.value(expected)
+            explainer.value(expected)
         );
     }
     let caused_by_rejection = violation.rejections == Rejections::Essential;
@@ -80,7 +81,7 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
         text.push_str(
             ". Maelstrom would accept this history: it does not check rejected operations",
         );
-    } else if let Some(guarantees) = counterexample.weaker_guarantees() {
+    } else if let Some(guarantees) = explainer.weaker_guarantees() {
         text.push_str(". ");
         text.push_str(&guarantees);
     }
@@ -89,10 +90,11 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
         let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
         let _ = write!(text, "\n  ({hidden} not shown; see the JSON results)");
     }
-    text.push_str(&counterexample.draw(&shown[hidden..]));
+    text.push_str(&explainer.draw(&shown[hidden..]));
     let blamed = failing.operation as usize;
     let others = shown.iter().map(|entry| entry.operation as usize);
-    let operation = counterexample.operation(failing);
+    let operation = explainer.operation(failing);
+    let register = timeline::build(history, accesses, &entries, &calls, &excerpt);
     Anomaly::new(
         if caused_by_rejection {
             WRONGLY_REJECTED
@@ -102,6 +104,7 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
         text,
     )
     .with_value(accesses.keys.text(violation.key))
+    .with_counterexample(Counterexample::Register(register))
     .with_node(history, operation.node)
     .with_time(operation.completed.unwrap_or(operation.invoked))
     .with_operations(std::iter::once(blamed).chain(others.filter(|&index| index != blamed)))
@@ -141,14 +144,14 @@ fn key_entries(accesses: &Accesses, key: ValueId) -> &[KeyAccess] {
     &entries[begin..end]
 }
 
-struct Counterexample<'a> {
+struct Explainer<'a> {
     history: &'a History,
     accesses: &'a Accesses,
     /// The accesses of the key, in invocation order.
     entries: &'a [KeyAccess],
 }
 
-impl<'a> Counterexample<'a> {
+impl<'a> Explainer<'a> {
     fn operation(&self, entry: &KeyAccess) -> &'a Operation {
         &self.history.operations[entry.operation as usize]
     }

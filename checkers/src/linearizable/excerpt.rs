@@ -33,6 +33,8 @@ const MAX_UNRELATED_WRITES: usize = 4;
 pub(super) struct Excerpt {
     /// The calls, in invocation order.
     pub calls: Vec<usize>,
+    /// The calls that contradict each other, whichever of the others take effect.
+    pub required: Vec<usize>,
     /// The call to blame: the last failed cas if the contradiction needs one, and otherwise the
     /// last read or cas.
     pub blamed: usize,
@@ -60,8 +62,9 @@ impl Excerpt {
             })
             .expect("writes alone are linearizable");
         let possible = window.possible_values(blamed, &mut { STAGE_BUDGET });
-        let mut shown = [window.required, window.optional].concat();
-        shown.extend(window.anchor);
+        let mut required = window.required;
+        required.extend(window.anchor);
+        let mut shown = [&required[..], &window.optional].concat();
         // For context, show where a stale value came from.
         if let Some(stale) = calls[blamed].operation.expected() {
             let is_source = |&index: &usize| {
@@ -74,6 +77,7 @@ impl Excerpt {
         shown.sort_unstable();
         Excerpt {
             calls: shown,
+            required,
             blamed,
             possible: possible.unwrap_or_default(),
             any_initial_value: window.anchor.is_some(),

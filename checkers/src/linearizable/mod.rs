@@ -29,9 +29,11 @@ mod evidence;
 mod excerpt;
 pub mod keys;
 pub mod models;
+mod order;
 mod search;
 mod slots;
 mod stale;
+mod timeline;
 
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::proof::Case;
 use crate::value_table::ValueId;
 use crate::verdict::{Findings, MAX_EXAMPLES};
 
@@ -12,6 +13,8 @@ pub(super) struct Evidence {
     pub key: Option<ValueId>,
     /// The transactions that the text mentions, as indices into the log.
     pub transactions: Vec<u32>,
+    /// The forbidden cycles, if the anomaly consists of any.
+    pub cases: Vec<Case>,
 }
 
 /// The anomalies found in a history, by kind.

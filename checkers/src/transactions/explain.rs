@@ -8,12 +8,13 @@ use super::log::TransactionLog;
 use super::proof::{Case, Proof};
 use super::search::{Cycle, CycleStep};
 use super::versions::{UNKNOWN, VersionId, Versions};
+use crate::counterexample::DependencyKind;
 
 /// The maximum number of steps of a cycle that are shown.
-const MAX_STEPS: usize = 12;
+pub(super) const MAX_STEPS: usize = 12;
 
 /// The number of cases of a proof that are shown.
-const MAX_CASES: usize = 12;
+pub(super) const MAX_CASES: usize = 12;
 
 /// Explains why every order of the writes leads to a forbidden cycle.
 ///
@@ -75,6 +76,7 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
         text,
         key: keys.first().copied(),
         transactions,
+        cases: proof.clone(),
     }
 }
 
@@ -116,10 +118,14 @@ pub(super) fn cycle(log: &TransactionLog, versions: &Versions, cycle: &Cycle) ->
         ),
         key: key.map(|step| versions.list[step.version as usize].key),
         transactions,
+        cases: vec![Case {
+            assumptions: Vec::new(),
+            cycle: cycle.clone(),
+        }],
     }
 }
 
-fn describe_step(log: &TransactionLog, versions: &Versions, step: &CycleStep) -> String {
+pub(super) fn describe_step(log: &TransactionLog, versions: &Versions, step: &CycleStep) -> String {
     let (from, to) = (log.name(step.from), log.name(step.to));
     if step.version == UNKNOWN {
         return match step.kind {
@@ -174,11 +180,17 @@ fn later_reader(log: &TransactionLog, versions: &Versions, edge: &CycleStep) -> 
 }
 
 fn short_name(kind: u16) -> &'static str {
+    dependency_kind(kind).name()
+}
+
+pub(super) fn dependency_kind(kind: u16) -> DependencyKind {
     match kind {
-        kind::WW | kind::WW_INDETERMINATE | kind::WW_PROCESS | kind::WW_REALTIME => "ww",
-        kind::WR => "wr",
-        kind::PROCESS => "process",
-        kind::REALTIME => "realtime",
-        _ => "rw",
+        kind::WW | kind::WW_INDETERMINATE | kind::WW_PROCESS | kind::WW_REALTIME => {
+            DependencyKind::Ww
+        }
+        kind::WR => DependencyKind::Wr,
+        kind::PROCESS => DependencyKind::Process,
+        kind::REALTIME => DependencyKind::Realtime,
+        _ => DependencyKind::Rw,
     }
 }

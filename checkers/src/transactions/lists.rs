@@ -119,6 +119,7 @@ fn append_order(
         ),
         key: Some(key),
         transactions: vec![reader],
+        cases: Vec::new(),
     };
     let (mut latest, mut aborted) = (order.last, None);
     for (index, &value) in log.values(step as usize).iter().enumerate() {
@@ -175,6 +176,7 @@ fn dirty_update(
         ),
         key: Some(key),
         transactions: vec![aborted, writer],
+        cases: Vec::new(),
     }
 }
 
@@ -243,6 +245,7 @@ fn check_append_order(
             ),
             key: Some(key),
             transactions: vec![writer, reader],
+            cases: Vec::new(),
         }
     });
 }
@@ -287,6 +290,7 @@ fn incompatible(log: &TransactionLog, step: usize, longest: usize) -> Evidence {
         ),
         key: Some(log.steps[step].key),
         transactions: readers.into(),
+        cases: Vec::new(),
     }
 }
 
@@ -307,6 +311,7 @@ fn check_internal(
             text: format!("{} {message}", log.name(transaction)),
             key: Some(key),
             transactions: vec![transaction],
+            cases: Vec::new(),
         }
     };
     if log.steps[step].is_write {

@@ -58,6 +58,7 @@ fn step_evidence(log: &TransactionLog, step: usize, message: &str) -> Evidence {
         text: format!("{} {message}", log.name(transaction)),
         key: Some(log.steps[step].key),
         transactions: vec![transaction],
+        cases: Vec::new(),
     }
 }
 
@@ -193,5 +194,6 @@ fn cyclic_versions(
         ),
         key: Some(key),
         transactions: writers.map(|version| version.writer).collect(),
+        cases: Vec::new(),
     }
 }

@@ -68,6 +68,7 @@ pub(super) fn aborted_read(
         ),
         key: Some(key),
         transactions: vec![writer, reader],
+        cases: Vec::new(),
     }
 }
 
@@ -90,6 +91,7 @@ fn intermediate_read(
         ),
         key: Some(key),
         transactions: vec![writer, reader],
+        cases: Vec::new(),
     }
 }
 
@@ -116,5 +118,6 @@ fn lost_update(log: &TransactionLog, versions: &Versions, group: &[(VersionId, u
         ),
         key: Some(key),
         transactions: group.iter().map(|&(_, reader)| reader).take(8).collect(),
+        cases: Vec::new(),
     }
 }

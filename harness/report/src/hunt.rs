@@ -4,12 +4,13 @@
 use std::path::Path;
 use std::time::Duration;
 
-use maud::{DOCTYPE, PreEscaped, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::causes::Cause;
 use swelkie_store::report::Report;
 
+use crate::counterexample;
 use crate::summary::{BAD, SummaryWriter, safe, warnings};
 
 /// The results of a finished hunt.
@@ -75,6 +76,24 @@ impl HuntFinding {
             .collect()
     }
 
+    /// Renders the description and the first counterexample. A counterexample includes the text of
+    /// its anomaly, so that text is not repeated.
+    fn evidence(&self) -> Markup {
+        let cause = self.cause();
+        let first = cause.and_then(|cause| self.report.anomalies.get(*cause.anomalies.first()?));
+        let figure = first.and_then(|first| counterexample::figure(first, (&self.report).into()));
+        let is_repeated = figure.is_some() && cause.is_some_and(|cause| cause.text.is_empty());
+        let description = self.description();
+        html! {
+            @if let Some((first, rest)) = description.split_first().filter(|_| !is_repeated) {
+                p { (first) }
+                // The further lines can be a diagram, whose columns must stay aligned.
+                @if !rest.is_empty() { pre.evidence { (rest.join("\n")) } }
+            }
+            @if let Some(figure) = figure { (figure) }
+        }
+    }
+
     fn size_reduction(&self) -> String {
         safe(&self.sizes.join(" → "))
     }
@@ -129,7 +148,7 @@ impl HuntSummary {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (self.headline) }
-                    style { (PreEscaped(crate::LIST_STYLE)) }
+                    style { (PreEscaped(crate::LIST_STYLE)) (PreEscaped(counterexample::STYLE)) }
                 }
                 body { main {
                     h1 { (self.headline) }
@@ -141,7 +160,7 @@ impl HuntSummary {
                     }
                     @for finding in &self.causes {
                         h2.state.invalid { (safe(&finding.key)) }
-                        @for line in finding.description() { p { (line) } }
+                        (finding.evidence())
                         p { a href=[link(finding)] { "Minimized run" } ": " (finding.size_reduction()) }
                         p { code { (safe(&finding.report.run.command)) } }
                     }

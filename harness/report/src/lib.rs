@@ -28,6 +28,7 @@
 //! ```
 
 pub mod ci;
+mod counterexample;
 pub mod export;
 pub mod html;
 pub mod hunt;

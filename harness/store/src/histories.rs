@@ -120,6 +120,8 @@ struct Reader<'a> {
     now: Nanos,
     last_timestamp: Nanos,
     time_decreased: bool,
+    /// `true` if an event has no timestamp, so that its time is made up.
+    time_missing: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -144,6 +146,7 @@ impl<'a> Reader<'a> {
             now: 0,
             last_timestamp: 0,
             time_decreased: false,
+            time_missing: false,
         };
         let mut bytes = Vec::new();
         input.read_to_end(&mut bytes)?;
@@ -229,6 +232,7 @@ impl<'a> Reader<'a> {
         } else if text == "null" || text.parse::<f64>().is_ok() {
             // Jepsen writes -1 for no time, and a fraction is not in nanoseconds.
             self.now += TICK;
+            self.time_missing = true;
         } else {
             return Err(unexpected("time", time, "nanoseconds"));
         }

@@ -12,6 +12,7 @@ mod command_line;
 mod common;
 mod compare;
 mod corners;
+mod counterexamples;
 mod coverage;
 mod custom_checkers;
 mod exports;

@@ -6,10 +6,11 @@ use proptest::prelude::*;
 
 use super::searches::Workload;
 use super::{CASES, access, brute_force, calls, sequence, with_unique_values};
+use crate::counterexample::{Counterexample, Reason};
 use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Value};
 use crate::linearizable::models::{Access, Register};
 use crate::linearizable::slots::events;
-use crate::linearizable::{Call, keys};
+use crate::linearizable::{Call, Model as _, keys};
 use crate::verdict::{Anomaly, Validity};
 
 proptest! {
@@ -69,6 +70,7 @@ proptest! {
         prop_assert_eq!(verdict.validity == Validity::Invalid, invalid);
         if invalid {
             assert_counterexample(&calls, &verdict.anomalies[0], |index| restored >> index & 1 == 1);
+            assert_timeline(&calls, &verdict.anomalies[0]);
         }
     }
 }
@@ -95,6 +97,61 @@ fn assert_counterexample(
             let valid = brute_force(&Register { initial }, &excerpt);
             assert!(!valid, "from {initial}: {anomaly:#?} {calls:#?}");
         }
+    }
+}
+
+/// Asserts that the order of an anomaly's counterexample is valid, that its operations are not
+/// linearizable, and that its reason is true.
+fn assert_timeline(calls: &[Call<Access>], anomaly: &Anomaly) {
+    let Some(Counterexample::Register(timeline)) = anomaly.counterexample.as_deref() else {
+        panic!("{anomaly:#?}");
+    };
+    let context = format!("{timeline:#?} {calls:#?}");
+    let precedes = |a: usize, b: usize| calls[a].end.is_some_and(|end| end < calls[b].begin);
+    for (position, &later) in timeline.order.iter().enumerate() {
+        let mut earlier = timeline.order[..position].iter();
+        assert!(
+            !earlier.any(|&earlier| precedes(later, earlier)),
+            "{context}"
+        );
+    }
+    let values = calls.iter().filter_map(|call| call.operation.expected());
+    let initial: Vec<u32> = values
+        .filter(|_| timeline.initial.is_none())
+        .chain([0])
+        .collect();
+    let replay = |&initial: &u32| {
+        let step =
+            |value, &index: &usize| Register { initial }.step(&value, &calls[index].operation);
+        timeline.order.iter().try_fold(initial, step)
+    };
+    assert!(
+        initial.iter().any(|value| replay(value).is_some()),
+        "{context}"
+    );
+    let listed = timeline
+        .operations
+        .iter()
+        .map(|listed| calls[listed.origin.index].clone());
+    let listed: Vec<_> = listed.collect();
+    for &initial in &initial {
+        assert!(!brute_force(&Register { initial }, &listed), "{context}");
+    }
+
+    let offender = timeline.offender;
+    let observed = calls[offender].operation.expected();
+    let mut writes = (0..calls.len()).filter(|&index| {
+        let access = calls[index].operation;
+        access.written() == observed && access.expected() != observed && !precedes(offender, index)
+    });
+    match timeline.reason {
+        Reason::Stale { newer, .. } => {
+            assert!(precedes(newer, offender), "{context}");
+            assert_ne!(calls[newer].operation.result(), observed, "{context}");
+            assert!(writes.all(|write| precedes(write, newer)), "{context}");
+        }
+        Reason::Unwritten => assert_eq!(writes.next(), None, "{context}"),
+        Reason::Conflict { .. } => {}
     }
 }
 

@@ -30,8 +30,11 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use swelkie_checkers::Verdict;
 use swelkie_store::archive::{Archive, Window};
+use swelkie_store::report::Report;
 
+use crate::counterexample::Cluster;
 use data::ReportData;
 
 /// Size limits for an HTML report.
@@ -82,6 +85,19 @@ pub fn render(archive: &Archive, options: &HtmlOptions) -> HtmlReport {
         messages: data.messages,
         omissions: data.omissions,
     }
+}
+
+/// Renders the HTML report of a checked history, which is named `source`. If the history belongs to
+/// a stored `run`, the report also shows the faults of that run.
+#[must_use]
+pub fn render_history(
+    workload: &str,
+    source: &str,
+    verdict: &Verdict,
+    run: Option<&Report>,
+) -> String {
+    let cluster = run.map(Cluster::from).unwrap_or_default();
+    template::render_history(workload, source, verdict, cluster)
 }
 
 /// Writes `report` to `path` atomically, so a reader sees either the old file or the new one.

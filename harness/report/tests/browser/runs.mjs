@@ -39,6 +39,10 @@ export const RUNS = {
   noMessages: { status: 1, args: [...flood, "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1", "--no-messages"] },
   // Many kinds of faults at once.
   allFaults: { status: 0, args: [...retry, "--latency", "100", "--time-limit", "20", "--nemesis", "partition,one-way,hold,loss,duplicate,reorder,latency,slow,bandwidth,kill,stop,pause,restart", "--nemesis-interval", "2", "--seed", "1"] },
+  // A deposed leader in the minority partition answers reads.
+  staleReads: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "2", "--no-messages"] },
+  // Transactions overwrite each other, which causes cycles and other anomalies.
+  lostUpdates: { status: 1, args: ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--latency", "10", "--rate", "100", "--time-limit", "5", "--seed", "1"] },
   // About 100,000 messages.
   large: { status: 1, args: ["-w", "broadcast", "--builtin", "flood", "--sim", "--node-count", "25", "--topology", "total", "--latency", "20", "--time-limit", "10", "--rate", "38", "--nemesis", "partition,pause", "--nemesis-interval", "2", "--seed", "3"] },
 };

@@ -57,6 +57,7 @@ pub fn check_from(
             "`time` decreases in places; events were checked in the order of the file",
         );
     }
+    reader.remove_placeholders(&mut verdict);
     verdict.metrics.0.extend(stats::metrics(&reader.history).0);
     headline::describe_valid(
         workload,
@@ -78,6 +79,21 @@ fn is_ok(operation: &Operation) -> bool {
 }
 
 impl Reader<'_> {
+    /// Removes the nodes and times that the history does not state from the counterexamples.
+    fn remove_placeholders(&self, verdict: &mut Verdict) {
+        let anomalies = verdict.anomalies.iter_mut();
+        let counterexamples = anomalies.filter_map(|anomaly| anomaly.counterexample.as_mut());
+        for origin in counterexamples.flat_map(|counterexample| counterexample.origins_mut()) {
+            let operation = &self.history.operations[origin.index];
+            if self.placeholders.get(&operation.process) == Some(&operation.node) {
+                origin.node = None;
+            }
+            if self.time_missing || self.time_decreased {
+                (origin.invoked, origin.completed) = (None, None);
+            }
+        }
+    }
+
     /// Returns the reads on which the final state was checked.
     fn final_reads(&self) -> FinalReads {
         let nodes = &self.history.nodes;

@@ -1,6 +1,6 @@
 //! `swelkie check`: checks a history recorded by Swelkie or by another tool.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::PathBuf;
 
@@ -9,10 +9,10 @@ use clap::Args;
 use swelkie_checkers::Validity;
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
-use swelkie_report::summary;
+use swelkie_report::{html, summary};
 use swelkie_store::archive::Archive;
 use swelkie_store::histories::{self, InitialValue};
-use swelkie_store::report::CheckerOptions;
+use swelkie_store::report::Report;
 use swelkie_workloads::registry::{self, Options};
 
 use super::arguments::DuplicateRule;
@@ -25,6 +25,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or EDN
   swelkie check -w kafka store/latest/history.jsonl          recheck a stored run
+  swelkie check -w lin-kv history.edn --report report.html   draw the counterexamples
   zcat history.jsonl.gz | swelkie check -w txn-list-append - read from stdin
 
 Each line is an event, such as {\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[7,null]}.
@@ -48,25 +49,28 @@ pub(crate) struct CheckArguments {
     /// Start every register with this JSON or EDN value (lin-kv, txn-rw-register) [default: null]
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial_value: Option<InitialValue>,
+    /// Write an HTML report with the counterexamples to this file
+    #[arg(long, value_name = "FILE")]
+    report: Option<PathBuf>,
     /// Print the verdict as JSON
     #[arg(long)]
     json: bool,
 }
 
 impl CheckArguments {
-    /// Returns the options of the run whose history is being checked, if there is such a run.
-    fn stored_options(&self) -> Option<CheckerOptions> {
+    /// Returns the report of the run whose history is being checked, if there is such a run.
+    fn stored_run(&self) -> Option<Report> {
         let directory = self
             .file
             .ends_with("history.jsonl")
             .then(|| self.file.with_file_name("."))?;
-        let plan = Archive::open(&directory).ok()?.report.plan;
-        (plan.workload == self.workload).then_some(plan.checker)
+        let report = Archive::open(&directory).ok()?.report;
+        (report.plan.workload == self.workload).then_some(report)
     }
 
     /// Returns the workload's options. Flags take precedence over a stored run's options.
-    fn options(&self) -> Result<Options> {
-        let stored = self.stored_options().unwrap_or_default();
+    fn options(&self, run: Option<&Report>) -> Result<Options> {
+        let stored = run.map(|run| run.plan.checker.clone()).unwrap_or_default();
         let mut options = Options::default();
         let mut models = values::isolation_levels(&self.consistency_models, &self.workload)?;
         if models.is_empty() {
@@ -92,7 +96,8 @@ impl CheckArguments {
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
 pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
-    let options = arguments.options().map_err(usage_error)?;
+    let run = arguments.stored_run();
+    let options = arguments.options(run.as_ref()).map_err(usage_error)?;
     let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
     if !workload.schema().is_checked() {
         bail_usage!("the workload {} has no history checker", workload.name());
@@ -117,7 +122,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
         ),
     };
     let verdict = histories::check_from(&mut *input, &*workload, initial)
-        .context(name)
+        .with_context(|| name.clone())
         .map_err(usage_error)?;
     let text = match arguments.json {
         true => serde_json::to_string_pretty(&verdict)? + "\n",
@@ -132,6 +137,17 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
         }
     };
     print(&text)?;
+    if let Some(file) = &arguments.report {
+        let report = html::render_history(workload.name(), &name, &verdict, run.as_ref());
+        fs::write(file, report)
+            .with_context(|| {
+                format!(
+                    "cannot write {}",
+                    terminal::display_name(&file.to_string_lossy())
+                )
+            })
+            .map_err(usage_error)?;
+    }
     Ok(match verdict.validity {
         Validity::Valid => 0,
         Validity::Invalid => 1,

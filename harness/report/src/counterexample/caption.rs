@@ -1,0 +1,203 @@
+//! The heading and the explanation of a timeline.
+
+use std::time::Duration;
+
+use maud::{Markup, html};
+use swelkie_checkers::Outcome;
+use swelkie_checkers::counterexample::{Action, Origin, Reason, Register, RegisterOperation};
+use swelkie_engine::FaultRecord;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::alternatives;
+use swelkie_protocol::units::short_duration;
+
+use super::{Cluster, client_and_node, describe_origin, name};
+
+/// The maximum number of possible values that an explanation lists.
+const MAX_POSSIBLE_VALUES: usize = 6;
+
+/// Returns the operation that has `index` in the history.
+pub(super) fn find(register: &Register, index: usize) -> Option<&RegisterOperation> {
+    (register.operations.iter()).find(|operation| operation.origin.index == index)
+}
+
+/// Returns a short label for an operation, such as `cas 1→2`.
+pub(super) fn label(operation: &RegisterOperation) -> String {
+    match &operation.action {
+        Action::Read { .. } if operation.origin.outcome == Outcome::Fail => {
+            "read: not found".to_owned()
+        }
+        Action::Read { value } => format!("read {}", name(value)),
+        Action::Write { value } => format!("write {}", name(value)),
+        Action::Cas { from, to } => format!("cas {}→{}", name(from), name(to)),
+        Action::RejectedCas { from } => format!("cas from {} rejected", name(from)),
+    }
+}
+
+/// Returns a heading such as `Stale read on n0 while it was in the minority partition`.
+pub(super) fn heading(
+    register: &Register,
+    offender: &RegisterOperation,
+    cluster: Cluster,
+) -> String {
+    let what = match (&register.reason, &offender.action) {
+        (Reason::Stale { .. }, Action::Read { .. }) => "Stale read",
+        (Reason::Stale { .. }, _) => "Cas from a stale value",
+        (Reason::Unwritten, Action::Read { .. }) => "Read of an unwritten value",
+        (Reason::Unwritten, _) => "Cas from an unwritten value",
+        (_, Action::Read { .. }) => "Non-linearizable read",
+        (_, Action::RejectedCas { .. }) => "Non-linearizable rejection of a cas",
+        _ => "Non-linearizable cas",
+    };
+    let Some(node) = &offender.origin.node else {
+        return what.to_owned();
+    };
+    let newer = match register.reason {
+        Reason::Stale { newer, .. } => find(register, newer),
+        _ => None,
+    };
+    let since = newer.and_then(|newer| newer.origin.invoked);
+    let circumstance = circumstance(node, &offender.origin, since, cluster);
+    format!(
+        "{what} on {}{}",
+        name(node),
+        circumstance.unwrap_or_default()
+    )
+}
+
+/// Describes the fault that `node` was under for the whole of `operation`, or else the one that it
+/// recovered from between `since` and the end of the operation.
+fn circumstance(
+    node: &str,
+    operation: &Origin,
+    since: Option<u64>,
+    cluster: Cluster,
+) -> Option<&'static str> {
+    let (invoked, completed) = (Time(operation.invoked?), Time(operation.completed?));
+    let started_by = |fault: &FaultRecord, time| fault.start.is_some_and(|start| start <= time);
+    let lasted_until = |fault: &FaultRecord, time| fault.end.is_none_or(|end| time <= end);
+    let throughout =
+        |fault: &&FaultRecord| started_by(fault, invoked) && lasted_until(fault, completed);
+    let partitions: Vec<&FaultRecord> = (cluster.faults.iter())
+        .filter(|fault| fault.scope.action == "partition")
+        .filter(|fault| started_by(fault, completed) && lasted_until(fault, invoked))
+        .collect();
+    let sides: Vec<Option<Side>> = (partitions.iter().copied().filter(throughout))
+        .map(|fault| side(fault, node, cluster))
+        .collect();
+    // A note means that the fault had no effect on some of its targets.
+    let mut recovered = cluster.faults.iter().filter(|fault| {
+        let ended = fault.end.zip(since);
+        fault.notes.is_empty()
+            && ended.is_some_and(|(end, since)| Time(since) < end && end < completed)
+    });
+    let pauses = |fault: &FaultRecord| {
+        fault.scope.action == "pause" && fault.scope.nodes.iter().any(|name| name == node)
+    };
+    let mut active = cluster.faults.iter().filter(throughout);
+    Some(if sides.contains(&Some(Side::Minority)) {
+        " while it was in the minority partition"
+    } else if recovered.clone().any(|fault| fault.scope.terminates(node)) {
+        " after it restarted"
+    } else if recovered.any(pauses) {
+        " after it was paused"
+    } else if sides == [Some(Side::Majority)] && partitions.len() == 1 {
+        " while it was in the majority partition"
+    } else if !sides.is_empty() {
+        " during a partition"
+    } else if active.any(|fault| fault.scope.skews_clock(node)) {
+        " while its clock was skewed"
+    } else {
+        return None;
+    })
+}
+
+/// The size of one side of a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Side {
+    Minority,
+    Majority,
+}
+
+/// Returns the side of a partition that `node` is on. Returns `None` if the side has exactly half
+/// of the nodes, or if the fault does not divide all nodes into several sides.
+pub(super) fn side(fault: &FaultRecord, node: &str, cluster: Cluster) -> Option<Side> {
+    // Sides can also contain services.
+    let size = |side: &Vec<String>| {
+        (side.iter())
+            .filter(|name| cluster.nodes.contains(name))
+            .count()
+    };
+    let (sides, total) = (&fault.scope.sides, cluster.nodes.len());
+    let own = size(
+        sides
+            .iter()
+            .find(|side| side.iter().any(|name| name == node))?,
+    );
+    let divides = sides.iter().map(size).sum::<usize>() == total && own < total;
+    if fault.scope.action != "partition" || !divides || 2 * own == total {
+        return None;
+    }
+    Some(if 2 * own < total {
+        Side::Minority
+    } else {
+        Side::Majority
+    })
+}
+
+/// Explains why `offender` cannot be linearized.
+pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> Markup {
+    let key = match &register.key {
+        Some(key) => format!("key {}", name(key)),
+        None => "the register".to_owned(),
+    };
+    let mention = |operation: &RegisterOperation| {
+        html! { code { (label(operation)) } " (" (client_and_node(&operation.origin)) ")" }
+    };
+    let observed = match &offender.action {
+        Action::Read { value } | Action::Write { value } => name(value),
+        Action::Cas { from, .. } | Action::RejectedCas { from } => name(from),
+    };
+    let rejected = matches!(offender.action, Action::RejectedCas { .. });
+    html! {
+        code.offender { (label(offender)) } " (" (describe_origin(&offender.origin)) ") needs "
+        (key) @if rejected { " not" } " to be " (observed) ". "
+        @match &register.reason {
+            Reason::Stale { source, newer } => {
+                @match source.and_then(|index| find(register, index)) {
+                    Some(source) => { "That value was last set by " (mention(source)) }
+                    None => "That is the initial value",
+                }
+                @if let Some(newer) = find(register, *newer) {
+                    @match &newer.action {
+                        Action::Read { .. } => { ", but " (mention(newer)) " saw a newer one " }
+                        _ => { ", but " (mention(newer)) " set a newer one " }
+                    }
+                    (lead(&newer.origin, &offender.origin)) "before this operation began"
+                }
+                "."
+            }
+            Reason::Unwritten => "No operation can have set that value by then.",
+            Reason::Conflict { possible } => {
+                @if (1..=MAX_POSSIBLE_VALUES).contains(&possible.len()) {
+                    @let names: Vec<String> = possible.iter().map(|value| name(value)).collect();
+                    "In every valid order of the other operations, the value at that point is "
+                    (alternatives(names.iter().map(String::as_str), "")) "."
+                } @else {
+                    "No valid order of the other operations allows that."
+                }
+                " The bug may also be in one of those operations."
+            }
+        }
+    }
+}
+
+/// Formats the time from the completion of `earlier` to the invocation of `later`, followed by a
+/// space. Returns an empty string if the time is zero or unknown.
+fn lead(earlier: &Origin, later: &Origin) -> String {
+    match earlier.completed.zip(later.invoked) {
+        Some((end, begin)) if end < begin => {
+            short_duration(Duration::from_nanos(begin - end)) + " "
+        }
+        _ => String::new(),
+    }
+}

@@ -1,0 +1,154 @@
+//! Renders a transaction anomaly: its cycles as graphs, or else its transactions as a table.
+
+use maud::{Markup, html};
+use swelkie_checkers::Anomaly;
+use swelkie_checkers::counterexample::{Cycle, Step, Transaction, Transactions};
+use swelkie_protocol::text::{counted, list};
+
+use super::{Parts, abbreviate, client_and_node, cycle, interval, name, outcome};
+use crate::summary::safe;
+
+/// The number of cycles that are visible at first. The others are collapsed.
+const OPEN_CYCLES: usize = 2;
+/// The maximum length of a value in the table, if it belongs to the anomaly's key.
+const MAX_VALUE_CHARS: usize = 200;
+/// The maximum number of steps of other keys in one row of the table.
+const MAX_OTHER_STEPS: usize = 12;
+
+/// Renders the caption and the graphs or the table.
+pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
+    let (open, collapsed) = group.cycles.split_at(group.cycles.len().min(OPEN_CYCLES));
+    let count = group.cycles.len() + group.omitted;
+    let case = |cycle: &Cycle| {
+        html! {
+            @if count > 1 { h4 { (assumptions(cycle)) } }
+            (cycle::render(cycle, &group.transactions))
+        }
+    };
+    let explanation = match count {
+        0 => anomaly.text.lines().next().unwrap_or_default(),
+        1 => {
+            "Each transaction must come before the one that its arrow points to, so none of them \
+              can be first."
+        }
+        _ => {
+            "The history does not show the order of some writes, but every possible order leads \
+              to a forbidden cycle."
+        }
+    };
+    let body = html! {
+        @if count == 0 {
+            (table(&group.transactions, group.key.as_deref()))
+        } @else {
+            @for cycle in open { (case(cycle)) }
+            @if !collapsed.is_empty() {
+                details {
+                    summary { (counted((count - open.len()) as u64, "more case", "more cases")) }
+                    @for cycle in collapsed { (case(cycle)) }
+                    @if group.omitted > 0 { p.remark { (group.omitted) " of them are not shown." } }
+                }
+            }
+            details { summary { "As a table" } (table(&group.transactions, None)) }
+        }
+    };
+    Parts {
+        heading: heading(&anomaly.kind, group),
+        explanation: html! { (safe(explanation)) },
+        body,
+    }
+}
+
+/// Returns a heading such as `Write cycle between T4 and T7` or `Lost update on key 3`.
+fn heading(kind: &str, group: &Transactions) -> String {
+    let title = match kind {
+        "G1a" => "Aborted read",
+        "G1b" => "Intermediate read",
+        "dirty-update" => "Dirty update",
+        "lost-update" => "Lost update",
+        "non-repeatable-read" => "Non-repeatable read",
+        "duplicate-elements" => "Duplicate elements",
+        "future-read" => "Read of a future write",
+        "internal" => "Internal inconsistency",
+        "incompatible-order" => "Incompatible reads",
+        "cyclic-versions" => "Cyclic versions",
+        "unexpected" => "Read of an unwritten value",
+        "fractured-read" => "Fractured read",
+        "long-fork" => "Long fork",
+        _ if group.cycles.is_empty() => "Anomaly",
+        _ if kind.starts_with("G0") => "Write cycle",
+        _ if kind.starts_with("G1c") => "Circular information flow",
+        _ if kind.starts_with("G-single") => "Cycle with one anti-dependency",
+        _ if kind.starts_with("G2") => "Anti-dependency cycle",
+        _ => "Dependency cycle",
+    };
+    match (&group.cycles[..], &group.key) {
+        ([], Some(key)) => format!("{title} on key {}", name(key)),
+        ([], None) => title.to_owned(),
+        ([cycle], _) if cycle.omitted == 0 => {
+            let names = cycle.edges.iter().map(|edge| format!("T{}", edge.from));
+            format!("{title} between {}", list(&names.collect::<Vec<_>>(), 4))
+        }
+        ([_], _) => title.to_owned(),
+        _ => "A cycle in every order of the writes".to_owned(),
+    }
+}
+
+/// Describes the case in which a cycle exists: `If T0 wrote key 3 before T1`.
+fn assumptions(cycle: &Cycle) -> String {
+    let orders = cycle.assumptions.iter().map(|order| {
+        let key = name(&order.key);
+        format!("T{} wrote key {key} before T{}", order.earlier, order.later)
+    });
+    format!("If {}", list(&orders.collect::<Vec<_>>(), 6))
+}
+
+/// Formats a step with at most `max` characters of its value: `r 5 → [1,2]` or `append 5 ← 3`.
+pub(super) fn step_label(step: &Step, max: usize) -> String {
+    let arrow = if step.f == "r" { '→' } else { '←' };
+    let value = abbreviate(&step.value, max);
+    format!("{} {} {arrow} {value}", name(&step.f), name(&step.key))
+}
+
+/// Renders one row per transaction, and highlights the steps on `key`.
+fn table(transactions: &[Transaction], key: Option<&str>) -> Markup {
+    let has_times = (transactions.iter()).any(|transaction| transaction.origin.invoked.is_some());
+    html! {
+        div.pan tabindex="0" role="region" aria-label="Transactions" {
+            table {
+                thead { tr {
+                    th scope="col" { "transaction" }
+                    th scope="col" { "steps" }
+                    th scope="col" { "outcome" }
+                    th scope="col" { "client" }
+                    @if has_times { th scope="col" { "time" } }
+                } }
+                tbody {
+                    @for Transaction { origin, steps } in transactions {
+                        tr {
+                            th scope="row" { "T" (origin.index) }
+                            td.steps { (step_list(steps, key)) }
+                            td class=(outcome(origin)) { (outcome(origin)) }
+                            td { (client_and_node(origin)) }
+                            @if has_times { td { (interval(origin).unwrap_or_default()) } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn step_list(steps: &[Step], key: Option<&str>) -> Markup {
+    html! {
+        @for (index, step) in steps.iter().enumerate() {
+            @if key.is_none_or(|key| key == step.key) {
+                code.involved[key.is_some()] { (step_label(step, MAX_VALUE_CHARS)) } " "
+            } @else if index < MAX_OTHER_STEPS {
+                @let label = step_label(step, super::MAX_NAME_CHARS);
+                code.other title=(safe(&step.value)) { (label) } " "
+            } @else if index == MAX_OTHER_STEPS || key == Some(&steps[index - 1].key) {
+                "… "
+            }
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Structured counterexamples, their headings, and `swelkie check --report`.
+
+use std::fs;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use swelkie_checkers::Verdict;
+use swelkie_report::html::render_history;
+use swelkie_store::histories;
+use swelkie_workloads::registry::{self, Options};
+
+use crate::common::{Run, swelkie, text};
+
+/// Returns a history of operations that do not overlap. Operation `i` has `f`, a value and a
+/// completion type. It runs on node `n{i}`, from second `2i + 1` to second `2i + 2`.
+fn sequence(operations: &[(&str, Value, &str)]) -> String {
+    let events = (0_u64..)
+        .zip(operations)
+        .flat_map(|(i, (f, value, outcome))| {
+            [("invoke", 2 * i + 1), (*outcome, 2 * i + 2)].map(|(kind, second)| {
+            let (node, time) = (format!("n{i}"), second * 1_000_000_000);
+            json!({"process": i, "type": kind, "f": f, "value": value, "node": node, "time": time})
+        })
+        });
+    events.map(|event| event.to_string() + "\n").collect()
+}
+
+/// Returns a history in which n2 reads an overwritten value from second 5 to second 6.
+fn stale_read() -> String {
+    sequence(&[
+        ("write", json!([7, 1]), "ok"),
+        ("write", json!([7, 2]), "ok"),
+        ("read", json!([7, 1]), "ok"),
+    ])
+}
+
+fn check(workload: &str, history: &str) -> Verdict {
+    let workload = registry::build(workload, &Options::default()).unwrap();
+    histories::check(&mut history.as_bytes(), &*workload).unwrap()
+}
+
+fn counterexample(workload: &str, history: &str) -> Value {
+    json!(check(workload, history).anomalies[0].counterexample)
+}
+
+fn heading(html: &str) -> &str {
+    let (_, rest) = html.split_once("<figcaption><h3>").expect("a figure");
+    rest.split_once("</h3>").unwrap().0
+}
+
+#[test]
+fn stale_read_names_its_source() {
+    let found = counterexample("lin-kv", &stale_read());
+    assert_eq!(
+        found["reason"],
+        json!({"type": "stale", "source": 0, "newer": 1})
+    );
+    assert_eq!(
+        (&found["order"], &found["offender"]),
+        (&json!([0, 1]), &json!(2))
+    );
+    assert_eq!(found["operations"][2]["node"], "n2");
+    assert_eq!(found["operations"][2]["invoked_ns"], 5_000_000_000_u64);
+}
+
+#[test]
+fn indeterminate_write_prevents_stale_heading() {
+    let history = sequence(&[
+        ("write", json!([7, 1]), "info"),
+        ("read", json!([7, 1]), "ok"),
+        ("write", json!([7, 2]), "ok"),
+        ("read", json!([7, 1]), "ok"),
+    ]);
+    assert_eq!(
+        counterexample("lin-kv", &history)["order"],
+        json!([0, 1, 2])
+    );
+    let html = render_history("lin-kv", "", &check("lin-kv", &history), None);
+    assert_eq!(heading(&html), "Non-linearizable read on n3");
+}
+
+#[test]
+fn heading_states_only_proved_faults() {
+    let run = Run::sim("echo", "echo").nodes(5);
+    let mut report = run
+        .with(|options| options.time_limit = Duration::from_secs(1))
+        .report();
+    let verdict = check("lin-kv", &stale_read());
+    let partition = |sides: Value| json!({"action": "partition", "sides": sides});
+    let minority = partition(json!([["n2", "n3"], ["n0", "n1", "n4"]]));
+    let majority = partition(json!([["n0", "n1"], ["n2", "n3", "n4"]]));
+    let bridge = partition(json!([["n2", "n3"], ["n0", "n1"]]));
+    let kill = |node: &str| json!({"action": "kill", "nodes": [node]});
+    let cases = [
+        (
+            vec![(&minority, 2.5, 7.0)],
+            " while it was in the minority partition",
+        ),
+        (
+            vec![(&majority, 2.5, 7.0)],
+            " while it was in the majority partition",
+        ),
+        (
+            vec![(&majority, 2.5, 7.0), (&minority, 5.5, 7.0)],
+            " during a partition",
+        ),
+        (vec![(&bridge, 2.5, 7.0)], " during a partition"),
+        (vec![(&minority, 2.5, 5.5)], ""),
+        (vec![(&minority, 5.5, 7.0)], ""),
+    ];
+    let (own, other) = (kill("n2"), kill("n1"));
+    let restarts = [
+        (vec![(&own, 4.2, 4.8)], " after it restarted"),
+        (vec![(&own, 0.2, 0.8)], ""),
+        (vec![(&other, 4.2, 4.8)], ""),
+    ];
+    for (faults, expected) in cases.into_iter().chain(restarts) {
+        let records = faults.iter().map(|&(scope, start, end)| {
+            let mut record = json!({
+                "name": "fault", "summary": "", "affected": 1, "on_links": true, "notes": [],
+                "start_ns": (start * 1e9_f64) as u64, "end_ns": (end * 1e9_f64) as u64,
+            });
+            record
+                .as_object_mut()
+                .unwrap()
+                .extend(scope.as_object().unwrap().clone());
+            serde_json::from_str(&record.to_string()).unwrap()
+        });
+        report.faults = records.collect();
+        let html = render_history("lin-kv", "", &verdict, Some(&report));
+        assert_eq!(
+            heading(&html),
+            format!("Stale read on n2{expected}"),
+            "{faults:?}"
+        );
+    }
+}
+
+#[test]
+fn missing_nodes_and_times_are_not_invented() {
+    let history = r#"{"process": 0, "type": "invoke", "f": "read", "value": null}
+                     {"process": 0, "type": "ok", "f": "read", "value": 3}"#;
+    let found = counterexample("lin-kv", history);
+    assert_eq!(found["reason"]["type"], "unwritten");
+    for key in ["node", "invoked_ns", "completed_ns"] {
+        assert_eq!(found["operations"][0].get(key), Some(&Value::Null), "{key}");
+    }
+}
+
+#[test]
+fn edges_connect_the_steps_that_cause_them() {
+    let history = r#"
+        {"process": 0, "type": "invoke", "value": [["append", 5, 3], ["append", 6, 1]]}
+        {"process": 1, "type": "invoke", "value": [["r", 6, null], ["r", 5, null]]}
+        {"process": 0, "type": "ok", "value": [["append", 5, 3], ["append", 6, 1]]}
+        {"process": 1, "type": "ok", "value": [["r", 6, []], ["r", 5, [3]]]}"#;
+    let found = counterexample("txn-list-append", history);
+    let keys = ["from", "from_step", "kind", "to", "to_step", "key", "value"];
+    let edges = found["cycles"][0]["edges"].as_array().unwrap().iter();
+    let mut edges: Vec<Value> = edges
+        .map(|edge| json!(keys.map(|key| &edge[key])))
+        .collect();
+    edges.sort_by_key(|edge| edge[0].as_u64());
+    assert_eq!(
+        edges,
+        [
+            json!([0, 0, "wr", 1, 1, "5", "3"]),
+            json!([1, 0, "rw", 0, 1, "6", "1"])
+        ]
+    );
+}
+
+#[test]
+fn check_writes_a_report() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("history"), stale_read()).unwrap();
+    let check = |file| {
+        swelkie(
+            directory.path(),
+            &["check", "-w", "lin-kv", "history", "--report", file],
+        )
+    };
+    assert_eq!(check("out.html").status.code(), Some(1));
+    let html = fs::read_to_string(directory.path().join("out.html")).unwrap();
+    assert_eq!(heading(&html), "Stale read on n2");
+
+    let output = check("missing/out.html");
+    assert_eq!(output.status.code(), Some(254));
+    assert!(text(&output.stderr).contains("cannot write missing/out.html"));
+}
