@@ -22,10 +22,10 @@ use std::time::Duration;
 use rand::Rng as _;
 use rustix::event::{PollFd, PollFlags, poll};
 use swelkie_engine::{ASSERTION_MARKER, Engine, Exit, Input, Output};
-use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, list};
+use swelkie_protocol::{CrashPoint, Rng, Time};
 use swelkie_store::report::{Determinism, VirtualTime};
-use swelkie_tracer::{Halt, RandomSource, Tracee, Tracer, Watch};
+use swelkie_tracer::{DiskSettings, Halt, RandomSource, Tracee, Tracer, Watch};
 
 use crate::platform;
 use crate::programs::{
@@ -64,6 +64,8 @@ struct TracedNode {
     files: NodeFiles,
     process: Option<TracedProcess>,
     paused: bool,
+    /// The source of the outcomes of power failures.
+    power_rng: Rng,
     /// The node's wall-clock offset in nanoseconds, and its clock drift.
     clock_skew: (i128, f64),
 }
@@ -133,6 +135,7 @@ pub fn run<'a>(
     let supervisor = Supervisor::start(temp_dir, Some(run_dir))
         .map_err(|error| Error::new("failed to start the node supervisor", error))?;
     let nodes = node_files.into_iter().map(|files| TracedNode {
+        power_rng: settings.seed.child("power").fork(files.name.as_str()),
         files,
         process: None,
         paused: false,
@@ -378,7 +381,12 @@ impl Driver<'_> {
         };
         let jitter = seed.fork("start").next_u64() % (START_INTERVAL_NANOS / 2);
         let start_ns = self.now.0 + incarnation_id.node as u64 * START_INTERVAL_NANOS + jitter;
-        let data_dir = self.settings.power_failures.then(|| files.data_dir.clone());
+        let disk = DiskSettings {
+            directory: files.data_dir.clone(),
+            sync_latency_ns: (Time::ZERO + self.settings.disk_latency).0,
+            rng: seed.fork("disk"),
+            tracks_unsynced: self.engine.needs_unsynced_changes(),
+        };
         let (child_stdin, stdin) = platform::pipe()?;
         let (stdout, child_stdout) = platform::pipe()?;
         let (stderr, child_stderr) = platform::pipe()?;
@@ -398,7 +406,7 @@ impl Driver<'_> {
             random: random("system"),
             explore: self.settings.explore.then(|| random("explore")),
             log_syscalls: self.settings.log_syscalls,
-            data_dir,
+            disk: Some(disk),
             halt_after_output: self.engine.reacts_to_output(),
             watch: Some(Watch {
                 stderr_text: ASSERTION_MARKER,
@@ -443,19 +451,33 @@ impl Driver<'_> {
     }
 
     fn kill(&mut self, node: usize, power_loss: bool) -> Result<(), Error> {
-        if let Some(process) = self.nodes[node].process.take() {
+        let process = self.nodes[node].process.take();
+        if let Some(process) = &process {
             self.tracer.kill(process.tracer_index);
-            if power_loss {
-                let data_dir = &self.nodes[node].files.data_dir;
-                create_data_dir(data_dir, true)
-                    .and_then(|()| self.tracer.restore_synced(process.tracer_index))
-                    .map_err(|error| {
-                        Error::with_path("failed to restore the synced files in", data_dir, error)
-                    })?;
-            }
+        }
+        if power_loss {
+            self.lose_power(node)?;
+        }
+        if let Some(process) = process {
             self.report_logs(node, &process);
             // Output that was written just before the kill is still delivered.
             self.report_output(node, process, Some(Exit::Signal(9)), true);
+        }
+        Ok(())
+    }
+
+    /// Undoes a part of the unsynced changes of a node that is down.
+    fn lose_power(&mut self, node: usize) -> Result<(), Error> {
+        let TracedNode {
+            files, power_rng, ..
+        } = &mut self.nodes[node];
+        let data_dir = &files.data_dir;
+        let undone = create_data_dir(data_dir, true)
+            .and_then(|()| self.tracer.lose_power(data_dir, power_rng))
+            .map_err(|error| Error::with_path("failed to restore the files in", data_dir, error))?;
+        if !undone.is_empty() {
+            self.engine
+                .handle(self.now, Input::ChangesUndone { node, undone });
         }
         Ok(())
     }
@@ -468,6 +490,9 @@ impl Driver<'_> {
             .take()
             .expect("a runnable node has a process");
         process.woken = false;
+        let tracer_index = process.tracer_index;
+        let watches_disk = self.engine.watches_disk(node);
+        self.tracer.halt_at_disk_calls(tracer_index, watches_disk);
         let (engine, tick, now) = (&mut *self.engine, &mut self.hooks.tick, self.now);
         let mut tick_result = Ok(());
         let (halt, stopped_at) = self
@@ -502,7 +527,10 @@ impl Driver<'_> {
         }
         self.report_logs(node, &process);
         let was_signaled = process.signaled;
-        self.report_output(node, process, exit, was_signaled);
+        let has_sent = self.report_output(node, process, exit, was_signaled);
+        if watches_disk && exit.is_none() {
+            self.report_crash_points(node, tracer_index, has_sent);
+        }
         let name = &self.nodes[node].files.name;
         let input = match halt {
             Halt::Idle | Halt::Interrupted => return Ok(()),
@@ -539,20 +567,36 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Passes a node's output to the engine, followed by its exit if it has exited.
+    /// Reports the crash points at which a node has stopped. `has_sent` is `true` if it has just
+    /// written a line to stdout.
+    fn report_crash_points(&mut self, node: usize, tracer_index: usize, has_sent: bool) {
+        let is_unsynced = has_sent && self.tracer.has_unsynced(&self.nodes[node].files.data_dir);
+        let send = is_unsynced.then(|| (CrashPoint::UnsyncedSend, String::new()));
+        for (point, file) in send
+            .into_iter()
+            .chain(self.tracer.take_disk_call(tracer_index))
+        {
+            self.engine
+                .handle(self.now, Input::CrashPoint { node, point, file });
+        }
+    }
+
+    /// Passes a node's output to the engine, followed by its exit if it has exited. Returns `true`
+    /// if the output completed a line.
     fn report_output(
         &mut self,
         node: usize,
         mut process: TracedProcess,
         exit: Option<Exit>,
         was_signaled: bool,
-    ) {
+    ) -> bool {
         let incarnation = process.incarnation;
         let output = self.tracer.take_stdout(process.tracer_index);
         if !output.is_empty() {
             process.incomplete_line_deadline = None;
         }
         let completed = process.lines.feed(&output);
+        let has_lines = !completed.lines.is_empty();
         let fragment = |Fragment {
                             prefix,
                             len,
@@ -578,7 +622,7 @@ impl Driver<'_> {
         let Some(exit) = exit else {
             self.report_stream_state(node, &mut process);
             self.nodes[node].process = Some(process);
-            return;
+            return has_lines;
         };
         let remainder = process.lines.finish();
         if let Some(remainder) = remainder.filter(|remainder| remainder.too_long || !was_signaled) {
@@ -593,6 +637,7 @@ impl Driver<'_> {
             stderr_tail,
         };
         self.engine.handle(self.now, input);
+        has_lines
     }
 
     /// Reports a stalled incomplete line, and a closed stdin or stdout, of a running node.
@@ -703,6 +748,7 @@ impl Driver<'_> {
             };
             let (tracer_index, incarnation) = (process.tracer_index, process.incarnation);
             self.tracer.close_stdin(tracer_index);
+            self.tracer.halt_at_disk_calls(tracer_index, false);
             let mut now = start;
             while now <= end && self.tracer.exit_status(tracer_index).is_none() {
                 self.now = now;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use swelkie_protocol::{Body, NodeId};
+use swelkie_protocol::{Body, CrashPoint, NodeId};
 
 /// An event that a driver reports to the engine.
 ///
@@ -128,6 +128,25 @@ pub enum Input {
         /// The message body.
         body: Body,
     },
+    /// A simulated program has reached a crash point while the engine
+    /// [watches its disk](crate::Engine::watches_disk). It must not run any further until the
+    /// engine's outputs have been executed.
+    CrashPoint {
+        /// The node's index.
+        node: usize,
+        /// The kind of crash point. Never [`CrashPoint::Any`] or [`CrashPoint::Call`].
+        point: CrashPoint,
+        /// The file of a disk call, relative to the data directory and escaped for display. Empty
+        /// for the directory itself.
+        file: String,
+    },
+    /// A power failure has undone some of the node's unsynced changes.
+    ChangesUndone {
+        /// The node's index.
+        node: usize,
+        /// Descriptions that are escaped for display, such as `rename of a to b was undone`.
+        undone: Vec<String>,
+    },
     /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
     /// The harness was stopped, suspended or frozen, so it neither read nor delivered messages. The
@@ -194,6 +213,8 @@ impl Input {
             | Input::ReaperExited { .. }
             | Input::Overload { .. }
             | Input::NeverIdle
+            | Input::CrashPoint { .. }
+            | Input::ChangesUndone { .. }
             | Input::Interrupt { .. } => None,
         }
     }
@@ -246,7 +267,8 @@ pub enum Output {
     Kill {
         /// The node's index.
         node: usize,
-        /// `true` to simulate a power failure, which discards unsynced writes.
+        /// `true` to simulate a power failure, which may undo unsynced changes. The node may
+        /// already be down.
         power_loss: bool,
     },
     /// Skew the node's clocks, for the current and all later incarnations.

@@ -286,6 +286,10 @@ impl Engine {
             Input::SimulatorLimit { node, reason } => {
                 self.finish(now, EndReason::SimulatorLimit { node, reason });
             }
+            Input::CrashPoint { node, point, file } => {
+                self.observe_crash_point(now, node, point, &file);
+            }
+            Input::ChangesUndone { node, undone } => self.note_undone(node, &undone),
             Input::NeverIdle => {
                 if let Some(storm) = self.storm.as_ref().and_then(StormDetector::ongoing_storm) {
                     let storm = storm.clone();

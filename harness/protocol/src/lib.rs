@@ -9,6 +9,7 @@
 //! assert_eq!(body.header().unwrap().kind, "echo");
 //! ```
 
+mod crash_point;
 pub mod diagnostic;
 pub mod envelope;
 pub mod hierarchy;
@@ -20,6 +21,7 @@ pub mod text;
 mod time;
 pub mod units;
 
+pub use crash_point::CrashPoint;
 pub use labels::{Priority, Sensitivity};
 pub use message::{Body, ErrorCode, Header, Message, NodeId, Peer};
 pub use rng::{Rng, Seed};

@@ -116,6 +116,9 @@ pub enum UsageError {
     /// Random preemption was requested for something other than a simulated program.
     #[error("--explore requires --sim and --bin: it preempts the threads of simulated programs")]
     ExploreRequiresSimulatedProgram,
+    /// A disk latency was set for something other than a simulated program.
+    #[error("--disk-latency requires --sim and --bin: only simulated programs have a virtual disk")]
+    DiskLatencyRequiresSimulatedProgram,
     /// The named fault was scheduled for something other than a simulated program.
     #[error("fault `{0}` requires --sim and --bin: it applies only to simulated programs")]
     FaultRequiresSimulatedProgram(String),

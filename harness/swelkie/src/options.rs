@@ -20,6 +20,9 @@ use crate::input::InputFile;
 pub use crate::error::UsageError;
 pub use swelkie_drivers::trace::TraceFormat;
 
+/// The default of [`Options::disk_latency`], which is typical of a fast SSD.
+pub const DEFAULT_DISK_LATENCY: Duration = Duration::from_micros(200);
+
 /// The options of a run.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -74,6 +77,9 @@ pub struct Options {
     pub log_syscalls: bool,
     /// `true` to preempt the threads of simulated programs at random, to find races.
     pub explore: bool,
+    /// The mean duration of a sync in the data directory of a simulated program. Other changes take
+    /// a tenth as long. `None` means [`DEFAULT_DISK_LATENCY`].
+    pub disk_latency: Option<Duration>,
     /// The fraction of operations that must succeed.
     pub availability: Option<Availability>,
     /// Assertions on metrics, such as `net.servers.msgs-per-op < 20`.
@@ -291,6 +297,7 @@ impl Options {
             checker_timeout: Duration::from_secs(60),
             log_syscalls: false,
             explore: false,
+            disk_latency: None,
             strict: false,
             allow_duplicates: false,
             keys: KeyConfig::default(),

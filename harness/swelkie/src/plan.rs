@@ -81,8 +81,11 @@ impl Options {
     pub fn plan(&self) -> Result<Plan, UsageError> {
         self.check_numbers()?;
         self.check_trace()?;
-        if self.explore && !(self.sim && matches!(self.target, Target::Binary(_))) {
+        if self.explore && !self.is_simulated_program() {
             return Err(UsageError::ExploreRequiresSimulatedProgram);
+        }
+        if self.disk_latency.is_some() && !self.is_simulated_program() {
+            return Err(UsageError::DiskLatencyRequiresSimulatedProgram);
         }
         let names = self.node_ids()?;
         let options = self.workload_options(&names)?;
@@ -109,8 +112,8 @@ impl Options {
         };
         let mut fault_plan = self.faults(&cluster)?;
         let mut faults = fault_plan.schedule.faults.iter();
-        if let Some(fault) = faults.find(|fault| fault.action.requires_simulation())
-            && !(self.sim && matches!(self.target, Target::Binary(_)))
+        if let Some(fault) = faults.find(|fault| fault.requires_simulation())
+            && !self.is_simulated_program()
         {
             return Err(UsageError::FaultRequiresSimulatedProgram(
                 fault.name.clone(),
@@ -173,6 +176,10 @@ impl Options {
             cluster,
             header,
         })
+    }
+
+    fn is_simulated_program(&self) -> bool {
+        self.sim && matches!(self.target, Target::Binary(_))
     }
 
     fn workload_options(&self, names: &[NodeId]) -> Result<workloads::Options, UsageError> {
@@ -465,6 +472,9 @@ impl Options {
         file.add_nemesis(&self.nemesis.join(","), self.nemesis_interval)
             .map_err(UsageError::unresolved)?;
         file.set_operation_gap(self.rate.max_interval());
+        if self.is_simulated_program() {
+            file.prefer_crash_points();
+        }
         let mut plan = faults::resolve(&file, cluster, self.seed.child("faults"))
             .map_err(UsageError::unresolved)?;
         plan.warnings.extend(empty_warning.map(Diagnostic::warning));

@@ -37,7 +37,7 @@ use swelkie_store::report::{MergedTrace, Report, RunInfo, VirtualTime};
 use swelkie_store::store::{RunPath, Store};
 
 use crate::netlog::NetLog;
-use crate::options::{Keep, Options, Target, UsageError};
+use crate::options::{DEFAULT_DISK_LATENCY, Keep, Options, Target, UsageError};
 use crate::plan::{Nodes, Plan};
 
 /// An observer of a run, called at least every 100 ms while the run is in progress.
@@ -152,15 +152,7 @@ impl Plan {
                         command: command.clone(),
                     }));
                 }
-                let mut faults = self.fault_plan.schedule.faults.iter();
-                let has_power_faults = faults.any(|fault| fault.action.is_power_failure());
-                run_processes(
-                    &mut engine,
-                    &options,
-                    nodes,
-                    has_power_faults,
-                    &mut recorder,
-                )
+                run_processes(&mut engine, &options, nodes, &mut recorder)
             }
         };
         let (mut store, store_warning) = recorder.finish(&mut engine);
@@ -295,6 +287,8 @@ fn live_command(command: &str) -> Option<String> {
         let (flag, value) = word.split_once('=').unzip();
         match flag.unwrap_or(&word) {
             "--sim" | "--explore" => {}
+            "--disk-latency" if value.is_none() => _ = words.next(),
+            "--disk-latency" => {}
             "--nemesis" => {
                 let kinds = value.map(str::to_owned).or_else(|| words.next())?;
                 let kinds: Vec<&str> = kinds
@@ -405,7 +399,6 @@ fn run_processes(
     engine: &mut Engine,
     options: &Options,
     nodes: Vec<NodeSettings>,
-    has_power_faults: bool,
     recorder: &mut Recorder,
 ) -> io::Result<DriverReport> {
     let (directory, scratch) = match recorder.store.directory() {
@@ -426,7 +419,7 @@ fn run_processes(
         trace: trace.clone(),
         explore: options.explore,
         log_syscalls: options.log_syscalls,
-        power_failures: has_power_faults,
+        disk_latency: options.disk_latency.unwrap_or(DEFAULT_DISK_LATENCY),
         line_limit: options.line_limit,
         queue_limit: options.queue_limit,
         ..ProgramSettings::new(nodes, directory, options.seed)

@@ -15,6 +15,8 @@ mod corners;
 mod counterexamples;
 mod coverage;
 mod custom_checkers;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod disk;
 mod exports;
 mod glomers;
 mod guide;

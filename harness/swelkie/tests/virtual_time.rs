@@ -217,8 +217,14 @@ fn only_power_failure_loses_unsynced_writes() {
         ("kind = \"power\"", &["once"][..], false),
     ] {
         let schedule = format!("[[fault]]\n{fault}\ntargets = \"n0\"\nat = \"5s\"\nfor = \"1s\"\n");
-        let run = simulated("broadcast", "persistent.py", arguments).schedule(&schedule);
-        let report = run.report();
+        // A power failure may also keep all unsynced writes.
+        let reports = (1..=3).map(|seed| {
+            let run = simulated("broadcast", "persistent.py", arguments).schedule(&schedule);
+            run.with(|options| options.seed = swelkie_protocol::Seed(seed))
+                .report()
+        });
+        let report = reports.max_by_key(|report| report.validity != Validity::Valid);
+        let report = report.expect("there are seeds");
         let expected = if valid {
             Validity::Valid
         } else {

@@ -11,7 +11,8 @@
 //! # Contract
 //! - A tracer must be used on the thread that created it, and that thread must not wait for other
 //!   child processes. When the thread exits for any reason, the kernel kills all tracees.
-//! - Computation takes no virtual time. Reading the clock and writing output take a small amount.
+//! - Computation takes no virtual time. Reading the clock, writing output and changing the data
+//!   directory take a small amount.
 //! - [`Tracer::nondeterminism`] lists the events that may make the run irreproducible.
 //!
 //! # Examples
@@ -45,6 +46,8 @@ mod system;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
+use swelkie_protocol::Rng;
+
 pub use system::{Tracer, wait_for_tracer};
 
 /// A random number generator that fills a buffer with bytes.
@@ -68,8 +71,8 @@ pub struct Tracee {
     pub explore: Option<RandomSource>,
     /// `true` to log intercepted system calls for [`Tracer::take_syscall_log`].
     pub log_syscalls: bool,
-    /// The node's data directory, if power failures should be simulated for it.
-    pub data_dir: Option<PathBuf>,
+    /// The node's disk. Without one, no call on a file takes time.
+    pub disk: Option<DiskSettings>,
     /// `true` to return from [`Tracer::run`] after every write to stdout or stderr, before the
     /// program executes another instruction. The caller should then take the output.
     pub halt_after_output: bool,
@@ -87,11 +90,25 @@ pub struct Watch {
     pub file_name: &'static str,
 }
 
+/// The simulated disk that holds a node's data directory.
+pub struct DiskSettings {
+    /// The data directory, as the tracer sees it.
+    pub directory: PathBuf,
+    /// The mean duration of a sync in nanoseconds. Other changes take a tenth as long.
+    pub sync_latency_ns: u64,
+    /// The source of the duration of each call.
+    pub rng: Rng,
+    /// `true` to track unsynced changes, for [`Tracer::lose_power`] and [`Tracer::has_unsynced`].
+    /// Must be the same for all incarnations of a node.
+    pub tracks_unsynced: bool,
+}
+
 /// The reason why [`Tracer::run`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Halt {
     /// The node has exited, or has nothing to do until a later time or more input, or has
-    /// [halted after output](Tracee::halt_after_output).
+    /// [halted after output](Tracee::halt_after_output) or
+    /// [at a disk call](Tracer::halt_at_disk_calls).
     Idle,
     /// The node has computed for seconds in a loop that no external event could end.
     InfiniteLoop,

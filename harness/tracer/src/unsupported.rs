@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::path::Path;
 use std::process::Command;
+
+use swelkie_protocol::{CrashPoint, Rng};
 
 use crate::{Exit, Halt, Tracee};
 
@@ -69,7 +72,16 @@ impl Tracer {
     pub fn continue_stopped(&mut self, _: usize) -> bool {
         match self.0 {}
     }
-    pub fn restore_synced(&mut self, _: usize) -> io::Result<()> {
+    pub fn halt_at_disk_calls(&mut self, _: usize, _: bool) {
+        match self.0 {}
+    }
+    pub fn take_disk_call(&mut self, _: usize) -> Option<(CrashPoint, String)> {
+        match self.0 {}
+    }
+    pub fn has_unsynced(&self, _: &Path) -> bool {
+        match self.0 {}
+    }
+    pub fn lose_power(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<String>> {
         match self.0 {}
     }
     pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> (Halt, u64) {

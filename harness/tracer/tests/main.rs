@@ -66,7 +66,7 @@ fn spawn(program: &Path) -> Tracee {
         random: Box::new(random),
         explore: None,
         log_syscalls: false,
-        data_dir: None,
+        disk: None,
         halt_after_output: false,
         watch: None,
     }

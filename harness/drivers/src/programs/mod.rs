@@ -13,6 +13,7 @@ mod wire;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use swelkie_protocol::{NodeId, Seed, Time};
 
@@ -56,8 +57,8 @@ pub struct ProgramSettings {
     pub explore: bool,
     /// `true` to log the intercepted system calls of traced programs to `nodes/<name>.calls.log`.
     pub log_syscalls: bool,
-    /// `true` to track the files that traced programs sync, which power failures require.
-    pub power_failures: bool,
+    /// The mean duration of a sync in the data directory of a traced program.
+    pub disk_latency: Duration,
     /// The seed of the run, from which the seed of each incarnation is derived.
     pub seed: Seed,
     /// The maximum length of a line in bytes.
@@ -84,7 +85,7 @@ impl ProgramSettings {
             trace: None,
             explore: false,
             log_syscalls: false,
-            power_failures: false,
+            disk_latency: Duration::ZERO,
             seed,
             line_limit: 64 << 20,
             backlog_limit: 64 << 20,

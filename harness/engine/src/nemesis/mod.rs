@@ -92,6 +92,8 @@ enum Step {
     Arm(usize),
     /// Starts the activation with this index, whose trigger has fired.
     Start(usize),
+    /// Starts the fault with this index, unless its trigger has fired `within` its time.
+    Timeout(usize),
 }
 
 /// One start of a fault.
@@ -151,6 +153,8 @@ pub(crate) struct Nemesis {
     watches: Vec<Watch>,
     interests: Interests,
     senders: Senders,
+    /// The nodes that have made a disk call, if the schedule has a `disk` trigger.
+    disk_users: BTreeSet<usize>,
     /// The targets of the latest activation of each fault that has dynamic targets, by name.
     targets: BTreeMap<String, EndpointSet>,
     message_types: MessageTypes,
@@ -179,6 +183,7 @@ impl Nemesis {
             watches: Vec::new(),
             interests: Interests::new(schedule, !senders.groups.is_empty()),
             senders,
+            disk_users: BTreeSet::new(),
             targets: BTreeMap::new(),
             message_types: MessageTypes::default(),
             limit: Time::MAX,
@@ -392,6 +397,12 @@ impl Engine {
         match step {
             Step::Arm(fault) => self.arm_fault(now, due, fault),
             Step::Start(activation) => self.start_fault(now, due, activation),
+            Step::Timeout(fault) => {
+                if self.nemesis.states[fault].activations == 0 {
+                    self.nemesis.watches.retain(|watch| watch.fault != fault);
+                    self.start_untriggered(now, due, fault);
+                }
+            }
             Step::End(activation) => self.end_fault(now, due, activation),
         }
     }
@@ -429,12 +440,22 @@ impl Engine {
 
     fn arm_fault(&mut self, now: Time, due: Time, fault: usize) {
         self.nemesis.states[fault].is_armed = true;
-        if self.nemesis.schedule.faults[fault].reactive.on.is_some() {
-            self.nemesis.watches.push(Watch::new(fault, None));
-        } else {
-            let activation = self.nemesis.activate(fault, None);
-            self.start_fault(now, due, activation);
+        let Some(on) = &self.nemesis.schedule.faults[fault].reactive.on else {
+            return self.start_untriggered(now, due, fault);
+        };
+        let watch = Watch::new(fault, None);
+        if let Some(within) = on.within {
+            if !self.nemesis.watches_disk_user(now, &watch) {
+                return self.start_untriggered(now, due, fault);
+            }
+            (self.nemesis.steps).insert((due + within, Step::Timeout(fault)));
         }
+        self.nemesis.watches.push(watch);
+    }
+
+    fn start_untriggered(&mut self, now: Time, due: Time, fault: usize) {
+        let activation = self.nemesis.activate(fault, None);
+        self.start_fault(now, due, activation);
     }
 
     /// Starts an activation. Its duration counts from `due`, so that lateness does not add up.

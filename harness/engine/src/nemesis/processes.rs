@@ -4,6 +4,7 @@
 
 use swelkie_network::faults::{Action, ProcessFault};
 use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
 
 use crate::lifecycle::NodeStatus;
 use crate::{Engine, Output};
@@ -102,6 +103,32 @@ impl Engine {
         self.nemesis.activations[index].record.notes.push(note);
     }
 
+    /// Adds the changes that a power failure has just undone on `node` to the record of that fault.
+    pub(crate) fn note_undone(&mut self, node: usize, undone: &[String]) {
+        const MAX_NOTES: usize = 4;
+        let activations = &mut self.nemesis.activations;
+        let cuts_power = |&index: &usize| {
+            matches!(&activations[index].action,
+                Action::Process { nodes, fault: ProcessFault::Power, .. } if nodes.contains(&node))
+        };
+        let index = (0..activations.len())
+            .filter(cuts_power)
+            .max_by_key(|&index| activations[index].record.start)
+            .expect("the node has lost power");
+        let (name, notes) = (
+            &self.config.nodes[node],
+            &mut activations[index].record.notes,
+        );
+        notes.retain(|note| !note.starts_with(&format!("no effect on {name}:")));
+        let (listed, rest) = undone.split_at(undone.len().min(MAX_NOTES));
+        notes.extend(listed.iter().map(|change| format!("on {name}, {change}")));
+        if !rest.is_empty() {
+            let more = counted(rest.len() as u64, "more change was", "more changes were");
+            notes.push(format!("on {name}, {more} undone"));
+        }
+        self.nemesis.mark_affected(index, node);
+    }
+
     fn kill(&mut self, now: Time, index: usize, node: usize, forever: bool, fault: ProcessFault) {
         let alive = self.is_alive(node);
         let crashed = self.fleet.node(node).status == NodeStatus::Crashed;
@@ -127,6 +154,11 @@ impl Engine {
                 "was already down"
             };
             self.note_no_effect(index, node, reason);
+        }
+        // An earlier incarnation may have left unsynced changes.
+        if !alive && fault == ProcessFault::Power {
+            let power_loss = true;
+            self.outputs.push_back(Output::Kill { node, power_loss });
         }
     }
 

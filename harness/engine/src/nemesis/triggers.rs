@@ -1,13 +1,13 @@
-//! Evaluates `on` and `until` against messages and log lines, and explains triggers that never
-//! fired.
+//! Evaluates `on` and `until` against messages, log lines and crash points, and explains triggers
+//! that never fired.
 //!
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
 
 use swelkie_network::faults::{Event, Members, Schedule, Trigger};
 use swelkie_network::{Endpoint, Packet, Role};
-use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt};
+use swelkie_protocol::{CrashPoint, Time};
 
 use super::matching::Fields;
 use super::{Nemesis, Step};
@@ -26,7 +26,7 @@ pub struct UnfiredFault {
     pub optional: bool,
 }
 
-/// The participants of a message or a log line.
+/// The participants of a message, a log line or a crash point.
 #[derive(Clone, Copy)]
 pub(super) struct Occurrence {
     pub(super) sender: Endpoint,
@@ -35,11 +35,24 @@ pub(super) struct Occurrence {
     pub(super) message: Option<u64>,
 }
 
+impl Occurrence {
+    /// Returns the occurrence of an event that involves only `node`.
+    fn on(node: usize) -> Occurrence {
+        Occurrence {
+            sender: Endpoint(node as u32),
+            receiver: None,
+            message: None,
+        }
+    }
+}
+
 /// Something that happened in the run. The counterpart of [`Event`].
 enum Observation<'a> {
     Sent(&'a Fields<'a>),
     Delivered(&'a Fields<'a>),
     Log(&'a str),
+    /// A crash point and its file.
+    Disk(CrashPoint, &'a str),
 }
 
 impl Observation<'_> {
@@ -50,6 +63,7 @@ impl Observation<'_> {
                 fields.matches(pattern)
             }
             (Observation::Log(line), Event::Log(pattern)) => pattern.is_match(line),
+            (Observation::Disk(point, _), Event::Disk(kind)) => kind.includes(*point),
             _ => false,
         }
     }
@@ -58,7 +72,7 @@ impl Observation<'_> {
 /// A trigger that is waiting for its event.
 pub(super) struct Watch {
     /// The fault's index in the schedule.
-    fault: usize,
+    pub(super) fault: usize,
     /// The activation that an `until` ends. `None` for `on`.
     pub(super) ends: Option<usize>,
     /// The number of matching events so far.
@@ -82,6 +96,9 @@ pub(super) struct Interests {
     bodies: bool,
     deliveries: bool,
     logs: bool,
+    crash_points: bool,
+    /// `true` if the schedule has a power failure or waits for an unsynced send.
+    unsynced_changes: bool,
     /// `true` if a node's output can start or end a fault.
     output: bool,
 }
@@ -90,6 +107,7 @@ impl Interests {
     pub(super) fn new(schedule: &Schedule, has_groups: bool) -> Interests {
         let mut interests = Interests {
             bodies: has_groups,
+            unsynced_changes: (schedule.faults.iter()).any(|fault| fault.action.is_power_failure()),
             ..Interests::default()
         };
         for reactive in schedule.faults.iter().map(|fault| &fault.reactive) {
@@ -98,6 +116,11 @@ impl Interests {
                 interests.output |= filter.count.is_some();
             }
             for event in reactive.triggers().map(|trigger| &trigger.event) {
+                if let Event::Disk(kind) = event {
+                    interests.crash_points = true;
+                    interests.unsynced_changes |= kind.includes(CrashPoint::UnsyncedSend);
+                    continue;
+                }
                 interests.bodies |= event.pattern().is_some();
                 interests.deliveries |= matches!(event, Event::Delivered(_));
                 interests.logs |= matches!(event, Event::Log(_));
@@ -135,6 +158,11 @@ impl Nemesis {
         };
         let trigger = self.trigger(watch);
         allows(&trigger.from, Some(occurrence.sender)) && allows(&trigger.to, occurrence.receiver)
+    }
+
+    /// Returns `true` if the watch's trigger allows a node that has made a disk call.
+    pub(super) fn watches_disk_user(&self, now: Time, watch: &Watch) -> bool {
+        (self.disk_users.iter()).any(|&node| self.has_endpoints(now, watch, Occurrence::on(node)))
     }
 
     /// Returns the reactive faults that did not fire. Call this after the final heal.
@@ -198,6 +226,35 @@ impl Engine {
         self.nemesis.interests.output
     }
 
+    /// Returns `true` if a simulation must track which changes to data directories are unsynced.
+    #[must_use]
+    pub fn needs_unsynced_changes(&self) -> bool {
+        self.nemesis.interests.unsynced_changes
+    }
+
+    /// Returns `true` if a simulation must currently report the crash points of `node`.
+    #[must_use]
+    pub fn watches_disk(&self, node: usize) -> bool {
+        let nemesis = &self.nemesis;
+        let is_on_disk = |watch| matches!(nemesis.trigger(watch).event, Event::Disk(_));
+        // Client programs follow the nodes, and have no crash points.
+        nemesis.interests.crash_points
+            && node < nemesis.cluster.nodes.len()
+            && (!nemesis.disk_users.contains(&node) || nemesis.watches.iter().any(is_on_disk))
+    }
+
+    /// Shows the nemesis a crash point that `node` has reached.
+    pub(crate) fn observe_crash_point(
+        &mut self,
+        now: Time,
+        node: usize,
+        point: CrashPoint,
+        file: &str,
+    ) {
+        self.nemesis.disk_users.insert(node);
+        self.evaluate(now, &Observation::Disk(point, file), Occurrence::on(node));
+    }
+
     /// Shows the nemesis a message that is being sent.
     #[inline]
     pub(crate) fn observe_send(&mut self, now: Time, packet: &Packet<Payload>) {
@@ -243,11 +300,7 @@ impl Engine {
     /// Shows the nemesis a line that `node` wrote to stderr.
     pub(crate) fn observe_log(&mut self, now: Time, node: usize, line: &[u8]) {
         if !self.nemesis.watches.is_empty() {
-            let occurrence = Occurrence {
-                sender: Endpoint(node as u32),
-                receiver: None,
-                message: None,
-            };
+            let occurrence = Occurrence::on(node);
             let line = String::from_utf8_lossy(line);
             self.evaluate(
                 now,
@@ -302,6 +355,11 @@ impl Engine {
                 format!("{receiver} received {} from {sender}", kind(fields))
             }
             Observation::Log(line) => format!("{sender} logged `{}`", excerpt(line, 80)),
+            Observation::Disk(CrashPoint::UnsyncedSend, _) => {
+                format!("{sender} sent a message while it had unsynced changes")
+            }
+            Observation::Disk(point, "") => format!("{sender} was about to {point} its directory"),
+            Observation::Disk(point, file) => format!("{sender} was about to {point} {file}"),
         }
     }
 }

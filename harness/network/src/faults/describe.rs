@@ -19,7 +19,8 @@ pub(super) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants
         text += &format!(" after {after}");
     }
     for (key, trigger) in [("on", &reactive.on), ("until", &reactive.until)] {
-        if let Some(trigger) = trigger {
+        // A trigger with `within` only adjusts the start time.
+        if let Some(trigger) = trigger.as_ref().filter(|trigger| trigger.within.is_none()) {
             text += &format!(" {key} {}", trigger.describe(cluster));
         }
     }

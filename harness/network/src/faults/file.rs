@@ -22,6 +22,8 @@ pub struct ScheduleSpec {
     pub(super) faults: Vec<FaultEntry>,
     pub(super) random: Vec<RandomFaults>,
     pub(super) operation_gap: Duration,
+    /// `true` if random kills and power failures wait for crash points.
+    pub(super) prefers_crash_points: bool,
 }
 
 impl ScheduleSpec {
@@ -52,6 +54,12 @@ impl ScheduleSpec {
     /// Sets the longest time between two operations, for which random faults leave room.
     pub fn set_operation_gap(&mut self, gap: Duration) {
         self.operation_gap = gap;
+    }
+
+    /// Lets most random kills and power failures wait briefly for a crash point. Only simulated
+    /// programs have crash points.
+    pub fn prefer_crash_points(&mut self) {
+        self.prefers_crash_points = true;
     }
 
     /// Returns `true` if there are random choices, so that the plan may depend on the seed.
@@ -187,6 +195,7 @@ pub(super) struct TriggerEntry {
     pub(super) to: Option<Spanned<NameList>>,
     pub(super) skip: u64,
     pub(super) times: u32,
+    pub(super) within: Option<Duration>,
 }
 
 impl TriggerEntry {

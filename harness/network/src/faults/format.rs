@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use swelkie_protocol::CrashPoint;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
 use super::drift::Drift;
@@ -173,7 +174,7 @@ pub(super) struct FaultTable {
     pub optional: Option<bool>,
 }
 
-/// An event that starts or ends a fault. Exactly one of `sent`, `delivered` and `log` is required.
+/// An event that starts or ends a fault. It needs one of `sent`, `delivered`, `log` and `disk`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[serde(expecting = r#"an event such as { sent = { type = "add_ok" } }"#)]
@@ -185,7 +186,9 @@ pub(super) struct TriggerTable {
     pub delivered: Option<Pattern>,
     /// Fires when a node writes a line to stderr in which this regular expression is found.
     pub log: Option<Spanned<String>>,
-    /// Limits the event to these senders, or to the stderr of these nodes.
+    /// Fires when a simulated program reaches a crash point of this kind.
+    pub disk: Option<CrashPoint>,
+    /// Limits the event to these senders, or to the stderr or the disks of these nodes.
     pub from: Option<Spanned<NameList>>,
     /// Limits the event to these recipients.
     pub to: Option<Spanned<NameList>>,
@@ -193,6 +196,9 @@ pub(super) struct TriggerTable {
     pub skip: Option<u64>,
     /// The number of times that `on` fires. Once by default.
     pub times: Option<Spanned<NonZeroU32>>,
+    /// The longest wait for `disk`, after which the fault starts anyway. It starts immediately if
+    /// the nodes have not used their disks yet.
+    pub within: Option<Spanned<HumanDuration>>,
 }
 
 /// A group whose node is determined each time a fault starts.

@@ -47,7 +47,7 @@ pub enum FaultKind {
     Pause,
     /// Kills nodes with SIGKILL and restarts them immediately.
     Restart,
-    /// Kills nodes with SIGKILL and discards their unsynced writes.
+    /// Kills nodes with SIGKILL and undoes some of their unsynced changes.
     Power,
     /// Skews the clocks of nodes.
     Clock,
@@ -73,7 +73,7 @@ pub enum ProcessFault {
     Pause,
     /// Sends SIGKILL and restarts the node immediately.
     Restart,
-    /// Like `Kill`, but also discards unsynced writes.
+    /// Like `Kill`, but also undoes some unsynced changes.
     Power,
     /// Skews the node's clocks.
     Clock {

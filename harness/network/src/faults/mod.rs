@@ -195,6 +195,14 @@ pub struct Fault {
 }
 
 impl Fault {
+    /// Returns `true` if the fault works only on programs that run in simulation.
+    #[must_use]
+    pub fn requires_simulation(&self) -> bool {
+        let needs_disk = |on: &Trigger| matches!(on.event, Event::Disk(_)) && on.within.is_none();
+        self.action.effect().kind().requires_simulation()
+            || self.reactive.triggers().any(needs_disk)
+    }
+
     /// Creates a fault and derives its `summary` and `scope`.
     fn new(
         name: String,
@@ -240,13 +248,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// Returns `true` if the action works only on programs that run in simulation.
-    #[must_use]
-    pub fn requires_simulation(&self) -> bool {
-        self.effect().kind().requires_simulation()
-    }
-
-    /// Returns `true` if the action is a power failure, which discards unsynced writes.
+    /// Returns `true` if the action is a power failure, which may undo unsynced changes.
     #[must_use]
     pub fn is_power_failure(&self) -> bool {
         let power = ProcessFault::Power;

@@ -10,6 +10,9 @@
 //!
 //! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
 //! placed in the middle of the run: see [`ensure_full_cycle`].
+//!
+//! A kill at a random time rarely lands inside a short sequence of disk calls. Most kills and power
+//! failures therefore wait for a crash point: see [`draw_crash_point`].
 
 use std::ops::Range;
 use std::time::Duration;
@@ -18,19 +21,19 @@ use rand::RngExt as _;
 use rustc_hash::FxHashSet;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::units::exact_duration;
-use swelkie_protocol::{Rng, Seed};
+use swelkie_protocol::{CrashPoint, Rng, Seed};
 
-use super::file::{Keyword, RandomFaults};
-use super::kinds::{FaultEffect, FaultKind};
+use super::file::{Keyword, RandomFaults, ScheduleSpec};
+use super::kinds::{FaultEffect, FaultKind, ProcessFault};
 use super::links::between_nodes;
 use super::resolve::{MAX_FAULTS, Resolver, unique_name};
-use super::{Action, Fault, Reactive};
+use super::{Action, Event, Fault, Members, Participants, Reactive, Trigger};
 use crate::{EndpointSet, LinkFault, Links};
 
 /// Appends the faults of `section` to `faults`, up to its `until` or the time limit.
 pub(super) fn expand(
     section: &RandomFaults,
-    operation_gap: Duration,
+    file: &ScheduleSpec,
     resolver: &mut Resolver,
     seed: Seed,
     names: &mut FxHashSet<String>,
@@ -63,7 +66,7 @@ pub(super) fn expand(
         };
         let mut time_rng = seed.fork("times");
         let mut spans = draw_spans(&timing, &mut time_rng);
-        ensure_full_cycle(&mut spans, &timing, operation_gap, &mut time_rng);
+        ensure_full_cycle(&mut spans, &timing, file.operation_gap, &mut time_rng);
         let mut number = 0;
         for (count, span) in (1u64..).zip(&spans) {
             if faults.len() > MAX_FAULTS {
@@ -75,7 +78,14 @@ pub(super) fn expand(
             let mut rng = seed.fork(&count.to_string());
             let action = draw_action(section, kind, &keywords, resolver, &mut rng);
             let name = unique_name(&format!("{}-{kind}-", section.prefix), &mut number, names);
-            let (reactive, cluster) = (Reactive::default(), resolver.cluster);
+            let (mut reactive, cluster) = (Reactive::default(), resolver.cluster);
+            if file.prefers_crash_points {
+                // A late start also delays the end, which must stay ahead of the next start.
+                let next = spans.get(count as usize).map_or(until, |next| next.start);
+                let slack = next - duration.map_or(at, |duration| at + duration);
+                reactive.on = draw_crash_point(&action, slack / 2, cluster, &mut rng);
+                reactive.optional = reactive.on.is_some();
+            }
             faults.push(Fault::new(name, (at, duration), action, reactive, cluster));
         }
         if spans.is_empty() {
@@ -87,6 +97,39 @@ pub(super) fn expand(
             resolver.warn(warning(message).with_label(label).with_help(help));
         }
     }
+}
+
+/// Draws the crash point for which a fault waits, for at most `slack`. Returns `None` for a quarter
+/// of the crashes, which keep their random time, and for all other faults.
+fn draw_crash_point(
+    action: &Action,
+    slack: Duration,
+    cluster: &Participants,
+    rng: &mut Rng,
+) -> Option<Trigger> {
+    const MAX_WAIT: Duration = Duration::from_secs(1);
+    /// The first call after a random time usually begins an update. Skipping reaches the others.
+    const MAX_SKIP: u64 = 7;
+    let Action::Process { nodes, fault, .. } = action else {
+        return None;
+    };
+    let point = match fault {
+        // Unsynced changes survive a kill.
+        ProcessFault::Kill | ProcessFault::Restart => CrashPoint::Call,
+        ProcessFault::Power => CrashPoint::Any,
+        _ => return None,
+    };
+    (!slack.is_zero() && rng.random_ratio(3, 4)).then(|| Trigger {
+        event: Event::Disk(point),
+        from: Some(Members {
+            fixed: cluster.node_set(nodes),
+            dynamic: Vec::new(),
+        }),
+        to: None,
+        skip: rng.random_range(0..=MAX_SKIP),
+        times: 1,
+        within: Some(slack.min(MAX_WAIT)),
+    })
 }
 
 /// The timing parameters of one kind of fault.

@@ -3,12 +3,14 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::time::Duration;
 
 use regex_lite::Regex;
 use rustc_hash::FxHashSet;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use swelkie_protocol::CrashPoint;
 
 use super::dynamic::{DynamicTargets, Members, Reference};
 use super::{Fault, Schedule};
@@ -106,7 +108,8 @@ pub struct MessageFilter {
 pub struct Trigger {
     /// The event to wait for.
     pub event: Event,
-    /// The endpoints that may send the message or write the log line. `None` allows all.
+    /// The endpoints that may send the message, write the log line or reach the crash point. `None`
+    /// allows all.
     pub from: Option<Members>,
     /// The endpoints that may receive the message. `None` allows all.
     pub to: Option<Members>,
@@ -114,6 +117,9 @@ pub struct Trigger {
     pub skip: u64,
     /// The maximum number of times that the trigger fires. At least 1.
     pub times: u32,
+    /// The longest wait for an [`Event::Disk`], after which the fault starts anyway. There is no
+    /// wait at all if none of the nodes in `from` has made a disk call yet.
+    pub within: Option<Duration>,
 }
 
 /// An event in a run that a [`Trigger`] can wait for.
@@ -125,6 +131,8 @@ pub enum Event {
     Delivered(Pattern),
     /// A node writes a matching line to stderr.
     Log(LogPattern),
+    /// A simulated program reaches a crash point of this kind.
+    Disk(CrashPoint),
 }
 
 impl Event {
@@ -133,7 +141,7 @@ impl Event {
     pub fn pattern(&self) -> Option<&Pattern> {
         match self {
             Event::Sent(pattern) | Event::Delivered(pattern) => Some(pattern),
-            Event::Log(_) => None,
+            Event::Log(_) | Event::Disk(_) => None,
         }
     }
 }
@@ -145,6 +153,7 @@ impl fmt::Display for Event {
             Event::Sent(pattern) => write!(f, "sent {pattern}"),
             Event::Delivered(pattern) => write!(f, "delivered {pattern}"),
             Event::Log(pattern) => write!(f, "log /{}/", pattern.as_str()),
+            Event::Disk(point) => write!(f, "disk {point}"),
         }
     }
 }

@@ -89,6 +89,7 @@ fn parse_source(source: &Source) -> Result<ScheduleSpec, Diagnostic> {
         faults: faults.collect::<Result<_, _>>()?,
         random: random.collect::<Result<_, _>>()?,
         operation_gap: Duration::ZERO,
+        prefers_crash_points: false,
     })
 }
 
@@ -274,10 +275,17 @@ fn fault(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
 fn trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic> {
     let span = table.span();
     let table = table.into_inner();
-    let event = match (table.sent, table.delivered, table.log) {
-        (Some(pattern), None, None) => Event::Sent(pattern),
-        (None, Some(pattern), None) => Event::Delivered(pattern),
-        (None, None, Some(regex)) => {
+    let event = match (table.sent, table.delivered, table.log, table.disk) {
+        (Some(pattern), None, None, None) => Event::Sent(pattern),
+        (None, Some(pattern), None, None) => Event::Delivered(pattern),
+        (None, None, None, Some(point)) => {
+            if let Some(to) = &table.to {
+                return Err(error(to.span(), "`to` cannot be used with `disk`")
+                    .with_help("use `from` to select the nodes whose disks are watched"));
+            }
+            Event::Disk(point)
+        }
+        (None, None, Some(regex), None) => {
             if let Some(to) = &table.to {
                 return Err(error(to.span(), "`to` cannot be used with `log`")
                     .with_help("use `from` to select the nodes whose stderr is searched"));
@@ -290,7 +298,7 @@ fn trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic> {
         }
         _ => {
             return Err(error(span, "a trigger needs exactly one event")
-                .with_label("expected `sent`, `delivered` or `log`"));
+                .with_label("expected `sent`, `delivered`, `log` or `disk`"));
         }
     };
     if let Some(times) = &table.times
@@ -299,12 +307,22 @@ fn trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic> {
         return Err(error(times.span(), "`times` is too large")
             .with_label(format!("expected at most {MAX_FAULTS}")));
     }
+    let times = table.times.map_or(1, |times| times.into_inner().get());
+    if let Some(within) = &table.within
+        && (times > 1 || !matches!(event, Event::Disk(_)))
+    {
+        return Err(
+            error(within.span(), "`within` cannot be used with this trigger")
+                .with_label("expected a `disk` trigger that fires once"),
+        );
+    }
     Ok(TriggerEntry {
         event,
         from: table.from,
         to: table.to,
         skip: table.skip.unwrap_or(0),
-        times: table.times.map_or(1, |times| times.into_inner().get()),
+        times,
+        within: table.within.map(|within| within.into_inner().0),
     })
 }
 
@@ -326,6 +344,10 @@ fn check_timing(table: &FaultTable) -> Result<(), Diagnostic> {
         }
     }
     if let Some(until) = &table.until {
+        if let Some(within) = &until.get_ref().within {
+            return Err(error(within.span(), "`within` cannot be used in `until`")
+                .with_help("use `for` to limit the duration of the fault"));
+        }
         if table.forever == Some(true) {
             let message = "`until` cannot be used with `forever = true`";
             return Err(error(until.span(), message));

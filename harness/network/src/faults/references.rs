@@ -182,6 +182,9 @@ impl Resolver<'_> {
                 (Some(Reference::Receiver), Some(Event::Log(_))) => {
                     "a log line has only a `sender`"
                 }
+                (Some(Reference::Receiver), Some(Event::Disk(_))) => {
+                    "a crash point has only a `sender`"
+                }
                 (Some(Reference::Fault(fault)), _) if unstarted == Some(fault) => {
                     "a fault cannot start from its own targets"
                 }
@@ -207,6 +210,7 @@ impl Resolver<'_> {
             to: self.optional_members(None, entry.to.as_ref(), rng)?,
             skip: entry.skip,
             times: entry.times,
+            within: entry.within,
         }))
     }
 

@@ -69,14 +69,7 @@ pub fn resolve(
         resolver.expand_entry(entry, name, seed.child(name), &mut names, &mut faults)?;
     }
     for section in &file.random {
-        random::expand(
-            section,
-            file.operation_gap,
-            &mut resolver,
-            seed,
-            &mut names,
-            &mut faults,
-        );
+        random::expand(section, file, &mut resolver, seed, &mut names, &mut faults);
     }
     if faults.len() > MAX_FAULTS {
         let message = format!("the schedule has more than {MAX_FAULTS} faults");

@@ -67,12 +67,12 @@ pub(super) fn suggest_dynamic_names(schema: &mut Schema) {
 
 /// Requires a trigger to have exactly one event.
 pub(super) fn require_one_event(schema: &mut Schema) {
-    let events = each_required(["sent", "delivered", "log"]);
+    let events = each_required(["sent", "delivered", "log", "disk"]);
     schema.insert("oneOf".to_owned(), events);
 }
 
 /// Returns an array with one schema per key, which requires that key.
-fn each_required(keys: [&str; 3]) -> Value {
+fn each_required<const N: usize>(keys: [&str; N]) -> Value {
     keys.iter()
         .map(|key| json!({ "required": [key] }))
         .collect()

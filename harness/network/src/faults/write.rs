@@ -264,11 +264,13 @@ fn trigger_table(trigger: &Trigger, cluster: &Participants) -> TriggerTable {
         to: trigger.to.as_ref().map(names),
         skip: (trigger.skip > 0).then_some(trigger.skip),
         times: times.map(Spanned::from),
+        within: trigger.within.map(|within| HumanDuration(within).into()),
         ..TriggerTable::default()
     };
     match &trigger.event {
         Event::Sent(pattern) => table.sent = Some(pattern.clone()),
         Event::Delivered(pattern) => table.delivered = Some(pattern.clone()),
+        Event::Disk(point) => table.disk = Some(*point),
         Event::Log(pattern) => table.log = Some(pattern.as_str().to_owned().into()),
     }
     table

@@ -217,6 +217,11 @@ pub(crate) struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = FAULTS, hide_short_help = true)]
     pub explore: Option<bool>,
 
+    /// With --sim, set the mean time of a sync in the data directory; other changes take a tenth as
+    /// long; a bare number means ms [default: 0.2 ms]
+    #[arg(long, value_name = "TIME", help_heading = FAULTS, hide_short_help = true)]
+    pub disk_latency: Option<Setting<syntax::Millis>>,
+
     /// Set the seed of every random choice [default: random, and printed]
     #[arg(long, value_name = "N", help_heading = FAULTS)]
     #[serde(skip_serializing)]

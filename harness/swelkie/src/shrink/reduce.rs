@@ -85,9 +85,11 @@ fn detach(mut faults: Vec<Fault>, all: &[Fault], report: &Report) -> Schedule {
     schedule
 }
 
-/// Tries, for one fault at a time, to fire once, to skip nothing and to affect only one message.
+/// Tries, for one fault at a time, not to wait for a crash point, to fire once, to skip nothing and
+/// to affect only one message.
 fn simplify_triggers(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    let simplifications: [fn(&mut Reactive); 4] = [
+    let simplifications: [fn(&mut Reactive); 5] = [
+        |reactive| drop(reactive.on.take_if(|on| on.within.is_some())),
         |reactive| reactive.on.iter_mut().for_each(|on| on.times = 1),
         |reactive| reactive.on.iter_mut().for_each(|on| on.skip = 0),
         |reactive| {

@@ -18,9 +18,9 @@ use crate::system::Tracer;
 use crate::system::clock::{Clock, Deadline, NEVER};
 use crate::system::machine;
 use crate::system::sys::{self, Registers, Tid};
-use crate::system::thread::{CallAction, ThreadId};
+use crate::system::thread::{CallAction, Thread, ThreadId};
 
-pub(crate) use disk::sync_file;
+pub(crate) use disk::DiskEffect;
 pub(crate) use process::{clone_arguments, found_child, write_hostname};
 pub(crate) use sleep::{reports_remaining_time, write_remaining_time};
 pub(crate) use timer::{TimerAction, register_timer};
@@ -42,6 +42,11 @@ pub(crate) struct Syscall {
 }
 
 macro_rules! table {
+    ($($number:ident $handler:path,)* ; $($disk_only:ident)*) => {
+        table!($($number $handler,)* $($disk_only disk::delay,)*);
+        /// The system calls that are intercepted only because they may affect the data directory.
+        const DISK_ONLY: &[c_long] = &[$($disk_only),*];
+    };
     ($($number:ident $handler:path,)*) => {
         /// The intercepted system calls.
         pub(crate) const TABLE: &[Syscall] = &[$(Syscall {
@@ -95,12 +100,12 @@ table! {
     SYS_fdatasync disk::fsync,
     SYS_sync disk::sync,
     SYS_syncfs disk::sync,
-    SYS_msync disk::msync,
-    SYS_pwrite64 disk::write::<0>,
-    SYS_pwritev disk::write::<0>,
-    SYS_sendfile disk::write::<0>,
-    SYS_copy_file_range disk::write::<2>,
-    SYS_pwritev2 disk::pwritev2,
+    SYS_msync disk::delay,
+    SYS_pwrite64 disk::delay,
+    SYS_pwritev disk::delay,
+    SYS_pwritev2 disk::delay,
+    SYS_sendfile disk::delay,
+    SYS_copy_file_range disk::delay,
 
     SYS_futex futex::futex,
     SYS_futex_waitv unsupported,
@@ -138,6 +143,10 @@ table! {
     SYS_getcpu process::getcpu,
     SYS_sched_getaffinity process::sched_getaffinity,
     SYS_sched_setaffinity process::sched_setaffinity,
+    ;
+    SYS_creat SYS_openat2 SYS_truncate SYS_ftruncate SYS_fallocate SYS_splice
+    SYS_mkdir SYS_mkdirat SYS_link SYS_linkat SYS_symlink SYS_symlinkat
+    SYS_unlink SYS_unlinkat SYS_rmdir SYS_rename SYS_renameat SYS_renameat2
 }
 
 /// Fails with `ENOSYS`. Programs have fallbacks for these system calls.
@@ -151,8 +160,20 @@ pub(crate) fn lookup(number: i64) -> Option<&'static Syscall> {
 }
 
 const SECOND: u64 = 1_000_000_000;
+/// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
+const SMALL_WRITE: u32 = 4_096;
 
 impl Call {
+    pub(crate) fn new(id: ThreadId, thread: &Thread, registers: Registers) -> Call {
+        Call {
+            thread: id,
+            tid: thread.tid,
+            process: thread.process,
+            node: thread.node,
+            registers,
+        }
+    }
+
     pub(crate) fn argument(&self, index: usize) -> u64 {
         self.registers.argument(index)
     }
@@ -178,8 +199,12 @@ impl Call {
         }
     }
 
-    /// Reads a NUL-terminated string from the tracee's memory.
     fn read_string(&self, address: u64) -> String {
+        String::from_utf8_lossy(&self.read_c_string(address)).into_owned()
+    }
+
+    /// Reads a NUL-terminated string from the tracee's memory.
+    fn read_c_string(&self, address: u64) -> Vec<u8> {
         const PAGE: u64 = 4096;
         let mut bytes = Vec::new();
         // Read page by page, as the next page may be unmapped. A path spans at most two pages.
@@ -195,7 +220,7 @@ impl Call {
                 break;
             }
         }
-        String::from_utf8_lossy(&bytes).into_owned()
+        bytes
     }
 
     /// Returns an argument of type `int`.

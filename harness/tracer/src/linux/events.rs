@@ -10,11 +10,11 @@ use crate::system::futexes::{FutexKey, MATCH_ANY};
 use crate::system::proc;
 use crate::system::schedule::{ERESTARTSYS, RETRY_INTERVAL, SYSCALLS_PER_SLICE};
 use crate::system::space;
-use crate::system::sys::{self, StopReason, Tid, Until};
+use crate::system::sys::{self, Registers, StopReason, Tid, Until};
 use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, ThreadState, Wait};
 
 impl Tracer {
-    pub(super) fn handle_syscall_entry(&mut self, id: ThreadId) -> bool {
+    pub(super) fn handle_syscall_entry(&mut self, id: ThreadId, registers: Registers) -> bool {
         let thread = self.threads.get_mut(&id).expect("the thread is traced");
         let node = &mut self.nodes[thread.node];
         thread.slice_syscalls += 1;
@@ -23,15 +23,8 @@ impl Tracer {
             self.make_ready(id, Resume::Event(StopReason::SyscallEntry));
             return false;
         }
-        let registers = sys::registers(thread.tid);
         let (tid, process, node) = (thread.tid, thread.process, thread.node);
-        let call = Call {
-            thread: id,
-            tid,
-            process,
-            node,
-            registers,
-        };
+        let call = Call::new(id, thread, registers);
         if !call.is_output() {
             self.nodes[node].clock.charge_work(1);
         }
@@ -122,7 +115,15 @@ impl Tracer {
                         calls::register_timer(self, &call)
                     }
                     Continuation::Hostname if result == 0 => calls::write_hostname(&call),
-                    Continuation::Sync(fd) if result > 0 => _ = calls::sync_file(self, &call, fd),
+                    Continuation::Disk(effect) => {
+                        if let Some((wait, deadline)) = self.finish_disk_call(&call, effect, result)
+                        {
+                            let thread = self.threads.get_mut(&id).expect("the thread is traced");
+                            thread.call = Some((call, None));
+                            thread.state = ThreadState::Waiting(wait, deadline);
+                            return false;
+                        }
+                    }
                     Continuation::FillFile(text) if result >= 0 => {
                         let file = proc::fd_path(call.tid, result as i32);
                         if let Err(error) = std::fs::write(file, text) {

@@ -17,11 +17,8 @@ use seccompiler::{
 
 use crate::system::{calls, sys};
 
-/// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
-pub(crate) const SMALL_WRITE: u32 = 4_096;
-
-/// Compiles the filter. Writes of up to `small_write` bytes are only traced for standard streams.
-fn compile(small_write: u32) -> Result<BpfProgram, BackendError> {
+/// Compiles the filter.
+fn compile() -> Result<BpfProgram, BackendError> {
     let argument = |index, operator, value: u32| {
         let condition =
             SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, value.into())?;
@@ -32,9 +29,6 @@ fn compile(small_write: u32) -> Result<BpfProgram, BackendError> {
         .iter()
         .map(|call| (call.number, Vec::new()))
         .collect();
-    let is_standard_stream = argument(0, SeccompCmpOp::Le, libc::STDERR_FILENO as u32)?;
-    let is_large = argument(2, SeccompCmpOp::Gt, small_write)?;
-    rules.insert(libc::SYS_write, vec![is_standard_stream, is_large]);
     let is_sigsegv = argument(0, SeccompCmpOp::Eq, libc::SIGSEGV as u32)?;
     rules.insert(libc::SYS_rt_sigaction, vec![is_sigsegv]);
 
@@ -95,13 +89,11 @@ pub fn wait_for_tracer(
     command: &mut Command,
     mut send_pidfd: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
 ) {
-    let filters = [SMALL_WRITE, 0]
-        .map(|small_write| compile(small_write).expect("the filter's rules are valid"));
+    let filter = compile().expect("the filter's rules are valid");
     sys::pre_exec(command, move || {
         send_pidfd(sys::pidfd(std::process::id().cast_signed())?)?;
         let stdin = io::stdin().as_fd().try_clone_to_owned()?;
-        let mut all_writes = [0];
-        File::from(stdin).read_exact(&mut all_writes)?;
-        confine(&filters[usize::from(all_writes != [0])])
+        File::from(stdin).read_exact(&mut [0])?;
+        confine(&filter)
     });
 }

@@ -87,7 +87,7 @@ mod tests {
             futexes.wait(A, thread, mask);
         }
         assert_eq!(futexes.wake(A, 1, 2), [2]);
-        assert_eq!(futexes.wake(B, 9, MATCH_ANY), []);
+        assert!(futexes.wake(B, 9, MATCH_ANY).is_empty());
         assert_eq!(futexes.wake(A, 9, MATCH_ANY), [1, 3]);
         assert!(futexes.queues.is_empty());
     }

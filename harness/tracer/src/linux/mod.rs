@@ -26,7 +26,7 @@ mod wakeups;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use affinity::PinnedCpu;
@@ -35,12 +35,13 @@ use futexes::Futexes;
 use node::VirtualHost;
 use rustc_hash::{FxHashMap, FxHashSet};
 use schedule::Stagnation;
+use swelkie_protocol::{CrashPoint, Rng};
 use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
 use thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 
 pub use filter::wait_for_tracer;
 
-use crate::{ASLR_ENABLED, Exit, HOST_PIDS, Tracee};
+use crate::{ASLR_ENABLED, DiskSettings, Exit, HOST_PIDS, Tracee};
 
 /// A traced process.
 struct Process {
@@ -117,11 +118,13 @@ impl Tracer {
         let process = proc::pid_from_pidfd(&tracee.pidfd)?;
         sys::seize(process)?;
         self.cpu.pin_process(process);
-        if let Some(directory) = &tracee.data_dir
-            && directory.read_dir()?.next().is_none()
+        // The directory is empty after a wipe, which the disk does not know about.
+        if let Some(DiskSettings { directory, .. }) =
+            tracee.disk.as_ref().filter(|disk| disk.tracks_unsynced)
+            && (!self.disks.contains_key(directory) || directory.read_dir()?.next().is_none())
         {
             self.disks
-                .insert(directory.clone(), Disk::new(directory.clone()));
+                .insert(directory.clone(), Disk::new(directory.clone())?);
         }
         let start_ns = tracee.start_ns;
         let mut node = VirtualHost::new(process, tracee);
@@ -281,17 +284,40 @@ impl Tracer {
         self.nodes[node].clock.set_skew(now, offset_ns, drift_ppm);
     }
 
-    /// Completes a power failure by writing the files that a killed node had synced to its
-    /// [data directory](Tracee::data_dir). The caller must have emptied the directory.
+    /// Sets whether [`Tracer::run`] returns when the node begins a call that changes or syncs its
+    /// data directory, before the call takes effect.
+    pub fn halt_at_disk_calls(&mut self, node: usize, halt: bool) {
+        self.nodes[node].halt_at_disk_calls = halt;
+    }
+
+    /// Takes the disk call at which a node has [halted](Tracer::halt_at_disk_calls). Returns its
+    /// kind, and its file relative to the data directory and escaped for display.
+    pub fn take_disk_call(&mut self, node: usize) -> Option<(CrashPoint, String)> {
+        self.nodes[node].disk_call.take()
+    }
+
+    /// Returns `true` if a data directory is [tracked](DiskSettings::tracks_unsynced) and has
+    /// changes that a power failure could undo.
+    #[must_use]
+    pub fn has_unsynced(&self, directory: &Path) -> bool {
+        self.disks.get(directory).is_some_and(Disk::has_unsynced)
+    }
+
+    /// Completes a power failure by writing what survives it to a
+    /// [tracked](DiskSettings::tracks_unsynced) data directory. The caller must have killed the
+    /// node and emptied the directory. Returns descriptions of the changes that did not survive,
+    /// such as `rename of a to b was undone`.
     ///
     /// # Errors
     /// Returns an error if a file or directory cannot be created.
-    pub fn restore_synced(&mut self, node: usize) -> io::Result<()> {
-        let disk = self.nodes[node]
-            .data_dir
-            .as_ref()
-            .and_then(|path| self.disks.get_mut(path));
-        disk.map_or(Ok(()), Disk::restore)
+    pub fn lose_power(&mut self, directory: &Path, rng: &mut Rng) -> io::Result<Vec<String>> {
+        let Some(disk) = self.disks.remove(directory) else {
+            return Ok(Vec::new());
+        };
+        let undone = disk.lose_power(rng)?;
+        let rebuilt = Disk::new(directory.to_owned())?;
+        self.disks.insert(directory.to_owned(), rebuilt);
+        Ok(undone)
     }
 
     /// Returns the sources of nondeterminism observed so far, as descriptions with their counts. If

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd as _;
-use std::path::PathBuf;
+use std::path::Path;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use swelkie_protocol::CrashPoint;
 
 use crate::system::calls::TimerAction;
 use crate::system::clock::Clock;
+use crate::system::disk::DataDir;
 use crate::system::explore::Explorer;
 use crate::system::output::OutputMeter;
 use crate::system::sys::Tid;
@@ -32,9 +34,15 @@ pub(crate) struct VirtualHost {
     pub(crate) stdout_meter: OutputMeter,
     pub(crate) stderr_meter: OutputMeter,
     pub(crate) random: RandomSource,
-    pub(crate) data_dir: Option<PathBuf>,
+    pub(crate) data_dir: Option<DataDir>,
+    /// `true` if the scheduler sees even small writes to pipes, sockets and other files.
+    pub(crate) schedules_all_writes: bool,
+    pub(crate) halt_at_disk_calls: bool,
+    /// The kind and the file of the disk call at which the node has halted.
+    pub(crate) disk_call: Option<(CrashPoint, String)>,
     pub(crate) halt_after_output: bool,
-    /// `true` if a thread has just written output, and the tracer must return to its caller.
+    /// `true` if a thread has just written output or begun a disk call, and the tracer must
+    /// return to its caller.
     pub(crate) must_halt: bool,
     pub(crate) explorer: Option<Explorer>,
     pub(crate) syscall_log: Option<Vec<String>>,
@@ -45,9 +53,6 @@ pub(crate) struct VirtualHost {
     pub(crate) has_watched_text: bool,
     /// `true` if the node has opened `/dev/random` or `/dev/urandom`.
     pub(crate) opened_random_device: bool,
-    /// `true` if power failures are simulated and the node has opened a file with `O_SYNC` or
-    /// `O_DSYNC`.
-    pub(crate) has_sync_writes: bool,
     /// A process that has opened libstdc++, and the remaining attempts to patch that library.
     pub(crate) libstdcxx_patch: Option<(Tid, u32)>,
     /// The number of consecutive calls of [`VirtualHost::charge_idle`] without other activity.
@@ -84,7 +89,12 @@ impl VirtualHost {
             stdout_meter: OutputMeter::default(),
             stderr_meter: OutputMeter::default(),
             random: tracee.random,
-            data_dir: tracee.data_dir,
+            // Output may also be written to a duplicate of stdout or stderr.
+            schedules_all_writes: tracee.halt_after_output
+                || (tracee.disk.as_ref()).is_some_and(|disk| disk.tracks_unsynced),
+            data_dir: tracee.disk.map(DataDir::new),
+            halt_at_disk_calls: false,
+            disk_call: None,
             halt_after_output: tracee.halt_after_output,
             must_halt: false,
             explorer: tracee.explore.map(Explorer::new),
@@ -93,7 +103,6 @@ impl VirtualHost {
             opened_watched_file: false,
             has_watched_text: false,
             opened_random_device: false,
-            has_sync_writes: false,
             libstdcxx_patch: None,
             idle_count: 0,
             signal_pending: false,
@@ -126,14 +135,18 @@ impl VirtualHost {
         }
     }
 
-    /// Lets the child proceed to `execve`. The byte sent selects the filter that traces all writes.
+    /// Returns the data directory if its unsynced changes are tracked.
+    pub(crate) fn tracked_directory(&self) -> Option<&Path> {
+        let settings = &self.data_dir.as_ref()?.settings;
+        settings.tracks_unsynced.then_some(&*settings.directory)
+    }
+
+    /// Lets the child proceed to `execve`.
     pub(crate) fn allow_exec(&mut self) -> io::Result<()> {
-        // Output may also be written to a duplicate of stdout or stderr.
-        let traces_all_writes = self.data_dir.is_some() || self.halt_after_output;
         self.stdin
             .as_ref()
             .expect("stdin is open before `execve`")
-            .write_all(&[traces_all_writes.into()])
+            .write_all(&[0])
     }
 
     /// Writes queued input until the pipe is full. Returns `true` if any input was consumed.

@@ -4,7 +4,9 @@ use std::fs;
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Mode, OFlags};
 
 use crate::system::sys::Tid;
 
@@ -92,7 +94,26 @@ pub(crate) fn has_aslr(process: Tid) -> bool {
     i32::from_str_radix(text.trim(), 16).is_ok_and(|flags| flags & libc::ADDR_NO_RANDOMIZE == 0)
 }
 
-/// Returns a path through which the tracer can open the file that is mapped at `address`.
+/// Returns a path through which the tracer can reach an absolute `path` of a thread.
+pub(crate) fn rooted(tid: Tid, path: &Path) -> PathBuf {
+    let mut rooted = std::ffi::OsString::from(format!("/proc/{tid}/root"));
+    rooted.push(path);
+    rooted.into()
+}
+
+/// Returns the path of a thread's working directory in procfs.
+pub(crate) fn cwd_path(tid: Tid) -> PathBuf {
+    format!("/proc/{tid}/cwd").into()
+}
+
+/// Returns the canonical path of a directory in the mount namespace that contains it.
+pub(crate) fn canonical_directory(path: &Path) -> Option<PathBuf> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let directory = rustix::fs::open(path, flags, Mode::empty()).ok()?;
+    fs::read_link(format!("/proc/self/fd/{}", directory.as_raw_fd())).ok()
+}
+
+/// Returns the thread's path of the file that is mapped at `address`.
 pub(crate) fn mapped_file(tid: Tid, address: u64) -> Option<PathBuf> {
     let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
     text.lines().find_map(|line| {
@@ -100,7 +121,7 @@ pub(crate) fn mapped_file(tid: Tid, address: u64) -> Option<PathBuf> {
         let (start, end) = range.split_once('-')?;
         let [start, end] = [start, end].map(|field| u64::from_str_radix(field, 16).unwrap_or(0));
         // The links in `map_files` would be simpler, but only root may follow them.
-        let path = format!("/proc/{tid}/root{}", &line[line.find('/')?..]);
+        let path = &line[line.find('/')?..];
         (start..end).contains(&address).then(|| path.into())
     })
 }
@@ -154,6 +175,11 @@ pub(crate) fn has_flag(process: Tid, fd: i32, flag: i32) -> bool {
     let flags = fdinfo_field(process, fd, "flags:");
     let flags = flags.and_then(|flags| i32::from_str_radix(&flags, 8).ok());
     flags.is_some_and(|flags| flags & flag != 0)
+}
+
+/// Returns the offset of a file descriptor.
+pub(crate) fn fd_position(process: Tid, fd: i32) -> Option<u64> {
+    fdinfo_field(process, fd, "pos:")?.parse().ok()
 }
 
 /// Returns the path of a thread's file descriptor in procfs.

@@ -212,6 +212,15 @@ impl Tracer {
         while is_running {
             match sys::wait() {
                 WaitStatus::Event(stopped_tid, event) if stopped_tid == tid => {
+                    let entry = (event == StopReason::SyscallEntry).then(|| sys::registers(tid));
+                    if entry.is_some_and(|registers| self.ignores(id, registers)) {
+                        // This stop has canceled the watchdog's interrupt.
+                        if watchdog.reason.is_some() {
+                            sys::interrupt(tid);
+                        }
+                        sys::resume(tid, Until::Event, 0);
+                        continue;
+                    }
                     self.sync_clock_reads(id);
                     if event == StopReason::Interrupted
                         && let Some(reason) = watchdog.reason
@@ -226,7 +235,10 @@ impl Tracer {
                             "a thread ran for a long time without a system call",
                         );
                     }
-                    is_running = self.handle_stop(id, event);
+                    is_running = match entry {
+                        Some(registers) => self.handle_syscall_entry(id, registers),
+                        None => self.handle_stop(id, event),
+                    };
                 }
                 // A non-leader thread called `execve`. It takes over the PID, and the leader
                 // disappears.
@@ -462,7 +474,9 @@ impl Tracer {
     /// running.
     fn handle_stop(&mut self, id: ThreadId, event: StopReason) -> bool {
         match event {
-            StopReason::SyscallEntry => self.handle_syscall_entry(id),
+            StopReason::SyscallEntry => {
+                self.handle_syscall_entry(id, sys::registers(self.threads[&id].tid))
+            }
             StopReason::SyscallExit => self.handle_syscall_exit(id),
             StopReason::Clone | StopReason::Vfork => {
                 self.handle_clone(id, event == StopReason::Vfork)
@@ -553,6 +567,10 @@ impl Tracer {
                 registers.set_result(result);
                 sys::set_registers(thread.tid, &registers);
             }
+            Resume::Disk(effect) => {
+                let resume = self.execute_disk_call(id, effect);
+                return self.resume(id, resume);
+            }
             Resume::Restart => change(&|registers, number| registers.rewind_syscall(number)),
             Resume::Interrupted => change(&|registers, number| {
                 registers.set_syscall_number(number);
@@ -605,7 +623,12 @@ impl Tracer {
         let mut resume = Resume::Run;
         for _ in 0..stall.instructions {
             sys::resume(tid, Until::Step, 0);
-            match sys::wait_for_thread(tid) {
+            let mut event = sys::wait_for_thread(tid);
+            if event == StopReason::SyscallEntry && self.ignores(id, sys::registers(tid)) {
+                sys::resume(tid, Until::Step, 0);
+                event = sys::wait_for_thread(tid);
+            }
+            match event {
                 StopReason::Signal(libc::SIGTRAP) => {
                     let explorer = self.nodes[node].explorer.as_mut();
                     explorer

@@ -9,7 +9,7 @@
 
 use std::os::fd::OwnedFd;
 
-use crate::system::calls::Call;
+use crate::system::calls::{Call, DiskEffect};
 use crate::system::clock::Deadline;
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{Registers, StopReason, Tid};
@@ -65,6 +65,8 @@ pub(crate) enum Resume {
     AfterOutput,
     /// Skips the system call, which returns this value.
     Return(i64),
+    /// Lets a disk call take effect.
+    Disk(DiskEffect),
     /// Executes the system call again.
     Restart,
     /// Fails the system call with `ERESTARTSYS`, so that the kernel decides whether to restart it.
@@ -81,6 +83,8 @@ pub(crate) enum Wait {
     /// A signal that is not blocked by the given mask, or by the thread's own mask if `None`.
     Signal(Option<u64>),
     Child,
+    /// The latency of a disk call. A signal does not interrupt it.
+    Disk(DiskEffect),
     /// A memory write by another thread, which may end a spin loop.
     Memory,
     /// An event of which the tracer is not notified. The thread retries at its deadline.
@@ -133,8 +137,8 @@ pub(crate) enum CallAction {
 pub(crate) enum Continuation {
     /// Writes these contents to the new memfd.
     FillFile(String),
-    /// Syncs this file descriptor after a write.
-    Sync(i32),
+    /// Records the effect of a disk call.
+    Disk(DiskEffect),
     /// Replaces the hostname in the result of `uname`.
     Hostname,
     /// Blocks the thread if no child has changed state.

@@ -44,13 +44,16 @@ impl Tracer {
         // The kernel's default timer slack, by which native timeouts are late.
         const TIMER_SLACK: u64 = 50_000;
         let thread = self.threads.get_mut(&id).expect("the thread is traced");
-        self.nodes[thread.node].clock.advance(TIMER_SLACK);
         let ThreadState::Waiting(wait, _) =
             std::mem::replace(&mut thread.state, ThreadState::Running)
         else {
             unreachable!("only a blocked thread can time out");
         };
+        if !matches!(wait, Wait::Disk(_)) {
+            self.nodes[thread.node].clock.advance(TIMER_SLACK);
+        }
         let resume = match wait {
+            Wait::Disk(effect) => Resume::Disk(effect),
             Wait::Time => Resume::Return(0),
             Wait::Futex => {
                 self.futexes.remove(id);
@@ -90,7 +93,7 @@ impl Tracer {
                 Wait::Signal(blocked) => (*blocked, Resume::Run),
                 // These threads are stopped at system call exit, and would restart the call.
                 Wait::Child | Wait::Retry(Resume::Restart) => (None, Resume::Interrupted),
-                Wait::Retry(_) => continue,
+                Wait::Retry(_) | Wait::Disk(_) => continue,
                 // The kernel executes the call, and the pending signal interrupts it.
                 _ => (None, Resume::Run),
             };

@@ -70,6 +70,7 @@ impl TestOptions {
             nemesis_interval: value(&self.nemesis_interval).unwrap_or(default.nemesis_interval),
             faults: value(&self.faults).map(InputFile::shared),
             explore: is_set(self.explore),
+            disk_latency: value(&self.disk_latency),
             seed: Seed(seed),
             init_timeout: value(&self.init_timeout).unwrap_or(default.init_timeout),
             rpc_timeout: value(&self.rpc_timeout),

@@ -3,7 +3,6 @@
 use std::net::Ipv4Addr;
 
 use super::*;
-use crate::system::filter::SMALL_WRITE;
 use crate::system::proc;
 use crate::system::schedule::Stagnation;
 use crate::system::sys::{StopReason, Until};
@@ -201,7 +200,7 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     }
     let may_block = length > SMALL_WRITE.into() && proc::is_pipe_or_socket(call.process, fd);
     if !may_block || proc::has_flag(call.process, fd, O_NONBLOCK) {
-        return disk::write::<0>(tracer, call);
+        return disk::delay(tracer, call);
     }
     let files = tracer.polled_files(call, vec![(fd, POLLOUT)], ReadinessBuffers::None);
     if !tracer.is_ready(call.tid, &files) {
@@ -217,7 +216,7 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
 pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
     const SIZE: u64 = size_of::<iovec>() as u64;
     if !call.is_output() {
-        return disk::write::<0>(tracer, call);
+        return disk::delay(tracer, call);
     }
     let read_u64 = |address| call.read(address).map_or(0, u64::from_le_bytes);
     let buffers = (0..call.argument(2).min(1024)).map(|part| call.argument(1) + part * SIZE);
@@ -265,7 +264,7 @@ fn charge_output(tracer: &mut Tracer, call: &Call, buffers: &[(u64, u64)]) -> Ca
         node.drain();
     }
     node.undrained_bytes += bytes;
-    disk::write::<0>(tracer, call)
+    disk::delay(tracer, call)
 }
 
 /// Counts the newlines in the first MiB of a buffer.
@@ -306,11 +305,8 @@ fn handle_open(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> Ca
         return CallAction::Rewrite(registers, Continuation::FillFile(text));
     } else if machine::is_hidden(&path) {
         return CallAction::Return(-i64::from(ENOENT));
-    } else if flags & O_DSYNC != 0 {
-        // `O_SYNC` includes this bit.
-        node.has_sync_writes = node.data_dir.is_some();
     }
-    CallAction::Native
+    disk::delay(tracer, call)
 }
 
 pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> CallAction {

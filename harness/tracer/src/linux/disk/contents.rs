@@ -1,0 +1,47 @@
+//! The contents of a file in memory. Holes take no space, because databases map huge sparse files.
+
+use std::collections::BTreeMap;
+
+const BLOCK: u64 = 4096;
+
+/// The bytes of a sparse file.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Contents {
+    length: u64,
+    /// The blocks that contain data, by offset. Bytes beyond `length` are zero.
+    blocks: BTreeMap<u64, Vec<u8>>,
+}
+
+impl Contents {
+    pub(super) fn len(&self) -> u64 {
+        self.length
+    }
+
+    /// Truncates the file, or extends it with zeros.
+    pub(super) fn set_len(&mut self, length: u64) {
+        self.blocks.split_off(&length);
+        if let Some(block) = self.blocks.get_mut(&(length - length % BLOCK)) {
+            block[(length % BLOCK) as usize..].fill(0);
+        }
+        self.length = length;
+    }
+
+    /// Writes `bytes` at `offset`, and extends the file if necessary.
+    pub(super) fn write(&mut self, mut offset: u64, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let start = (offset % BLOCK) as usize;
+            let (part, rest) = bytes.split_at(bytes.len().min(BLOCK as usize - start));
+            let block = self.blocks.entry(offset - start as u64);
+            let block = block.or_insert_with(|| vec![0; BLOCK as usize]);
+            block[start..start + part.len()].copy_from_slice(part);
+            (offset, bytes) = (offset + part.len() as u64, rest);
+            self.length = self.length.max(offset);
+        }
+    }
+
+    /// Iterates over the offsets and bytes of everything except holes.
+    pub(super) fn extents(&self) -> impl Iterator<Item = (u64, &[u8])> {
+        let blocks = self.blocks.iter();
+        blocks.map(|(&offset, block)| (offset, &block[..BLOCK.min(self.length - offset) as usize]))
+    }
+}

@@ -1,0 +1,353 @@
+//! A model of what survives a power failure on ext4 with `data=ordered`. It performs no I/O.
+//!
+//! ```text
+//!   journal   create a ─ create b ─ truncate a ─╳─ rename b to c    a prefix survives
+//!   file a         write ─ write ───────┴─ write                    a prefix survives, up to ╳
+//!   file b                   wri╳te ─ write                         its last write may be torn
+//! ```
+//!
+//! Directory operations and truncations are atomic, and reach the disk in order through the
+//! journal. Any sync commits the journal. Writes are buffered per file, and a sync persists only
+//! those of the synced file. The guide lists the resulting persistence properties in the terms of
+//! Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use rand::RngExt as _;
+use swelkie_protocol::Rng;
+use swelkie_protocol::text::{counted, excerpt};
+
+use super::contents::Contents;
+
+/// The number of bytes that a disk overwrites atomically.
+const SECTOR: u64 = 512;
+/// The maximum size of all buffered changes. Further changes to a file survive only if synced.
+pub(super) const MAX_BUFFERED_BYTES: usize = 64 << 20;
+/// The number of records at which the journal commits without a sync.
+const MAX_JOURNAL_RECORDS: usize = 10_000;
+
+/// The identity of a file. Unlike an inode number, it is deterministic and never reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct FileId(u64);
+
+/// The target of a directory entry, with its mode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Entry {
+    Directory(u32),
+    File(FileId, u32),
+    Symlink(PathBuf),
+}
+
+/// A directory tree, by relative path. Each directory precedes its entries.
+pub(super) type Entries = BTreeMap<PathBuf, Entry>;
+
+/// A change to the contents of a file.
+pub(super) enum Change {
+    Write { offset: u64, bytes: Vec<u8> },
+    Resize(u64),
+}
+
+impl Change {
+    fn written_bytes(&self) -> usize {
+        match self {
+            Change::Write { bytes, .. } => bytes.len(),
+            Change::Resize(_) => 0,
+        }
+    }
+
+    fn memory(&self) -> usize {
+        size_of::<Change>() + self.written_bytes()
+    }
+
+    fn apply(&self, contents: &mut Contents) {
+        match self {
+            Change::Write { offset, bytes } => contents.write(*offset, bytes),
+            Change::Resize(length) => contents.set_len(*length),
+        }
+    }
+}
+
+/// An atomic operation in the journal.
+enum Record {
+    /// The entries that a directory operation changed. `None` is a removal.
+    Entries(Vec<(PathBuf, Option<Entry>)>),
+    /// The [`Change::Resize`] of this file that has the same sequence number.
+    Resize(FileId),
+}
+
+struct File {
+    durable: Contents,
+    /// The unsynced changes with their sequence numbers, in order.
+    buffered: Vec<(u64, Change)>,
+    /// `true` if a change did not fit in the buffer. Later changes must then not survive either.
+    overflowed: bool,
+}
+
+/// The durable and the unsynced state of one directory tree.
+#[derive(Default)]
+pub(super) struct Model {
+    durable: Entries,
+    /// The entries that programs see.
+    visible: Entries,
+    /// The uncommitted records with their sequence numbers, in order.
+    journal: Vec<(u64, Record)>,
+    files: BTreeMap<FileId, File>,
+    buffered_bytes: usize,
+    sequence: u64,
+}
+
+/// The state of a directory tree after a power failure.
+pub(super) struct Survivors {
+    pub(super) entries: Entries,
+    /// The contents of every file in `entries`.
+    pub(super) files: BTreeMap<FileId, Contents>,
+    /// Descriptions of the changes that did not survive, escaped for display.
+    pub(super) undone: Vec<String>,
+}
+
+/// The part of the unsynced changes that survives a power failure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Survival {
+    Nothing,
+    Everything,
+    Prefix,
+    /// A prefix whose last write is incomplete.
+    TornPrefix,
+}
+
+impl Survival {
+    /// Draws a survival. Losing everything is the most likely, because it exposes the most bugs.
+    fn draw(rng: &mut Rng) -> Survival {
+        match rng.random_range(0..10) {
+            0..4 => Survival::Nothing,
+            4 => Survival::Everything,
+            5..7 => Survival::Prefix,
+            _ => Survival::TornPrefix,
+        }
+    }
+
+    /// Draws the number of survivors among `count` changes.
+    fn prefix(self, count: usize, rng: &mut Rng) -> usize {
+        match self {
+            Survival::Nothing => 0,
+            Survival::Everything => count,
+            Survival::Prefix | Survival::TornPrefix => rng.random_range(0..=count),
+        }
+    }
+}
+
+impl Model {
+    /// Adds a file with durable `contents`. The next [`Model::set_entries`] must give it a name.
+    pub(super) fn add_file(&mut self, contents: Contents) -> FileId {
+        let id = FileId(self.next_sequence());
+        let file = File {
+            durable: contents,
+            buffered: Vec::new(),
+            overflowed: false,
+        };
+        self.files.insert(id, file);
+        id
+    }
+
+    /// Records one atomic directory operation, after which the tree consists of `entries`.
+    pub(super) fn set_entries(&mut self, entries: Entries) {
+        let removed = (self.visible.keys()).filter(|path| !entries.contains_key(*path));
+        let changed = (entries.iter()).filter(|(path, new)| self.visible.get(*path) != Some(new));
+        let difference: Vec<_> = removed
+            .map(|path| (path.clone(), None))
+            .chain(changed.map(|(path, entry)| (path.clone(), Some(entry.clone()))))
+            .collect();
+        self.visible = entries;
+        if !difference.is_empty() {
+            let sequence = self.next_sequence();
+            self.append_record(sequence, Record::Entries(difference));
+        }
+    }
+
+    /// Records an unsynced change to a file that has a name.
+    pub(super) fn change(&mut self, id: FileId, change: Change) {
+        let sequence = self.next_sequence();
+        let file = self.files.get_mut(&id).expect("the file has a name");
+        file.overflowed |= self.buffered_bytes + change.memory() > MAX_BUFFERED_BYTES;
+        if file.overflowed {
+            return;
+        }
+        self.buffered_bytes += change.memory();
+        let is_resize = matches!(change, Change::Resize(_));
+        file.buffered.push((sequence, change));
+        if is_resize {
+            self.append_record(sequence, Record::Resize(id));
+        }
+    }
+
+    /// Records a sync of a file that has a name. The caller supplies the `contents`, because they
+    /// include stores to memory mappings, which are not recorded as changes.
+    pub(super) fn sync(&mut self, id: FileId, contents: Contents) {
+        self.flush(id, u64::MAX);
+        let file = self.files.get_mut(&id).expect("the file has a name");
+        (file.durable, file.overflowed) = (contents, false);
+        self.commit();
+    }
+
+    /// Makes all directory operations and truncations durable.
+    pub(super) fn commit(&mut self) {
+        if self.journal.is_empty() {
+            return;
+        }
+        self.commit_prefix(self.journal.len());
+        let named: BTreeSet<FileId> = file_names(&self.durable).into_keys().collect();
+        self.files.retain(|id, file| {
+            let is_named = named.contains(id);
+            if !is_named {
+                let discarded = file.buffered.iter().map(|(_, change)| change.memory());
+                self.buffered_bytes -= discarded.sum::<usize>();
+            }
+            is_named
+        });
+    }
+
+    /// Returns `true` if a power failure could undo a recorded change.
+    pub(super) fn has_unsynced(&self) -> bool {
+        !self.journal.is_empty() || self.buffered_bytes > 0
+    }
+
+    /// Draws the outcome of a power failure.
+    pub(super) fn lose_power(mut self, rng: &mut Rng) -> Survivors {
+        let survival = Survival::draw(rng);
+        self.commit_prefix(survival.prefix(self.journal.len(), rng));
+        // Nothing overtakes an operation in the journal.
+        let horizon = self.journal.first().map_or(u64::MAX, |record| record.0);
+        let names = file_names(&self.durable);
+        let describe = |(_, record): &(u64, Record)| {
+            let operation = match record {
+                Record::Entries(difference) => describe_operation(difference),
+                Record::Resize(id) => format!("truncation of {}", display(names.get(id)?)),
+            };
+            Some(format!("{operation} was undone"))
+        };
+        let mut undone: Vec<String> = self.journal.iter().filter_map(describe).collect();
+        let mut files = BTreeMap::new();
+        for (id, name) in names {
+            let mut file = self.files.remove(&id).expect("the file has a name");
+            undone.extend(file.lose_power(survival, horizon, &display(name), rng));
+            files.insert(id, file.durable);
+        }
+        Survivors {
+            entries: self.durable,
+            files,
+            undone,
+        }
+    }
+
+    fn next_sequence(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
+    }
+
+    fn append_record(&mut self, sequence: u64, record: Record) {
+        self.journal.push((sequence, record));
+        if self.journal.len() >= MAX_JOURNAL_RECORDS {
+            self.commit();
+        }
+    }
+
+    fn commit_prefix(&mut self, count: usize) {
+        let rest = self.journal.split_off(count);
+        for (sequence, record) in std::mem::replace(&mut self.journal, rest) {
+            match record {
+                // Without the earlier writes, the new length could expose zeros in their place.
+                Record::Resize(id) => self.flush(id, sequence),
+                Record::Entries(difference) => {
+                    for (path, entry) in difference {
+                        match entry {
+                            Some(entry) => self.durable.insert(path, entry),
+                            None => self.durable.remove(&path),
+                        };
+                    }
+                }
+            }
+        }
+    }
+
+    /// Makes the changes to a file durable, up to and including the sequence number `last`.
+    fn flush(&mut self, id: FileId, last: u64) {
+        let file = self.files.get_mut(&id).expect("the file is known");
+        let count = file.buffered.partition_point(|change| change.0 <= last);
+        for (_, change) in file.buffered.drain(..count) {
+            change.apply(&mut file.durable);
+            self.buffered_bytes -= change.memory();
+        }
+    }
+}
+
+impl File {
+    /// Persists a prefix of the changes before the sequence number `horizon`, all of which are
+    /// writes. Describes the writes that are torn or lost.
+    fn lose_power(
+        &mut self,
+        survival: Survival,
+        horizon: u64,
+        name: &str,
+        rng: &mut Rng,
+    ) -> Vec<String> {
+        let eligible = self.buffered.partition_point(|change| change.0 < horizon);
+        let tears = survival == Survival::TornPrefix && eligible > 0;
+        let complete = survival.prefix(eligible - usize::from(tears), rng);
+        let mut changes = self.buffered.drain(..).map(|(_, change)| change).peekable();
+        (changes.by_ref().take(complete)).for_each(|change| change.apply(&mut self.durable));
+        let mut undone = Vec::new();
+        if tears && let Some(Change::Write { offset, bytes }) = changes.peek() {
+            let mut end = offset + rng.random_range(0..bytes.len().max(1) as u64);
+            if end < self.durable.len() {
+                end -= end % SECTOR;
+            }
+            if end > *offset {
+                let (kept, total) = ((end - offset) as usize, bytes.len());
+                self.durable.write(*offset, &bytes[..kept]);
+                undone.push(format!(
+                    "write to {name} was torn after {kept} of {total} bytes"
+                ));
+                changes.next();
+            }
+        }
+        let lost: usize = changes.map(|change| change.written_bytes()).sum();
+        if lost > 0 {
+            let bytes = counted(lost as u64, "byte", "bytes");
+            let verb = if lost == 1 { "was" } else { "were" };
+            undone.push(format!("{bytes} written to {name} {verb} lost"));
+        }
+        undone
+    }
+}
+
+/// Returns one name for each file in `entries`.
+fn file_names(entries: &Entries) -> BTreeMap<FileId, &Path> {
+    let names = entries.iter().filter_map(|(path, entry)| match entry {
+        Entry::File(id, _) => Some((*id, path.as_path())),
+        _ => None,
+    });
+    names.collect()
+}
+
+/// Names the directory operation that caused `difference`, which is not empty.
+fn describe_operation(difference: &[(PathBuf, Option<Entry>)]) -> String {
+    let first = |exists: bool| {
+        let found = difference.iter().find(|(_, new)| new.is_some() == exists);
+        found.map(|(path, _)| display(path))
+    };
+    match (first(false), first(true)) {
+        (Some(from), Some(to)) => format!("rename of {from} to {to}"),
+        (Some(path), None) => format!("removal of {path}"),
+        (None, path) => format!("creation of {}", path.unwrap_or_default()),
+    }
+}
+
+/// Shortens and escapes a path, which the node controls.
+pub(crate) fn display(path: &Path) -> String {
+    excerpt(path.as_os_str().as_bytes(), 60)
+}
+
+#[cfg(test)]
+mod tests;
