@@ -73,7 +73,8 @@ impl<'a> Fields<'a> {
 
 /// Calls `visit` with each assertion in `line`, or with the reason why it is malformed.
 ///
-/// A line can hold several objects, because threads may write a text and its newline separately.
+/// A line can hold several objects, or other text before them, because threads may write a text and
+/// its newline separately.
 pub(super) fn for_each_report<'a>(
     line: &'a str,
     mut visit: impl FnMut(Result<Report<'a>, String>),
@@ -92,14 +93,30 @@ pub(super) fn for_each_report<'a>(
                 Err(_missing) => {}
             },
             Some(Err(error)) if has_assertion_key(rest) => {
+                if let Some(objects) = trailing_objects(rest) {
+                    return for_each_report(objects, visit);
+                }
                 return visit(Err(match rest.trim_start().starts_with('{') {
                     true => format!("invalid JSON ({error})"),
-                    false => "expected only a JSON object on the line, without a prefix".to_owned(),
+                    false => "expected a JSON object at the end of the line".to_owned(),
                 }));
             }
             Some(Err(_)) | None => return,
         }
     }
+}
+
+/// Returns the longest suffix of `text` that consists of JSON objects and has an assertion key.
+///
+/// Source code that a stack trace quotes does not qualify, because it ends in other characters.
+fn trailing_objects(text: &str) -> Option<&str> {
+    /// Bounds the time that a line full of braces takes.
+    const MAX_ATTEMPTS: usize = 64;
+    let starts = text.match_indices("{\"").take(MAX_ATTEMPTS);
+    starts.map(|(start, _)| &text[start..]).find(|suffix| {
+        let mut objects = serde_json::Deserializer::from_str(suffix).into_iter();
+        objects.all(|object| object.map(Fields).is_ok()) && has_assertion_key(suffix)
+    })
 }
 
 /// Returns `true` if `text`, which is not valid JSON, was probably meant to be an assertion.

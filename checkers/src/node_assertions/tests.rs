@@ -130,7 +130,10 @@ fn malformed_assertions_warn() {
         (r#"{"assert": "never", "name": "a"}"#, "found `never`"),
         (r#"{"assert": "always", "name": "a", "ok": fa"#, "invalid"),
         ("{'assert': 'always', 'ok': False}", "invalid JSON"),
-        (r#"12:00 {"assert": "always"}"#, "without a prefix"),
+        (
+            r#"log('{"assert": "always", "name": "a", "ok": false}')"#,
+            "end of the line",
+        ),
         (r#"{"antithesis_assert": 1}"#, "expected an object"),
     ] {
         let verdict = recorded([line]).check();
@@ -191,5 +194,17 @@ fn antithesis_kinds() {
         let evaluated = hit && (kind == "always" || !must_hit);
         let evaluated = Metric::Count(evaluated.into());
         assert_eq!(verdict.metrics.get(EVALUATED), Some(evaluated), "{line}");
+    }
+}
+
+#[test]
+fn assertion_after_other_text_counts() {
+    for prefix in ["got message", "12:00 INFO ", r#"state {"term": 1} {"torn"#] {
+        let line = format!(r#"{prefix}{{"assert": "always", "name": "a", "ok": false}}"#);
+        assert_eq!(
+            recorded([&*line]).check().validity,
+            Validity::Invalid,
+            "{line}"
+        );
     }
 }

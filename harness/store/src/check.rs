@@ -24,7 +24,7 @@ use swelkie_checkers::{
 use swelkie_engine::{EndReason, FinishedRun, Suspension, Violation};
 use swelkie_network::Role;
 use swelkie_network::faults::random_kind;
-use swelkie_protocol::text::printable;
+use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
 
 use crate::causes::requests::RequestAnalysis;
@@ -578,8 +578,9 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
     }
     let not_started = faults().filter(|fault| fault.start.is_none()).count();
     if not_started > 0 {
+        let faults = counted(not_started as u64, "planned fault", "planned faults");
         warnings.push(format!(
-            "{not_started} planned faults never started because the run ended first"
+            "{faults} never started because the run ended first"
         ));
     }
 }

@@ -158,10 +158,10 @@ fn report_round_trips() {
         for anomaly in &mut report.anomalies {
             (anomaly.node, anomaly.provisional) = (None, false);
         }
-        report
-            .faults
-            .iter_mut()
-            .for_each(|fault| fault.affected_nodes.clear());
+        for fault in &mut report.faults {
+            fault.index = 0;
+            fault.affected_nodes.clear();
+        }
         report.milestones.limit = Time::ZERO;
         format!("{report:#?}")
     };
