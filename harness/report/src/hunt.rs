@@ -17,8 +17,10 @@ use crate::summary::{BAD, SummaryWriter, safe, warnings};
 pub struct HuntSummary {
     /// One sentence that says how many causes were found in how many runs.
     pub headline: String,
-    /// A description of the search coverage, which indicates how much is left to find.
+    /// A description of what the runs covered.
     pub coverage: String,
+    /// A suggestion for making the search more effective.
+    pub advice: Option<&'static str>,
     /// The aggregated warnings of all runs.
     pub warnings: Vec<String>,
     /// The seed from which the hunt started.
@@ -37,6 +39,10 @@ pub struct HuntFinding {
     pub runs: u64,
     /// Descriptions of the size of the first failing run and of the minimized run.
     pub sizes: [String; 2],
+    /// The command that continues shrinking, if shrinking did not finish.
+    pub shrink_command: Option<String>,
+    /// Sentences about the failure that no single run shows, such as the faults that it needs.
+    pub notes: Vec<String>,
     /// The report of the minimized run.
     pub report: Report,
 }
@@ -94,8 +100,16 @@ impl HuntFinding {
         }
     }
 
+    /// Returns the label of the size reduction.
+    fn size_label(&self) -> &'static str {
+        self.shrink_command.as_ref().map_or("minimized", |_| "size")
+    }
+
     fn size_reduction(&self) -> String {
-        safe(&self.sizes.join(" → "))
+        let mut sizes = self.sizes.to_vec();
+        sizes.dedup();
+        let caveat = self.shrink_command.as_ref();
+        safe(&sizes.join(" → ")) + caveat.map_or("", |_| " (time ran out while shrinking)")
     }
 }
 
@@ -115,7 +129,13 @@ impl HuntSummary {
             for line in finding.description() {
                 out.wrapped(&format!("  {line}"), 4);
             }
-            out.fact("minimized", &finding.size_reduction());
+            for note in &finding.notes {
+                out.wrapped(&format!("  note: {}", safe(note)), 4);
+            }
+            out.fact(finding.size_label(), &finding.size_reduction());
+            if let Some(command) = &finding.shrink_command {
+                out.fact_unwrapped("shrink", &safe(command));
+            }
             out.fact_unwrapped("reproduce", &safe(&finding.report.run.command));
             if let Some(file) = &finding.report.run.report {
                 out.fact_unwrapped("report", &safe(&file.display().to_string()));
@@ -124,6 +144,9 @@ impl HuntSummary {
         warnings(out, &self.warnings);
         out.blank_line();
         out.fact("coverage", &self.coverage);
+        if let Some(advice) = self.advice {
+            out.fact("advice", advice);
+        }
         out.fact("seed", &self.seed.to_string());
     }
 
@@ -161,7 +184,11 @@ impl HuntSummary {
                     @for finding in &self.causes {
                         h2.state.invalid { (safe(&finding.key)) }
                         (finding.evidence())
-                        p { a href=[link(finding)] { "Minimized run" } ": " (finding.size_reduction()) }
+                        @for note in &finding.notes { p { "Note: " (safe(note)) } }
+                        @let shrink = finding.shrink_command.as_ref();
+                        @let run = shrink.map_or("Minimized run", |_| "Run");
+                        p { a href=[link(finding)] { (run) } ": " (finding.size_reduction()) }
+                        @if let Some(command) = shrink { p { code { (safe(command)) } } }
                         p { code { (safe(&finding.report.run.command)) } }
                     }
                 } }

@@ -1,13 +1,10 @@
-//! Searches for failures across seeds and fault scenarios, and groups them by cause.
+//! Searches for failures across seeds and configurations, and groups them by cause.
 //!
-//! A hunt is a suite with one test per scenario. The runner cycles through the scenarios until the
-//! time budget is exhausted:
-//!
-//! ```text
-//!   run        0           1         2              …   12          13        …
-//!   scenario   fault-free  one kill  one partition      fault-free  one kill
-//!   seed       s           s         s                  s + 1       s + 1
-//! ```
+//! A hunt is a suite with one test per stage: a few simple runs, and then one run per seed until
+//! the time budget is exhausted. The caller supplies the [`Scenario`] of each run, usually based on
+//! the [`Profile`] of the node.
+
+mod profile;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,23 +12,57 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
+use swelkie_checkers::node_assertions::Kind;
+use swelkie_network::faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
-use swelkie_store::journal::EventOrderings;
 use swelkie_store::report::Report;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
-use crate::shrink::{cause_keys, run_trial};
-use crate::suite::{Executor, RunOrder, lock};
+use crate::shrink::{FailingRun, Setup, cause_keys, run_trial};
+use crate::suite::{Executor, lock};
 
-/// The position of a run in a hunt. Runs are ordered by seed, then by scenario.
+pub use profile::Profile;
+
+/// The position of a run in a hunt. Runs are ordered by stage, then by seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RunId {
+    /// The index of the stage.
+    pub stage: usize,
     /// The seed.
     pub seed: u64,
-    /// The index of the scenario.
-    pub scenario: usize,
+}
+
+/// The inputs of one run.
+pub struct Scenario {
+    /// The options, including the seed and the faults.
+    pub options: Options,
+    /// The enabled kinds of fault, other than those that the user asked for.
+    pub optional_kinds: Vec<FaultKind>,
+}
+
+/// A fault that a node may not be designed to tolerate.
+///
+/// Failures that need such a fault are one finding, after which the hunt avoids that fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hazard {
+    /// A crash of a node that does not use its data directory.
+    DisklessCrash,
+    /// A duplicated message, which Maelstrom never produces.
+    Duplication,
+}
+
+impl Hazard {
+    /// Returns the kinds of fault that expose a node to the hazard.
+    #[must_use]
+    pub fn kinds(self) -> &'static [FaultKind] {
+        use FaultKind::{Duplicate, Kill, Power, Restart, Stop};
+        match self {
+            Hazard::DisklessCrash => &[Kill, Stop, Restart, Power],
+            Hazard::Duplication => &[Duplicate],
+        }
+    }
 }
 
 /// A cause of failure, and the first run that showed it.
@@ -47,6 +78,12 @@ pub struct Finding {
     pub time: Duration,
     /// The number of runs with this cause.
     pub runs: u64,
+    /// The hazard without which the run does not fail, if any.
+    pub hazard: Option<Hazard>,
+    /// The keys of the findings that were merged into this one.
+    pub symptoms: BTreeSet<String>,
+    /// The [families](family) of all causes that appeared in the runs of this finding.
+    companions: BTreeSet<String>,
 }
 
 /// The findings and statistics of a hunt.
@@ -56,20 +93,27 @@ pub struct Hunt {
     pub runs: u64,
     /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
-    /// The number of runs that produced a new [event sequence](EventOrderings).
-    pub novel: u64,
+    /// The simulated time of all runs.
+    pub simulated: Duration,
+    /// The number of faults that had an effect, by kind.
+    pub faults: BTreeMap<String, u64>,
+    /// Each `sometimes` assertion, and whether it was true in any run.
+    pub sometimes: BTreeMap<String, bool>,
+    /// `true` if the nodes reported any assertion.
+    pub has_assertions: bool,
     /// The warnings of all runs.
     pub warnings: Warnings,
     /// The findings, ordered by their first runs.
     pub findings: Vec<Finding>,
-    /// Each event sequence, and the run that produced it if only one run did.
-    orders: BTreeMap<u64, Option<RunId>>,
 }
 
 /// The [`Executor`] of a hunt. It discards the files of each run and collects the findings.
 pub struct Hunter<'a> {
     start: Instant,
     budget: Duration,
+    /// The hazards that apply to the node.
+    hazards: Vec<Hazard>,
+    scenario: &'a (dyn Fn(RunId) -> Scenario + Sync),
     on_run: &'a (dyn Fn(&Hunt, &[Finding]) + Sync),
     hunt: Mutex<Hunt>,
     /// `true` if a run could not be started, which ends the hunt.
@@ -80,13 +124,22 @@ impl<'a> Hunter<'a> {
     /// Starts the clock of a hunt. After the first finding, the last third of `budget` is reserved
     /// for shrinking.
     ///
-    /// `on_run` is called after each run, with the findings that the run added.
+    /// `scenario` returns the inputs of a run. `on_run` is called after each run, with the findings
+    /// that the run added.
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub fn new(budget: Duration, on_run: &'a (dyn Fn(&Hunt, &[Finding]) + Sync)) -> Hunter<'a> {
+    pub fn new(
+        budget: Duration,
+        profile: &Profile,
+        scenario: &'a (dyn Fn(RunId) -> Scenario + Sync),
+        on_run: &'a (dyn Fn(&Hunt, &[Finding]) + Sync),
+    ) -> Hunter<'a> {
+        let crash = profile.is_diskless.then_some(Hazard::DisklessCrash);
         Hunter {
             start: Instant::now(),
             budget,
+            hazards: crash.into_iter().chain([Hazard::Duplication]).collect(),
+            scenario,
             on_run,
             hunt: Mutex::default(),
             has_error: AtomicBool::new(false),
@@ -100,41 +153,67 @@ impl<'a> Hunter<'a> {
             .hunt
             .into_inner()
             .unwrap_or_else(PoisonError::into_inner);
-        hunt.findings.sort_by_key(|finding| finding.run);
+        hunt.merge_symptoms();
         hunt
+    }
+
+    /// Executes a run. If it fails, also returns the hazard without which it does not fail.
+    fn run(
+        &self,
+        run: RunId,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(Report, Option<Hazard>), RunError> {
+        let options = (self.scenario)(run).options;
+        let report = run_trial(options.clone(), None, watcher)?;
+        if report.exit_status != 1 {
+            return Ok((report, None));
+        }
+        let setup = Setup::from_plan(&options.plan()?);
+        let failing = FailingRun { setup, report };
+        for &hazard in &self.hazards {
+            if let Some(setup) = failing.without(hazard.kinds()) {
+                let schedule = setup.schedule("");
+                match run_trial(setup.options, Some(&schedule), watcher)?.exit_status {
+                    0 | 2 => return Ok((failing.report, Some(hazard))),
+                    _ => {}
+                }
+            }
+        }
+        Ok((failing.report, None))
     }
 }
 
 impl Executor for Hunter<'_> {
     fn execute(
         &self,
-        scenario: usize,
+        stage: usize,
         options: Options,
-        runner: &mut dyn Watcher,
+        watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError> {
-        let run = RunId {
-            seed: options.seed.0,
-            scenario,
-        };
-        let mut watcher = OrderWatcher {
-            orders: EventOrderings::new(&options.nodes),
-            runner,
-        };
-        let report = run_trial(options, None, &mut watcher)
+        let seed = options.seed.0;
+        let run = RunId { stage, seed };
+        let (report, hazard) = (self.run(run, watcher))
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
         let is_interrupted = matches!(report.exit_status, 130 | 143);
         if !is_interrupted {
             let mut hunt = lock(&self.hunt);
             let known_count = hunt.findings.len();
-            hunt.record_orders(run, &watcher.orders.seen);
-            hunt.record_report(run, &report, self.start.elapsed());
+            hunt.record_coverage(&report);
+            hunt.record_verdict(run, &report, hazard, self.start.elapsed());
             (self.on_run)(&hunt, &hunt.findings[known_count..]);
         }
         Ok(report)
     }
 
-    fn order(&self) -> RunOrder {
-        RunOrder::RoundRobin
+    /// Omits the runs with a hazard that already has a finding. Omitting runs, instead of changing
+    /// their faults, keeps the meaning of a seed independent of the order of runs.
+    fn omits(&self, stage: usize, seed: u64) -> bool {
+        let kinds = (self.scenario)(RunId { stage, seed }).optional_kinds;
+        let hunt = lock(&self.hunt);
+        let hazards = hunt.findings.iter().filter_map(|finding| finding.hazard);
+        hazards
+            .flat_map(Hazard::kinds)
+            .any(|kind| kinds.contains(kind))
     }
 
     fn is_finished(&self) -> bool {
@@ -146,40 +225,33 @@ impl Executor for Hunter<'_> {
     }
 }
 
-struct OrderWatcher<'a> {
-    orders: EventOrderings,
-    runner: &'a mut dyn Watcher,
-}
-
-impl Watcher for OrderWatcher<'_> {
-    fn messages(&mut self, lines: &[u8]) {
-        self.orders.read(lines);
-    }
-
-    fn stop(&mut self) -> Option<i32> {
-        self.runner.stop()
-    }
-
-    fn line(&mut self, now: Time, line: &str) {
-        self.runner.line(now, line);
-    }
-}
-
 impl Hunt {
-    fn record_orders(&mut self, run: RunId, orders: &BTreeSet<u64>) {
-        let known_count = self.orders.len();
-        for &order in orders {
-            let entry = self.orders.entry(order);
-            entry
-                .and_modify(|only_run| *only_run = None)
-                .or_insert(Some(run));
-        }
+    fn record_coverage(&mut self, report: &Report) {
         self.runs += 1;
-        self.novel += u64::from(self.orders.len() > known_count);
+        self.simulated += report.milestones.end - Time::ZERO;
+        self.warnings.merge(&Warnings::from_report(report));
+        for fault in report.faults.iter().filter(|fault| fault.affected > 0) {
+            *self
+                .faults
+                .entry(fault.scope.action.to_string())
+                .or_default() += 1;
+        }
+        self.has_assertions |= !report.assertions.is_empty();
+        for assertion in &report.assertions {
+            if assertion.kind == Kind::Sometimes {
+                let was_true = self.sometimes.entry(assertion.name.clone()).or_default();
+                *was_true |= assertion.is_covered() == Some(true);
+            }
+        }
     }
 
-    fn record_report(&mut self, run: RunId, report: &Report, time: Duration) {
-        self.warnings.merge(&Warnings::from_report(report));
+    fn record_verdict(
+        &mut self,
+        run: RunId,
+        report: &Report,
+        hazard: Option<Hazard>,
+        time: Duration,
+    ) {
         // The first cause represents the run. `never-succeeded` comes last, because it may be a
         // side effect of the faults in a run that is invalid for another reason.
         let Some(reason) = cause_keys(report).min_by_key(|reason| *reason == NEVER_SUCCEEDED)
@@ -198,74 +270,79 @@ impl Hunt {
         let others = assertions
             .map(|cause| &*cause.key)
             .filter(|key| *key != reason);
+        let others = others.filter(|_| hazard.is_none());
         for reason in [reason].into_iter().chain(others) {
-            self.record_finding(reason, run, report, time);
-        }
-    }
-
-    fn record_finding(&mut self, reason: &str, run: RunId, report: &Report, time: Duration) {
-        match self
-            .findings
-            .iter_mut()
-            .find(|finding| finding.reason == reason)
-        {
-            Some(finding) => {
-                finding.runs += 1;
-                // Completion order depends on scheduling, so report the earliest run by id.
-                if run < finding.run {
-                    (finding.run, finding.report) = (run, report.clone());
-                }
+            let is_same = |finding: &Finding| {
+                finding.hazard == hazard && (hazard.is_some() || finding.reason == reason)
+            };
+            let index = self.findings.iter().position(is_same).unwrap_or_else(|| {
+                self.findings.push(Finding {
+                    reason: reason.to_owned(),
+                    report: report.clone(),
+                    run,
+                    time,
+                    runs: 0,
+                    hazard,
+                    symptoms: BTreeSet::new(),
+                    companions: BTreeSet::new(),
+                });
+                self.findings.len() - 1
+            });
+            let finding = &mut self.findings[index];
+            finding.runs += 1;
+            (finding.companions).extend(cause_keys(report).map(|key| family(key).to_owned()));
+            // Completion order depends on scheduling, so report the earliest run by id.
+            if run < finding.run {
+                (finding.run, finding.report) = (run, report.clone());
+                reason.clone_into(&mut finding.reason);
             }
-            None => self.findings.push(Finding {
-                reason: reason.to_owned(),
-                report: report.clone(),
-                run,
-                time,
-                runs: 1,
-            }),
         }
     }
 
-    /// Estimates the probability that another run finds a new event sequence or a new cause.
-    ///
-    /// Uses the Good-Turing estimator: the fraction of runs that are the only run to show some
-    /// sequence or cause. If there is no such run, returns the upper bound `3 / runs` (the rule of
-    /// three). The flag is `true` for an estimate and `false` for an upper bound.
-    #[must_use]
-    pub fn discovery_probability(&self) -> (f64, bool) {
-        let singletons = self.findings.iter().filter(|finding| finding.runs == 1);
-        let orders = self.orders.values().flatten().copied();
-        let unique_runs: BTreeSet<RunId> = singletons
-            .map(|finding| finding.run)
-            .chain(orders)
-            .collect();
-        let fraction = |runs: usize| (runs as f64 / self.runs.max(1) as f64).min(1.0);
-        match unique_runs.len() {
-            0 => (fraction(3), false),
-            count => (fraction(count), true),
+    /// Merges each finding that has no proved cause into a finding with which it shared a run. For
+    /// example, one lost update shows as many different cycles of transactions.
+    fn merge_symptoms(&mut self) {
+        let findings = &mut self.findings;
+        findings.sort_by_key(|finding| (!finding.is_explained(), finding.run));
+        let mergeable = |findings: &[Finding]| {
+            let mut pairs = (0..findings.len()).flat_map(|to| (0..to).map(move |from| (from, to)));
+            pairs.find(|&(cause, symptom)| findings[symptom].is_symptom_of(&findings[cause]))
+        };
+        while let Some((cause, symptom)) = mergeable(findings) {
+            let symptom = findings.remove(symptom);
+            let cause = &mut findings[cause];
+            cause.runs += symptom.runs;
+            cause.time = cause.time.min(symptom.time);
+            cause.companions.extend(symptom.companions);
+            cause.symptoms.extend(symptom.symptoms);
+            cause.symptoms.insert(symptom.reason);
         }
+        findings.sort_by_key(|finding| finding.run);
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Returns one name for the anomalies that rarely tell two bugs apart: Adya's phenomena (`G0`,
+/// `G1c`, `G-single`, …), and the violations of linearizability. Any other `key` is its own family.
+fn family(key: &str) -> &str {
+    match key.get(..2) {
+        Some("G0" | "G1" | "G2" | "G-") => "G",
+        _ if key == "wrongly-rejected" => "not-linearizable",
+        _ => key,
+    }
+}
 
-    #[test]
-    fn discovery_probability_counts_unique_runs() {
-        let mut hunt = Hunt::default();
-        let run = |scenario| RunId { seed: 0, scenario };
-        for (index, orders) in [[1, 2], [1, 2], [3, 4], [1, 2]].into_iter().enumerate() {
-            hunt.record_orders(run(index), &orders.into());
-        }
-        assert_eq!(
-            (hunt.novel, hunt.discovery_probability()),
-            (2, (0.25, true))
-        );
-        hunt.record_orders(run(4), &[3, 4].into());
-        assert_eq!(
-            (hunt.novel, hunt.discovery_probability()),
-            (2, (0.6, false))
-        );
+impl Finding {
+    /// Returns `true` if the cause was proved, and is not only a kind of anomaly.
+    fn is_explained(&self) -> bool {
+        let mut causes = self.report.causes.iter();
+        causes.any(|cause| {
+            cause.key == self.reason && (!cause.text.is_empty() || cause.is_node_assertion())
+        })
+    }
+
+    fn is_symptom_of(&self, other: &Finding) -> bool {
+        !self.is_explained()
+            && self.hazard == other.hazard
+            && !self.companions.is_disjoint(&other.companions)
     }
 }

@@ -55,11 +55,6 @@ pub trait Watcher {
         None
     }
 
-    /// Receives the next complete lines of `messages.jsonl`, even if the file is not kept.
-    fn messages(&mut self, lines: &[u8]) {
-        let _ = lines;
-    }
-
     /// Receives a log line: a sent or delivered message (`--log-net-send`, `--log-net-recv`), or a
     /// line from a node's stderr (`--log-stderr`). The text is already escaped for display.
     fn line(&mut self, now: Time, line: &str) {
@@ -612,7 +607,6 @@ impl<'a> Recorder<'a> {
             watcher, netlog, ..
         } = self;
         self.store.flush(now, engine.journal(), &mut |messages| {
-            watcher.messages(messages);
             if netlog.is_enabled() {
                 netlog.read(messages, &mut |time, line| watcher.line(time, line));
             }

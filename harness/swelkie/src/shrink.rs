@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_engine::Rate;
-use swelkie_network::faults::{self, Participants, to_toml};
+use swelkie_network::faults::{self, FaultKind, Participants, to_toml};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::report::Report;
@@ -116,7 +116,21 @@ impl Setup {
     }
 }
 
-/// Formats the size of the run, such as `7 faults, 5 nodes, 200 operations`.
+impl FailingRun {
+    /// Returns the setup without its faults of these `kinds`, or `None` if it has no such fault.
+    pub(crate) fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
+        let all = &self.setup.faults.schedule.faults;
+        let mut kept = all.clone();
+        kept.retain(|fault| !kinds.iter().any(|kind| fault.scope.action == kind.name()));
+        (kept.len() < all.len()).then(|| {
+            let mut setup = self.setup.clone();
+            setup.faults.schedule = reduce::detach(kept, all, &self.report);
+            setup
+        })
+    }
+}
+
+/// Formats the size of the run, such as `7 faults, 5 nodes, 200 operations, 10ms latency`.
 impl fmt::Display for FailingRun {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let faults = &self.setup.faults.schedule.faults;
@@ -138,8 +152,39 @@ impl fmt::Display for FailingRun {
             ", {}, {}",
             counted(nodes, "node", "nodes"),
             counted(operations, "operation", "operations")
-        )
+        )?;
+        let network = &self.setup.faults.network;
+        for (latency, name) in [
+            (network.latency, "latency"),
+            (network.client_latency, "client latency"),
+        ] {
+            if let Some(latency) = latency.filter(|latency| !latency.mean.is_zero()) {
+                write!(f, ", {} {name}", exact_duration(latency.mean))?;
+            }
+        }
+        network
+            .permanent
+            .iter()
+            .try_for_each(|fault| write!(f, ", {}", fault.summary))
     }
+}
+
+/// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
+/// undecided, once the node is fixed.
+///
+/// Every kind of operation must have succeeded either always or at least twice. A rejected
+/// precondition counts as a success, as it does for the verdict.
+fn exercises_workload(report: &Report) -> bool {
+    let count = |name: &str| report.metrics.get(name).map_or(0.0, |count| count.as_f64());
+    let names = report.metrics.0.keys();
+    let mut kinds = names.filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
+    count("ops.ok") > 0.0
+        && kinds.all(|kind| {
+            let answered = count(&format!("ops.{kind}.ok"))
+                + count(&format!("ops.{kind}.fail.precondition-failed"))
+                + count(&format!("ops.{kind}.fail.key-does-not-exist"));
+            answered >= count(&format!("ops.{kind}.count")).min(2.0)
+        })
 }
 
 /// Returns the keys of the causes of an invalid run, most important first. Runs that fail in the
@@ -172,13 +217,13 @@ impl<'a> Shrinker<'a> {
     pub fn reproduce(&self, setup: &Setup) -> Result<Option<FailingRun>, RunError> {
         let mut setup = setup.clone();
         let sim = std::mem::replace(&mut setup.options.sim, true);
-        if !sim && let Some(failing) = self.first_failing(vec![setup.clone()]) {
+        if !sim && let Some(failing) = self.first_failing(vec![setup.clone()], false) {
             return Ok(Some(failing));
         }
         setup.options.sim = sim;
         // `first_failing` discards errors, so run once directly to report them.
         self.run(&setup)?;
-        Ok(self.first_failing(vec![setup]))
+        Ok(self.first_failing(vec![setup], false))
     }
 
     /// Returns the key of the cause that every candidate must show.
@@ -194,7 +239,8 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Returns `true` if the search was canceled or its budget is exhausted.
-    fn should_stop(&self) -> bool {
+    #[must_use]
+    pub fn should_stop(&self) -> bool {
         (self.limits.stop)() || self.start.elapsed() >= self.limits.budget
     }
 
@@ -209,7 +255,9 @@ impl<'a> Shrinker<'a> {
         loop {
             let mut made_progress = false;
             for reduction in reduce::reductions(&self.reason) {
-                while let Some(reduced) = self.first_failing(reduction(&failing)) {
+                while let Some(reduced) =
+                    self.first_failing(reduction(&failing), exercises_workload(&failing.report))
+                {
                     failing = reduced;
                     made_progress = true;
                     on_step(&failing);
@@ -221,8 +269,9 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Returns the first of `setups` that fails with the same cause.
-    fn first_failing(&self, setups: Vec<Setup>) -> Option<FailingRun> {
+    /// Returns the first of `setups` that fails with the same cause and, if `must_exercise` is
+    /// set, also [exercises the workload](exercises_workload).
+    fn first_failing(&self, setups: Vec<Setup>, must_exercise: bool) -> Option<FailingRun> {
         let attempts =
             (0..ATTEMPTS).flat_map(|attempt| setups.iter().map(move |setup| (setup, attempt)));
         let fails = |(setup, attempt): (&Setup, u64)| {
@@ -239,6 +288,7 @@ impl<'a> Shrinker<'a> {
             // A candidate may be invalid, for example if an option names a removed node. Skip it.
             let report = self.run(&setup).ok()?;
             if report.exit_status == 1
+                && (!must_exercise || exercises_workload(&report))
                 && report
                     .causes
                     .iter()

@@ -47,6 +47,7 @@ mod spelling;
 mod storms;
 mod strategies;
 mod suites;
+mod swarm;
 mod thresholds;
 mod traces;
 mod transactions;

@@ -51,7 +51,7 @@ fn valid_run_cannot_be_shrunk() {
 #[test]
 fn hunt_finds_and_reproduces_each_cause() {
     let temp = tempfile::tempdir().unwrap();
-    let flags = "hunt -w broadcast --builtin flood --seed 1 --budget 4";
+    let flags = "hunt -w broadcast --builtin flood --seed 1 --stress-count 2";
     let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{stdout}");
@@ -98,7 +98,7 @@ fn hunt_passes_correct_node() {
     assert_eq!(run.status.code(), Some(0), "{stdout}");
     assert!(stdout.starts_with("Passed: hunt: "), "{stdout}");
     let coverage = stdout.lines().find(|line| line.starts_with("coverage"));
-    assert!(!coverage.expect(&stdout).contains(" 0% "), "{stdout}");
+    assert!(coverage.expect(&stdout).contains(" simulated"), "{stdout}");
 }
 
 #[test]

@@ -11,13 +11,11 @@
 //! truncated, in which case it has no record.
 
 mod in_flight;
-mod orderings;
 mod record;
 
 use std::io::{self, BufRead};
 
 pub use in_flight::InFlight;
-pub use orderings::EventOrderings;
 pub use record::{Event, Record, SentMessage};
 
 /// A reader that yields the lines of a journal.

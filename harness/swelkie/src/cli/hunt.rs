@@ -1,5 +1,7 @@
 //! `swelkie hunt`: searches for failures, and shrinks one run for each cause.
 
+mod swarm;
+
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
@@ -7,24 +9,26 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use clap::Args;
+use clap::{Arg, Args};
+use itertools::Itertools as _;
 use serde_json::{Value, json};
-use swelkie_protocol::Seed;
 use swelkie_protocol::text::{counted, grouped};
-use swelkie_protocol::units::{percent, short_duration};
+use swelkie_protocol::units::short_duration;
 use swelkie_report::ci;
 use swelkie_report::hunt::{HuntFinding, HuntSummary};
+use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
 
+use self::swarm::Stage;
 use super::arguments::RunnerArguments;
 use super::error::{bail_usage, usage_error};
 use super::progress::ProgressLine;
 use super::runner::{Runner, Suite};
 use super::shrink::ShrinkResult;
-use super::suite::{SuiteFile, hide_overridden_defaults};
 use super::test_options::{TestOptions, value};
 use super::values;
-use crate::hunt::{Finding, Hunt, Hunter};
+use crate::hunt::{Finding, Hazard, Hunt, Hunter, Profile, RunId, Scenario};
+use crate::options::Options;
 use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker};
 use crate::suite::{self, Results, RunOutcome, RunResult, Seeds, TestCase, Watcher};
 
@@ -34,20 +38,39 @@ Examples:
   swelkie hunt -w broadcast --bin ./my-node
   swelkie hunt -w lin-kv --bin ./my_node.py --budget 5m --nemesis partition
 
-Simulates a series of fault scenarios, simplest first, and repeats the series with new seeds until
-the budget is exhausted. The options of `swelkie test` apply to every scenario. --stress-count
-limits the number of seeds.
+Simulates a few simple cases, and then draws the faults, load and latency of each run from its seed
+until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
+the kinds of fault, and --stress-count the number of seeds.
 
-Exit status: 0 no failure was found, 1 a failure was found, 2 no run had a conclusive verdict,
-130 or 143 interrupted.";
+Exit status: 0 no failure was found, 1 a failure was found, 2 no run was valid, 130 or 143
+interrupted.";
 
-/// The built-in suite that defines the scenarios.
-const SCENARIOS: &str = "hunt";
+/// The options whose defaults a hunt replaces.
+const DRAWN_OPTIONS: [&str; 11] = [
+    "node-count",
+    "time-limit",
+    "rate",
+    "concurrency",
+    "rpc-timeout",
+    "latency",
+    "latency-dist",
+    "nemesis-interval",
+    "disk-latency",
+    "recovery",
+    "agreement",
+];
+
+/// The seed of the run that profiles the node. It is fixed, so that all hunts agree on the profile.
+const PROFILE_SEED: u64 = 0;
+
+/// The advice after a hunt that found nothing in a node without assertions.
+const ADD_ASSERTIONS: &str = "many bugs corrupt a node's state long before a client can tell; \
+assertions in the node find them sooner (see \"Assertions\" in the guide)";
 
 /// The arguments of `swelkie hunt`.
 #[derive(Args, Clone, Debug)]
 #[command(
-    mut_args(hide_overridden_defaults(SCENARIOS)),
+    mut_args(hide_drawn_default),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
     mut_arg("keep", |argument| argument.hide(true)),
     mut_arg("no_store", |argument| argument.hide(true)),
@@ -63,6 +86,16 @@ pub(crate) struct HuntArguments {
     runner: RunnerArguments,
 }
 
+/// Removes `[default: …]` from the help of an option that a hunt draws.
+fn hide_drawn_default(argument: Arg) -> Arg {
+    let is_drawn = DRAWN_OPTIONS.contains(&argument.get_long().unwrap_or_default());
+    let help = argument.get_help().map(ToString::to_string);
+    match help.unwrap_or_default().split_once(" [default:") {
+        Some((help, _)) if is_drawn => argument.help(help.to_owned()),
+        _ => argument,
+    }
+}
+
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8> {
     let (flags, program) = (&arguments.runner, &command[0]);
@@ -72,13 +105,26 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         );
     }
     let seed = flags.base_seed(value(&arguments.options.seed))?;
-    let (options, tests) = scenarios(&arguments.options, seed, program)?;
-    let suite = Suite::new("hunt", tests, flags);
+    let given = &arguments.options;
+    let stages = swarm::stages(given);
+    let mut suite = Suite::new("hunt", tests(&stages, given, seed, program)?, flags);
     if flags.dry_run {
-        return suite.dry_run();
+        suite.tests.truncate(1);
+        suite.dry_run()?;
+        super::print("The other runs depend on the timers and messages of the node.\n")?;
+        return Ok(0);
     }
     let runner = Runner::new(&suite, flags)?;
-    let (hunt, runs) = search(&runner, arguments);
+    let profile = profile(&runner, arguments)?;
+    let draw = |run: RunId| swarm::draw(stages[run.stage], run.seed, &profile, given);
+    let scenario = |run: RunId| {
+        let drawn = draw(run);
+        Scenario {
+            options: (drawn.resolve(run.seed)).expect("the user's flags have been validated"),
+            optional_kinds: given.nemesis.as_ref().map_or(drawn.kinds, |_| Vec::new()),
+        }
+    };
+    let (hunt, runs) = search(&runner, arguments, &profile, &scenario);
 
     let store = &suite.tests[0].options.store;
     let directory = match hunt.findings.is_empty() {
@@ -93,22 +139,39 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
             budget: arguments.budget.saturating_sub(runner.elapsed()) / remaining,
             stop: &|| runner.signal().is_some(),
         };
-        let scenario = finding.run.scenario;
-        let shrunk = shrink(finding, &suite.tests[scenario], limits, flags.quiet)?;
-        let schedule = directory.join(format!("{}.toml", finding.reason.replace('/', "-")));
-        let reduced = shrunk.options(&options[scenario], &schedule)?;
+        let shrunk = shrink(finding, &scenario(finding.run).options, limits, flags.quiet)?;
+        // Removing faults changes the course of a run, so a hazard may have been a coincidence.
+        let needs = |hazard: &Hazard| shrunk.minimized.without(hazard.kinds()).is_some();
+        let hazard = finding.hazard.filter(needs);
+        let is_same = |other: &Finding| other.hazard.is_none() && other.reason == finding.reason;
+        if hazard != finding.hazard && hunt.findings.iter().any(is_same) {
+            continue;
+        }
+        let name = format!("{}-{}.toml", index + 1, finding.reason.replace('/', "-"));
+        let reduced = shrunk.options(&draw(finding.run).options, &directory.join(name))?;
+        let report = super::test::plan(&reduced, program, shrunk.seed())?.run(&mut ())?;
+        let unfinished = report
+            .run
+            .directory
+            .as_ref()
+            .filter(|_| !shrunk.is_complete);
         causes.push(HuntFinding {
             key: finding.reason.clone(),
             found_after: finding.time,
             runs: finding.runs,
             sizes: [&shrunk.original, &shrunk.minimized].map(FailingRun::to_string),
-            report: super::test::plan(&reduced, program, shrunk.seed())?.run(&mut ())?,
+            shrink_command: unfinished
+                .map(|run| format!("{} shrink {}", quote(program), quote(run))),
+            notes: notes(finding, hazard.is_some(), given.nemesis.is_none()),
+            report,
         });
     }
+    let needs_assertions = causes.is_empty() && !hunt.has_assertions && given.bin.is_some();
     let summary = HuntSummary {
-        headline: headline(&hunt) + runner.signal().map_or("", |_| " (interrupted)"),
+        headline: headline(&hunt, causes.len()) + runner.signal().map_or("", |_| " (interrupted)"),
         warnings: hunt.warnings.lines(),
-        coverage: coverage_estimate(&hunt),
+        coverage: coverage(&hunt),
+        advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed,
         causes,
     };
@@ -120,7 +183,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
     let mut results = runner.results(&runs);
     results.exit_status = exit_status(&hunt, results.exit_status);
     runner.print(
-        || json(&results, &summary, html.as_deref()),
+        || json(&results, &hunt, &summary, html.as_deref()),
         |out| {
             suite::write_table(out, &results, Vec::new(), Vec::new());
             out.blank_line();
@@ -136,35 +199,59 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         .map_or(Ok(results.exit_status), Err)
 }
 
-/// Returns the options and the test of each scenario that applies to the node under test.
-fn scenarios(
+/// Returns one test per stage, which supplies the seeds of the stage.
+///
+/// The tests have the options of the fault-free stage, because the node is not profiled yet.
+fn tests(
+    stages: &[Stage],
     given: &TestOptions,
-    first_seed: u64,
+    seed: u64,
     program: &OsStr,
-) -> Result<(Vec<TestOptions>, Vec<TestCase>)> {
-    let seeds = given
-        .stress_seeds(first_seed)
-        .unwrap_or(Seeds::Consecutive {
-            first: first_seed,
-            count: None,
-            duration: None,
-        });
-    let mut scenarios = Vec::new();
-    for (name, options) in SuiteFile::builtin(SCENARIOS).tests() {
-        let options = given.or(&options);
-        match options.to_test(name, seeds.clone(), program) {
-            Ok((test, _)) => scenarios.push((options, test)),
-            // The first scenario applies to every node, so its error is a usage error.
-            Err(error) if scenarios.is_empty() => return Err(error),
-            // Other scenarios may need a program rather than a built-in node.
-            Err(_) => {}
-        }
-    }
-    Ok(scenarios.into_iter().unzip())
+) -> Result<Vec<TestCase>> {
+    let drawn = swarm::draw(Stage::FaultFree, seed, &Profile::default(), given);
+    // This restores the user's `--nemesis`, so that it is validated too.
+    let options = given.or(&drawn.options);
+    let unlimited = Seeds::Consecutive {
+        first: seed,
+        count: None,
+        duration: None,
+    };
+    let test = |&stage: &Stage| {
+        let seeds = match stage {
+            Stage::Swarm => given.stress_seeds(seed).unwrap_or(unlimited.clone()),
+            _ => Seeds::List(vec![seed]),
+        };
+        let (mut test, _) = options.to_test(&stage.name(), seeds, program)?;
+        test.options.nemesis.clear();
+        Ok(test)
+    };
+    stages.iter().map(test).collect()
 }
 
-/// Runs the scenarios until the search's part of the budget is exhausted.
-fn search(runner: &Runner, arguments: &HuntArguments) -> (Hunt, Vec<RunResult>) {
+/// Profiles the node in a fault-free run.
+fn profile(runner: &Runner, arguments: &HuntArguments) -> Result<Profile> {
+    /// A watcher that ends the run on a signal.
+    struct SignalWatcher<'a>(&'a Runner<'a>);
+
+    impl crate::run::Watcher for SignalWatcher<'_> {
+        fn stop(&mut self) -> Option<i32> {
+            self.0.signal()
+        }
+    }
+
+    let given = &arguments.options;
+    let drawn = swarm::draw(Stage::FaultFree, PROFILE_SEED, &Profile::default(), given);
+    let options = drawn.resolve(PROFILE_SEED)?;
+    Ok(Profile::measure(options, &mut SignalWatcher(runner))?)
+}
+
+/// Executes runs until the search's part of the budget is exhausted.
+fn search(
+    runner: &Runner,
+    arguments: &HuntArguments,
+    profile: &Profile,
+    scenario: &(dyn Fn(RunId) -> Scenario + Sync),
+) -> (Hunt, Vec<RunResult>) {
     /// A watcher that prints the log lines requested by `--log-stderr` and similar options.
     struct LogWatcher<'a>(&'a ProgressLine);
 
@@ -180,9 +267,10 @@ fn search(runner: &Runner, arguments: &HuntArguments) -> (Hunt, Vec<RunResult>) 
             let elapsed = short_duration(finding.time);
             progress.info(&format!("{elapsed}: {}", safe(&finding.reason)));
         }
-        progress.set_status(|| headline(hunt));
+        progress.set_status(|| headline(hunt, hunt.findings.len()));
     };
-    let hunter = Hunter::new(arguments.budget, &on_run);
+    let budget = arguments.budget.saturating_sub(runner.elapsed());
+    let hunter = Hunter::new(budget, profile, scenario, &on_run);
     let runs = runner.run_with(&hunter, &mut LogWatcher(&progress));
     progress.clear();
     (hunter.finish(), runs)
@@ -191,12 +279,10 @@ fn search(runner: &Runner, arguments: &HuntArguments) -> (Hunt, Vec<RunResult>) 
 /// Shrinks the first run of a finding.
 fn shrink(
     finding: &Finding,
-    scenario: &TestCase,
+    options: &Options,
     limits: ShrinkLimits,
     quiet: bool,
 ) -> Result<ShrinkResult> {
-    let mut options = scenario.options.clone();
-    options.seed = Seed(finding.run.seed);
     let original = FailingRun {
         setup: Setup::from_plan(&options.plan()?),
         report: finding.report.clone(),
@@ -207,6 +293,34 @@ fn shrink(
         &shrinker,
         &ProgressLine::new(quiet),
     ))
+}
+
+/// Returns the notes on a finding. `avoids_hazards` is `false` if the user chose the faults.
+fn notes(finding: &Finding, needs_hazard: bool, avoids_hazards: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some(hazard) = finding.hazard {
+        let (need, faults) = match hazard {
+            Hazard::DisklessCrash => (
+                "a crash, and the node writes nothing to its data directory, so it restarts empty",
+                "crashes",
+            ),
+            Hazard::Duplication => (
+                "duplicated messages, which Maelstrom never produces",
+                "duplicates",
+            ),
+        };
+        if needs_hazard {
+            notes.push(format!("this failure needs {need}"));
+        }
+        if avoids_hazards {
+            notes.push(format!("the rest of the search injected no {faults}"));
+        }
+    }
+    if !finding.symptoms.is_empty() {
+        let symptoms = finding.symptoms.iter().join(", ");
+        notes.push(format!("probably the same bug: {symptoms}"));
+    }
+    notes
 }
 
 /// Converts the exit status of the runs into the exit status of the hunt.
@@ -234,13 +348,15 @@ fn start_error(run: &RunResult) -> Option<anyhow::Error> {
 }
 
 /// Returns the JSON of a suite, with the findings instead of the individual runs.
-fn json(results: &Results, summary: &HuntSummary, html: Option<&Path>) -> Value {
+fn json(results: &Results, hunt: &Hunt, summary: &HuntSummary, html: Option<&Path>) -> Value {
     let findings = summary.causes.iter().map(|finding| {
         json!({
             "cause": finding.key,
             "runs": finding.runs,
             "original": finding.sizes[0],
             "minimized": finding.sizes[1],
+            "shrink_command": finding.shrink_command,
+            "notes": finding.notes,
             "command": finding.report.run.command,
             "run": {
                 "found_after_s": finding.found_after.as_secs_f64(),
@@ -251,6 +367,13 @@ fn json(results: &Results, summary: &HuntSummary, html: Option<&Path>) -> Value 
     let mut json = suite::summary_json(results);
     json["seed"] = json!(summary.seed);
     json["findings"] = findings.collect();
+    json["coverage"] = json!({
+        "runs": hunt.runs,
+        "undecided": hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs),
+        "simulated_s": hunt.simulated.as_secs_f64(),
+        "faults": hunt.faults,
+        "sometimes": hunt.sometimes,
+    });
     json["warnings"] = json!(summary.warnings);
     json["run"]["report"] = json!(html);
     json
@@ -296,28 +419,35 @@ fn new_directory(store: &Path, seed: u64) -> io::Result<PathBuf> {
 }
 
 /// Returns a headline such as `3 causes of failure in 412 runs`.
-fn headline(hunt: &Hunt) -> String {
+fn headline(hunt: &Hunt, causes: usize) -> String {
     let runs = counted(hunt.runs, "run", "runs");
     let undecided = hunt.undecided.as_ref();
     let undecided = undecided
         .map(|(runs, reason)| format!("; {} undecided ({})", grouped(*runs), safe(reason)));
-    let found = match hunt.findings.len() as u64 {
+    let found = match causes as u64 {
         0 => "No failures".to_owned(),
         causes => counted(causes, "cause", "causes") + " of failure",
     };
     format!("{found} in {runs}{}", undecided.unwrap_or_default())
 }
 
-/// Estimates how much behavior remains undiscovered.
-fn coverage_estimate(hunt: &Hunt) -> String {
-    let novel = percent(hunt.novel as f64 / hunt.runs.max(1) as f64);
-    let (probability, is_estimate) = hunt.discovery_probability();
-    if probability >= 1.0 {
-        return "too few runs for an estimate; increase --budget".to_owned();
+/// Describes what the runs covered, such as `12 runs, 80s simulated; faults: 31 kill, 9 pause`.
+fn coverage(hunt: &Hunt) -> String {
+    let runs = counted(hunt.runs, "run", "runs");
+    let mut text = format!("{runs}, {} simulated", short_duration(hunt.simulated));
+    if !hunt.faults.is_empty() {
+        let count = |(kind, count): (&String, &u64)| format!("{} {kind}", grouped(*count));
+        text += &format!("; faults: {}", hunt.faults.iter().map(count).join(", "));
     }
-    let qualifier = if is_estimate { "about" } else { "less than" };
-    let probability = percent(probability);
-    format!(
-        "{novel} of the runs had a new event sequence; the probability that another run finds a new sequence or cause is {qualifier} {probability}"
-    )
+    if !hunt.sometimes.is_empty() {
+        let (covered, all) = (
+            hunt.sometimes.values().filter(|was| **was),
+            hunt.sometimes.len(),
+        );
+        text += &format!(
+            "; `sometimes` assertions: {} of {all} were true",
+            covered.count()
+        );
+    }
+    text
 }

@@ -130,6 +130,8 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
 pub(crate) struct ShrinkResult {
     pub original: FailingRun,
     pub minimized: FailingRun,
+    /// `false` if shrinking was interrupted or ran out of time.
+    pub is_complete: bool,
     reason: String,
     runs: u64,
 }
@@ -139,7 +141,11 @@ pub(crate) struct ShrinkResult {
 impl fmt::Display for ShrinkResult {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let runs = counted(self.runs, "run", "runs");
-        write!(f, "{} → {} ({runs})", self.original, self.minimized)
+        write!(f, "{} → {} ({runs})", self.original, self.minimized)?;
+        match self.is_complete {
+            true => Ok(()),
+            false => f.write_str("; stopped early, so a smaller run may exist"),
+        }
     }
 }
 
@@ -157,6 +163,7 @@ impl ShrinkResult {
         ShrinkResult {
             original,
             minimized,
+            is_complete: !shrinker.should_stop(),
             reason: shrinker.reason().to_owned(),
             runs: shrinker.runs(),
         }
@@ -174,7 +181,11 @@ impl ShrinkResult {
         let setup = &self.minimized.setup;
         if setup.needs_schedule() {
             let reason = &self.reason;
-            let header = format!("the smallest run found that fails with {reason}");
+            let run = match self.is_complete {
+                true => "the smallest run found",
+                false => "a run",
+            };
+            let header = format!("{run} that fails with {reason}");
             fs::write(schedule, setup.schedule(&header))?;
         }
         reduced_options(setup, original, schedule).map_err(anyhow::Error::from_boxed)

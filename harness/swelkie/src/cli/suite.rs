@@ -55,7 +55,6 @@ A suite is a TOML file. Its keys are the options of `swelkie test`, and flags ov
 Built-in suites take the node from the command line:
 
   swelkie suite glomers/3d --bin ./my-node     # Gossip Glomers 3d; glomers/3 runs 3a to 3e
-  swelkie suite hunt -w lin-kv --bin ./my-node # increasingly severe faults, for any workload
 
 Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 254 invalid suite,
 255 internal error, 130 or 143 interrupted.";

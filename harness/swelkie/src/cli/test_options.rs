@@ -22,12 +22,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::diagnostic::Spanned;
 
-use self::setting::{List, Syntax};
+use self::setting::List;
 use super::arguments::{DuplicateRule, KeepRule, TraceRule};
 use super::lists;
 use crate::options::TopologyChoice;
 
-pub(crate) use setting::{ParseError, Setting, value};
+pub(crate) use setting::{ParseError, Setting, Syntax, value, values};
 pub(crate) use suite_keys::{ExpectKey, SeedsKey};
 
 pub(crate) const TARGET: &str = "Node under test";

@@ -66,7 +66,7 @@ fn records<'a>(fault: &'a Fault, report: &'a Report) -> impl Iterator<Item = &'a
 ///
 /// A fault whose predecessor is missing waits for the time at which the predecessor ended in
 /// `report`. A fault that targets the nodes of a missing fault is removed.
-fn detach(mut faults: Vec<Fault>, all: &[Fault], report: &Report) -> Schedule {
+pub(super) fn detach(mut faults: Vec<Fault>, all: &[Fault], report: &Report) -> Schedule {
     let names: BTreeSet<String> = faults.iter().map(|fault| fault.name.clone()).collect();
     let end_of = |name: &String| {
         let predecessor = all.iter().find(|fault| fault.name == *name)?;

@@ -1,9 +1,8 @@
 //! The built-in suites, which `swelkie suite` runs by name.
 
 /// The name and TOML source of each built-in suite.
-pub const BUILTIN_SUITES: [(&str, &str); 3] = [
+pub const BUILTIN_SUITES: [(&str, &str); 2] = [
     ("glomers", include_str!("builtin/glomers.toml")),
-    ("hunt", include_str!("builtin/hunt.toml")),
     ("scoreboard", include_str!("builtin/scoreboard.toml")),
 ];
 

@@ -2,7 +2,6 @@
 
 use swelkie_store::report::Report;
 
-use super::RunOrder;
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
 
@@ -21,9 +20,10 @@ pub trait Executor: Sync {
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError>;
 
-    /// Returns the order in which runs are started.
-    fn order(&self) -> RunOrder {
-        RunOrder::ByTest
+    /// Returns `true` if a run should be left out. The run does not appear in the results.
+    fn omits(&self, test: usize, seed: u64) -> bool {
+        let _ = (test, seed);
+        false
     }
 
     /// Returns `true` if no further results are needed. Once true, the result must stay true.

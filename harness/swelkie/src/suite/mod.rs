@@ -2,7 +2,7 @@
 //!
 //! A suite is a list of named tests. A [`TestCase`] is one set of options, the seeds to run it
 //! with, and the expected verdict. A sweep is a suite of one test, a comparison has one test per
-//! node, and a hunt has one test per fault scenario.
+//! node, and a hunt has one test per stage.
 //!
 //! ```text
 //!   suite file ─┐                                    ┌─► table   for the terminal
@@ -47,7 +47,6 @@ pub use compare::{Ranking, sort_keys};
 pub use executor::Executor;
 pub use expect::Expectation;
 pub use json::{json, summary_json};
-pub use queue::RunOrder;
 pub use results::{Results, TestResults};
 pub use run_result::{RunOutcome, RunResult, RunSummary};
 pub use scheduler::{SuiteLimits, SuiteState, Watcher, run_suite, run_suite_with};

@@ -6,15 +6,6 @@ use std::time::{Duration, Instant};
 use super::TestCase;
 use super::cancellation::budget_exhausted;
 
-/// The order in which the runs of several tests are started.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RunOrder {
-    /// All runs of one test, then all runs of the next test.
-    ByTest,
-    /// One run of each test, then the next run of each test.
-    RoundRobin,
-}
-
 /// A run that is ready to be executed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Job {
@@ -36,7 +27,6 @@ pub(crate) struct RunQueue<'a> {
     wave: Vec<QueuedTest>,
     /// The indices in `wave` of the tests that may have runs left. The first one is next.
     pending: VecDeque<usize>,
-    run_order: RunOrder,
     order: u64,
     closed: bool,
 }
@@ -52,7 +42,7 @@ struct QueuedTest {
 }
 
 impl<'a> RunQueue<'a> {
-    pub(crate) fn new(tests: &'a [TestCase], wave: &[usize], run_order: RunOrder) -> RunQueue<'a> {
+    pub(crate) fn new(tests: &'a [TestCase], wave: &[usize]) -> RunQueue<'a> {
         let queued = |&test: &usize| QueuedTest {
             test,
             started: 0,
@@ -63,7 +53,6 @@ impl<'a> RunQueue<'a> {
             tests,
             wave: wave.iter().map(queued).collect(),
             pending: (0..wave.len()).collect(),
-            run_order,
             order: 0,
             closed: false,
         }
@@ -97,9 +86,6 @@ impl<'a> RunQueue<'a> {
                 self.pending.pop_front();
                 continue;
             };
-            if self.run_order == RunOrder::RoundRobin {
-                self.pending.rotate_left(1);
-            }
             queued.started += 1;
             self.order += 1;
             return Some(Job {

@@ -196,7 +196,7 @@ impl Scheduler<'_> {
         } else {
             1
         };
-        let queue = Mutex::new(RunQueue::new(self.tests, wave, self.executor.order()));
+        let queue = Mutex::new(RunQueue::new(self.tests, wave));
         let (sender, receiver) = mpsc::channel();
         let worker = Worker {
             tests: self.tests,

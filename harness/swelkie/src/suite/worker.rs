@@ -53,6 +53,9 @@ impl Worker<'_, '_> {
             let Some(job) = lock(self.queue).next() else {
                 return;
             };
+            if self.executor.omits(job.test, job.seed) {
+                continue;
+            }
             let run = RunResult {
                 test: job.test,
                 seed: job.seed,

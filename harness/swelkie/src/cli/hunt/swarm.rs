@@ -1,0 +1,326 @@
+//! Draws the configuration of each run of a hunt (swarm testing: Groce et al., ISSTA 2012).
+//!
+//! ```text
+//!   seed ────────────┐
+//!   profile ─────────┼─► draw ─► flags and a fault schedule for `swelkie test`
+//!   the user's flags ┘
+//! ```
+//!
+//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. Each
+//! run enables only a few kinds of fault, because one kind often hides the effects of another. All
+//! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
+//!
+//! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
+//! latency) therefore stay far below the time scale, link faults spare clients and services, clock
+//! rates stay within 5%, and no fault wipes a disk.
+
+mod schedule;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use rand::RngExt as _;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use swelkie_engine::Rate;
+use swelkie_network::faults::FaultKind::{
+    self, Clock, Duplicate, Hold, Kill, Loss, OneWay, Partition, Pause, Power, Reorder, Restart,
+    Slow,
+};
+use swelkie_network::node_names;
+use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::{Rng, Seed};
+use swelkie_workloads::registry as workloads;
+
+use self::schedule::ScheduleBuilder;
+use crate::cli::test_options::{Setting, Syntax, TestOptions, value, values};
+use crate::hunt::Profile;
+use crate::input::InputFile;
+use crate::options::Options;
+
+/// The kinds of fault that a hunt injects by default, and how often each is enabled in a run.
+const KINDS: [(FaultKind, f64); 12] = [
+    (Partition, 0.55),
+    (OneWay, 0.25),
+    (Hold, 0.2),
+    (Loss, 0.15),
+    (Duplicate, 0.12),
+    (Reorder, 0.15),
+    (Slow, 0.12),
+    (Kill, 0.3),
+    (Restart, 0.2),
+    (Power, 0.3),
+    (Pause, 0.15),
+    (Clock, 0.15),
+];
+
+/// A stage of a hunt. The simple stages come first, so that the first failure is easy to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// One run without faults.
+    FaultFree,
+    /// One run with a single fault.
+    Single(FaultKind),
+    /// Any number of runs, each with its own configuration.
+    Swarm,
+}
+
+impl Stage {
+    /// Returns the name of the stage in the results table.
+    pub(super) fn name(self) -> String {
+        match self {
+            Stage::FaultFree => "fault-free".to_owned(),
+            Stage::Single(kind) => format!("one {kind}"),
+            Stage::Swarm => "swarm".to_owned(),
+        }
+    }
+}
+
+/// The configuration of one run.
+pub(super) struct Configuration {
+    /// The user's flags, completed with the drawn flags.
+    pub options: TestOptions,
+    /// The text of the file for `--faults`, or `None` if `options` already describe the faults.
+    pub schedule: Option<String>,
+    /// The enabled kinds of fault.
+    pub kinds: Vec<FaultKind>,
+}
+
+impl Configuration {
+    /// Returns the options of the run with `seed`, including its schedule.
+    ///
+    /// # Errors
+    /// Returns an error if the user's flags are incomplete or contradict each other.
+    pub(super) fn resolve(&self, seed: u64) -> Result<Options> {
+        let mut options = self.options.resolve(seed)?;
+        if let Some(schedule) = &self.schedule {
+            options.faults = Some(InputFile::from_text("faults.toml", schedule));
+        }
+        Ok(options)
+    }
+}
+
+/// The drawn parameters of a run, other than its faults.
+struct Load {
+    time_limit: f64,
+    operations: f64,
+    latency: f64,
+    /// The duration of the run's one very long fault, if it has one.
+    long_fault: Option<f64>,
+}
+
+/// Returns the stages that apply to the user's flags.
+pub(super) fn stages(given: &TestOptions) -> Vec<Stage> {
+    let kinds = available_kinds(given, nodes(given, 3).len());
+    let is_available = |kind: &FaultKind| kinds.iter().any(|(other, _)| other == kind);
+    let single = [Kill, Partition].into_iter().filter(is_available);
+    let mut stages = vec![Stage::FaultFree];
+    stages.extend(single.map(Stage::Single));
+    stages.push(Stage::Swarm);
+    stages
+}
+
+/// Draws the configuration of the run with `seed`. Flags that the user has `given` are kept.
+pub(super) fn draw(
+    stage: Stage,
+    seed: u64,
+    profile: &Profile,
+    given: &TestOptions,
+) -> Configuration {
+    let rng = &mut Seed(seed).fork("swarm");
+    let is_swarm = stage == Stage::Swarm;
+    let latency = value(&given.latency).unwrap_or_default();
+    let scale = profile.time_scale.max(latency * 4).as_secs_f64();
+    // Files and per-node programs may fit only one number of nodes.
+    let names_nodes = given.faults.is_some()
+        || given.topology.is_some()
+        || values(&given.bin).iter().any(|bin| bin.node.is_some());
+    let is_large = is_swarm && !names_nodes && rng.random_bool(0.15);
+    let nodes = nodes(given, if is_large { 5 } else { 3 });
+    let mut load = draw_load(stage, scale, rng);
+    if let Some(limit) = value(&given.time_limit) {
+        load.time_limit = limit.as_secs_f64();
+    }
+    let kinds = match stage {
+        Stage::FaultFree => Vec::new(),
+        Stage::Single(kind) => vec![kind],
+        Stage::Swarm => draw_kinds(&available_kinds(given, nodes.len()), rng),
+    };
+    let gap = value(&given.nemesis_interval).map(|interval| interval.as_secs_f64());
+    let gap = gap.unwrap_or_else(|| scale * log_uniform(rng, 0.7, 6.0));
+    let drawn = TestOptions {
+        node_count: setting(nodes.len()),
+        ..draw_flags(stage, &load, scale, given, rng)
+    };
+    let mut options = given.or(&drawn);
+    options.nemesis_interval = None;
+    // The kinds that need a second node stay in `--nemesis`, which warns about them.
+    if let Some(named) = &mut options.nemesis {
+        let is_on_links = |kind: FaultKind| !kind.targets_processes();
+        named.retain(|name| {
+            nodes.len() == 1 && FaultKind::parse(&name.value()).is_some_and(is_on_links)
+        });
+    }
+
+    // A run has only one schedule file, so the user's file is combined with `--nemesis` instead.
+    if given.faults.is_some() && !kinds.is_empty() {
+        options.nemesis = kinds.iter().map(setting).collect();
+        options.nemesis_interval = time(gap);
+    }
+    let schedule = (given.faults.is_none() && !kinds.is_empty()).then(|| {
+        let has_disk = given.bin.is_some() && !profile.is_diskless;
+        let builder = ScheduleBuilder::new(rng, profile, &nodes, scale, has_disk);
+        match stage {
+            Stage::Single(kind) => builder.single(kind, load.time_limit),
+            _ => builder.random(&kinds, load.time_limit, gap, load.long_fault),
+        }
+    });
+    Configuration {
+        options,
+        schedule,
+        kinds,
+    }
+}
+
+/// Returns the names of the user's nodes, or else `default_count` names.
+fn nodes(given: &TestOptions, default_count: usize) -> Vec<String> {
+    let mut names = value(&given.nodes_file).map_or_else(Vec::new, |list| list.names);
+    names.extend(values(&given.nodes));
+    match names.is_empty() {
+        true => node_names(value(&given.node_count).unwrap_or(default_count)),
+        false => names,
+    }
+}
+
+/// Returns the kinds of fault that can be injected, and the probability of enabling each.
+fn available_kinds(given: &TestOptions, node_count: usize) -> Vec<(FaultKind, f64)> {
+    let named = values(&given.nemesis);
+    let named = named.iter().filter_map(|name| FaultKind::parse(name));
+    let mut kinds: Vec<_> = named.map(|kind| (kind, 0.6)).collect();
+    if given.nemesis.is_none() {
+        kinds.extend(KINDS);
+    }
+    kinds.retain(|(kind, _)| {
+        (given.bin.is_some() || !kind.requires_simulation())
+            && (node_count > 1 || kind.targets_processes())
+    });
+    kinds
+}
+
+/// Draws a subset of `available`, which is empty only if `available` is.
+fn draw_kinds(available: &[(FaultKind, f64)], rng: &mut Rng) -> Vec<FaultKind> {
+    loop {
+        let enabled = available.iter().filter(|kind| rng.random_bool(kind.1));
+        let mut kinds: Vec<FaultKind> = enabled.map(|kind| kind.0).collect();
+        if !kinds.is_empty() || available.is_empty() {
+            kinds.shuffle(rng);
+            return kinds;
+        }
+    }
+}
+
+fn draw_load(stage: Stage, scale: f64, rng: &mut Rng) -> Load {
+    let simple = |length: f64| Load {
+        time_limit: length * scale,
+        operations: 60.0,
+        latency: scale / 20.0,
+        long_fault: None,
+    };
+    match stage {
+        Stage::FaultFree => simple(50.0),
+        Stage::Single(_) => simple(15.0),
+        Stage::Swarm => {
+            let long_fault = rng.random_bool(0.12);
+            let long_fault = long_fault.then(|| scale * log_uniform(rng, 25.0, 150.0));
+            // Only a long fault lets a large backlog build up.
+            let max_operations = long_fault.map_or(400.0, |_| 1500.0);
+            Load {
+                time_limit: scale * log_uniform(rng, 15.0, 45.0) + long_fault.unwrap_or(0.0),
+                operations: log_uniform(rng, 80.0, max_operations),
+                latency: scale * log_uniform(rng, 0.005, 0.1),
+                long_fault,
+            }
+        }
+    }
+}
+
+fn draw_flags(
+    stage: Stage,
+    load: &Load,
+    scale: f64,
+    given: &TestOptions,
+    rng: &mut Rng,
+) -> TestOptions {
+    let rate = match value(&given.rate) {
+        Some(Rate::PerSecond(rate)) => rate,
+        _ => two_digits(load.operations / load.time_limit.max(scale)),
+    };
+    // Retries with exponential backoff can pause for about as long as the faults have lasted.
+    let recovery = (50.0 * scale).max(10.0) + 2.0 * load.time_limit;
+    let workload = workloads::build(&given.workload_name(), &workloads::Options::default());
+    let slowdown = scale / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
+    let workload = workload.ok().filter(|_| slowdown > 1.0);
+    let rpc_timeout = workload.map(|workload| workload.default_timeout().as_secs_f64() * slowdown);
+    let mut flags = TestOptions {
+        sim: Some(true),
+        time_limit: time(load.time_limit),
+        rate: setting(rate),
+        latency: time(load.latency),
+        latency_dist: setting("exponential"),
+        rpc_timeout: rpc_timeout.and_then(time),
+        recovery: time(recovery),
+        // Nodes that have converged rarely diverge again.
+        agreement: time((3.0 * scale).max(0.5)),
+        ..TestOptions::default()
+    };
+    if given.workload_name() == "lin-kv" {
+        // With many keys, a lost write is likely to be read before it is overwritten.
+        flags.concurrency = setting("16n");
+        flags.unique_values = Some(true);
+    }
+    if stage != Stage::Swarm {
+        return flags;
+    }
+    flags.concurrency = (flags.concurrency).or(setting(pick(rng, &["1n", "4n", "8n"])));
+    flags.latency_dist = setting(pick(rng, &["exponential", "exponential", "constant"]));
+    if given.bin.is_some() {
+        // A node that syncs several times per operation must keep up.
+        let slowest = (scale / 30.0).min(0.1 / rate);
+        flags.disk_latency = time(slowest * log_uniform(rng, 0.05, 1.0));
+        flags.explore = rng.random_bool(0.12).then_some(true);
+    }
+    flags
+}
+
+/// Draws a number between `min` and `max` whose logarithm is uniformly distributed.
+fn log_uniform(rng: &mut Rng, min: f64, max: f64) -> f64 {
+    min * (max / min).powf(rng.random())
+}
+
+fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
+    choices.choose(rng).expect("there is a choice").clone()
+}
+
+/// Rounds a positive number to two significant digits.
+fn two_digits(number: f64) -> f64 {
+    format!("{number:.1e}").parse().expect("a number")
+}
+
+/// Formats `seconds` in whole milliseconds or, below 10 ms, with two significant digits.
+fn format_time(seconds: f64) -> String {
+    let micros = match seconds < 0.01 {
+        true => two_digits(seconds * 1e6).ceil(),
+        false => (seconds * 1e3).round() * 1e3,
+    };
+    exact_duration(Duration::from_micros(micros as u64))
+}
+
+fn time<S: Syntax>(seconds: f64) -> Option<Setting<S>> {
+    setting(format_time(seconds))
+}
+
+/// Returns the setting for `text`, or `None` (the default) if the option rejects that value.
+fn setting<S: Syntax>(text: impl ToString) -> Option<Setting<S>> {
+    Setting::parse(text.to_string()).ok()
+}

@@ -1,0 +1,83 @@
+//! Tests of the search of `swelkie hunt` and of its findings. Seed counts limit the searches, so
+//! the results do not depend on the speed of the machine.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::common::{swelkie, text};
+
+/// Runs a hunt and returns its JSON.
+fn hunt(directory: &Path, flags: &str) -> Value {
+    let line = format!("hunt --json --seed 1 --budget 10m {flags}");
+    let output = swelkie(directory, &Vec::from_iter(line.split(' ')));
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
+}
+
+/// Returns the only finding of a hunt.
+fn only_finding(results: &Value) -> &Value {
+    let findings = results["findings"].as_array().expect("a list");
+    assert_eq!(findings.len(), 1, "{findings:#?}");
+    &findings[0]
+}
+
+/// Runs the reproduce command of a finding on the built-in `node`. Returns the exit status.
+fn reproduce(directory: &Path, finding: &Value, node: &str) -> Option<i32> {
+    let command = finding["command"].as_str().expect("a command");
+    let arguments = command.split(' ').skip(1).chain(["--builtin", node]);
+    swelkie(directory, &Vec::from_iter(arguments)).status.code()
+}
+
+#[test]
+fn correct_nodes_have_no_findings() {
+    let directory = tempfile::tempdir().unwrap();
+    for node in ["lin-kv --builtin raft", "broadcast --builtin flood-retry"] {
+        let results = hunt(directory.path(), &format!("--stress-count 15 -w {node}"));
+        assert_eq!(results["exit_status"], 0, "{:#}", results["findings"]);
+        let coverage = &results["coverage"];
+        assert_eq!(coverage["runs"], 18);
+        assert!(coverage["faults"]["partition"].as_u64() > Some(1));
+    }
+}
+
+#[test]
+fn reproducer_is_a_regression_test() {
+    let directory = tempfile::tempdir().unwrap();
+    let buggy = "broken-raft-stale-reads";
+    let flags = format!("-w lin-kv --stress-count 8 --nemesis partition --builtin {buggy}");
+    let results = hunt(directory.path(), &flags);
+    let finding = only_finding(&results);
+    assert_eq!(reproduce(directory.path(), finding, buggy), Some(1));
+    assert_eq!(reproduce(directory.path(), finding, "raft"), Some(0));
+}
+
+#[test]
+fn lost_update_is_one_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w txn-list-append --builtin broken-lost-update --stress-count 10";
+    only_finding(&hunt(directory.path(), flags));
+}
+
+#[test]
+fn unfinished_shrinking_is_labeled() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w broadcast --builtin broken-never-gossip --budget 1us";
+    let results = hunt(directory.path(), flags);
+    let command = only_finding(&results)["shrink_command"].as_str().unwrap();
+    let arguments = Vec::from_iter(command.split(' ').skip(1));
+    assert_eq!(swelkie(directory.path(), &arguments).status.code(), Some(1));
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn diskless_node_is_crashed_only_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/forgetful_set.py");
+    let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");
+    let results = hunt(directory.path(), &flags);
+    let finding = only_finding(&results);
+    assert_eq!(finding["runs"], 1);
+    let note = finding["notes"][0].as_str().unwrap();
+    assert!(note.contains("data directory"), "{note}");
+    assert!(results["coverage"]["runs"].as_u64() > Some(2));
+}
