@@ -122,11 +122,7 @@ impl FailingRun {
         let all = &self.setup.faults.schedule.faults;
         let mut kept = all.clone();
         kept.retain(|fault| !kinds.iter().any(|kind| fault.scope.action == kind.name()));
-        (kept.len() < all.len()).then(|| {
-            let mut setup = self.setup.clone();
-            setup.faults.schedule = reduce::detach(kept, all, &self.report);
-            setup
-        })
+        (kept.len() < all.len()).then(|| reduce::with_faults(self, kept))
     }
 }
 

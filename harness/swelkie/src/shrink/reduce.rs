@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_network::Latency;
@@ -17,40 +18,73 @@ type Reduction = fn(&FailingRun) -> Vec<Setup>;
 /// Returns the reductions for the cause `reason`. The most effective come first, because they
 /// speed up all later attempts.
 pub(crate) fn reductions(reason: &str) -> Vec<Reduction> {
-    let mut reductions: Vec<Reduction> = vec![
-        remove_faults,
-        remove_nodes,
-        shorten_run,
-        lower_rate,
-        simplify_triggers,
-        shorten_faults,
-        remove_latency,
+    // A short enough run trivially has no successful operation.
+    let can_shorten = reason != NEVER_SUCCEEDED;
+    let reductions: [(Reduction, bool); 9] = [
+        (remove_unrelated_faults, true),
+        (remove_late_faults, can_shorten),
+        (remove_faults, true),
+        (remove_nodes, true),
+        (shorten_run, can_shorten),
+        (lower_rate, true),
+        (simplify_triggers, true),
+        (shorten_faults, true),
+        (remove_latency, true),
     ];
-    if reason == NEVER_SUCCEEDED {
-        // A short enough run trivially has no successful operation, so do not shorten the run.
-        reductions.remove(2);
-    }
-    reductions
+    let applicable = reductions.into_iter().filter(|(_, applies)| *applies);
+    applicable.map(|(reduction, _)| reduction).collect()
 }
 
-/// Tries no faults, then only the faults that the causes blame, then subsets of the faults.
-fn remove_faults(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
+/// Tries no faults, then the faults that the causes blame, then the faults that had an effect.
+fn remove_unrelated_faults(failing: &FailingRun) -> Vec<Setup> {
+    let FailingRun { setup, report } = failing;
     let all = &setup.faults.schedule.faults;
     let blamed: BTreeSet<&String> = report
         .causes
         .iter()
         .flat_map(|cause| &cause.faults)
         .collect();
-    let is_blamed = |fault: &&Fault| records(fault, report).any(|r| blamed.contains(&r.name));
-    let guesses = [Vec::new(), all.iter().filter(is_blamed).cloned().collect()];
-    let is_smaller = |faults: &Vec<Fault>| faults.len() < all.len();
-    let with_faults = |faults| {
-        let mut setup = setup.clone();
-        setup.faults.schedule = detach(faults, all, report);
-        setup
+    let select = |keeps: &dyn Fn(&FaultRecord) -> bool| -> Vec<Fault> {
+        let kept = all.iter().filter(|fault| records(fault, report).any(keeps));
+        kept.cloned().collect()
     };
-    let candidates = guesses.into_iter().filter(is_smaller).chain(subsets(all));
-    candidates.map(with_faults).collect()
+    let guesses = [
+        Vec::new(),
+        select(&|record| blamed.contains(&record.name)),
+        select(&|record| record.affected > 0),
+    ];
+    let smaller = guesses.into_iter().filter(|kept| kept.len() < all.len());
+    smaller.map(|kept| with_faults(failing, kept)).collect()
+}
+
+/// Ends a run with many faults just before one of them starts.
+///
+/// Removing an early fault changes everything that follows, so a deep failure rarely survives it.
+/// Ending the run early changes nothing before the new end.
+fn remove_late_faults(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
+    let start = |record: &FaultRecord| Some(record.start? - report.milestones.zero?);
+    let starts: Vec<Duration> = report.faults.iter().filter_map(start).collect();
+    if starts.len() < 8 {
+        return Vec::new();
+    }
+    let limits = [1, 2, 4, 6, 7].map(|eighths| round_up(starts[starts.len() * eighths / 8]));
+    let limits = limits.into_iter().dedup();
+    limits
+        .filter_map(|limit| with_time_limit(setup, limit))
+        .collect()
+}
+
+/// Tries subsets of the faults.
+fn remove_faults(failing: &FailingRun) -> Vec<Setup> {
+    let candidates = subsets(&failing.setup.faults.schedule.faults).into_iter();
+    candidates.map(|kept| with_faults(failing, kept)).collect()
+}
+
+/// Returns the setup of a run with only some of its `faults`.
+pub(super) fn with_faults(FailingRun { setup, report }: &FailingRun, faults: Vec<Fault>) -> Setup {
+    let mut reduced = setup.clone();
+    reduced.faults.schedule = detach(faults, &setup.faults.schedule.faults, report);
+    reduced
 }
 
 /// Returns the records of the activations of `fault`, which are named `name` or `name.N`.
@@ -66,7 +100,7 @@ fn records<'a>(fault: &'a Fault, report: &'a Report) -> impl Iterator<Item = &'a
 ///
 /// A fault whose predecessor is missing waits for the time at which the predecessor ended in
 /// `report`. A fault that targets the nodes of a missing fault is removed.
-pub(super) fn detach(mut faults: Vec<Fault>, all: &[Fault], report: &Report) -> Schedule {
+fn detach(mut faults: Vec<Fault>, all: &[Fault], report: &Report) -> Schedule {
     let names: BTreeSet<String> = faults.iter().map(|fault| fault.name.clone()).collect();
     let end_of = |name: &String| {
         let predecessor = all.iter().find(|fault| fault.name == *name)?;
@@ -134,22 +168,7 @@ fn remove_nodes(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
 /// Shortens the run, first by compressing the fault schedule along with the time limit, then by
 /// truncating it.
 fn shorten_run(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    /// The shortest time limit worth trying.
-    const MIN_TIME_LIMIT: Duration = Duration::from_millis(100);
     let limit = setup.options.time_limit;
-    let with_time_limit = |setup: &Setup, time_limit: Duration| {
-        let options = setup.options.clone();
-        let candidate = with_options(
-            setup,
-            Options {
-                time_limit,
-                ..options
-            },
-        );
-        (MIN_TIME_LIMIT..limit)
-            .contains(&time_limit)
-            .then_some(candidate)
-    };
     let compressed = [16, 8, 4, 2].map(|divisor| {
         let mut compressed = setup.clone();
         for fault in &mut compressed.faults.schedule.faults {
@@ -160,6 +179,16 @@ fn shorten_run(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     });
     let truncated = [4, 2].map(|divisor| with_time_limit(setup, round_up(limit / divisor)));
     compressed.into_iter().chain(truncated).flatten().collect()
+}
+
+/// Returns the setup with a shorter time limit, or `None` if `time_limit` is not worth trying.
+fn with_time_limit(setup: &Setup, time_limit: Duration) -> Option<Setup> {
+    let useful = Duration::from_millis(100)..setup.options.time_limit;
+    useful.contains(&time_limit).then(|| {
+        let mut options = setup.options.clone();
+        options.time_limit = time_limit;
+        with_options(setup, options)
+    })
 }
 
 fn lower_rate(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
