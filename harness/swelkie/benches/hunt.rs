@@ -5,13 +5,13 @@
 //!     cargo bench -p swelkie --bench hunt -- 'durable_raft::(figure-8|stale-vote)/x1$'
 //!
 //! The first command takes about 15 minutes. It runs twelve simple bugs, with a different seed and
-//! a timeout of one minute for each sample. The second takes up to five minutes for each variant of
-//! the `buggy_raft` example and each timer scale, or four hours in total.
+//! a timeout of one minute for each sample. The second runs each variant of the `buggy_raft`
+//! example at two timer scales, and takes about an hour.
 //!
 //! | Variable | Meaning | Default |
 //! |---|---|---|
 //! | `SWELKIE_BIN` | Absolute path of the binary to measure | The binary of this build |
-//! | `SWELKIE_BUDGET` | Budget of each `durable_raft` hunt, in seconds | 60 |
+//! | `SWELKIE_BUDGET` | Budget of each `durable_raft` hunt, in CPU seconds | 60 |
 //! | `SWELKIE_SEEDS` | Number of hunts for each `durable_raft` case | 5 |
 
 #[path = "../tests/common/buggy_raft.rs"]
@@ -28,12 +28,12 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
-use std::{env, fmt};
+use std::time::Duration;
+use std::{env, fmt, thread};
 
 use divan::Bencher;
 use itertools::Itertools;
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
 use tempfile::TempDir;
 
 const TIMEOUT_SECONDS: &str = "60";
@@ -244,7 +244,7 @@ struct RaftHunt {
     found: bool,
     /// The CPU time of Swelkie and the nodes, until the violation or the end of the hunt.
     cpu_seconds: f64,
-    /// The causes that a hunt without a safety violation reported.
+    /// The other causes that the hunt reported.
     other_causes: Vec<String>,
 }
 
@@ -261,58 +261,43 @@ impl RaftCase {
             })
     }
 
-    /// Runs `swelkie hunt` with default flags until it finds a safety violation.
-    fn hunt(self, seed: u64, budget_seconds: usize) -> RaftHunt {
-        let is_violation = |text: &str| {
-            buggy_raft::SAFETY_VIOLATIONS
-                .iter()
-                .any(|kind| text.contains(kind))
-        };
+    /// Runs `swelkie hunt` on one core until it finds a safety violation or has used `budget` CPU
+    /// seconds. Unlike wall time, CPU time hardly depends on the load of the machine.
+    fn hunt(self, seed: u64, budget: f64) -> RaftHunt {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let results = directory.path().join("results.json");
+        let log = directory.path().join("stderr");
         let arguments = format!(
-            "hunt -w lin-kv --json --budget {budget_seconds} --seed {seed} {} {} --bin",
+            "hunt -w lin-kv --jobs 1 --budget 24h --seed {seed} {} {} --bin",
             self.variant, self.timer_scale
         );
-        let mut command = Command::new(binary());
-        command
+        let mut hunt = Command::new(binary())
             .args(arguments.split(' '))
             .arg(&*buggy_raft::PROGRAM)
             .current_dir(directory.path())
-            .env("TMPDIR", directory.path())
-            .stdout(File::create(&results).expect("the directory is writable"))
-            .stderr(Stdio::piped());
-
-        let start = child_cpu_seconds();
-        let mut hunt = command.spawn().expect("swelkie starts");
-        // The hunt reports each new cause on stderr. Killing it excludes the time for shrinking.
-        let mut stderr = String::new();
-        let mut reader = BufReader::new(hunt.stderr.take().expect("piped"));
-        while !is_violation(&stderr) && reader.read_line(&mut stderr).expect("UTF-8") > 0 {}
-        let found = is_violation(&stderr);
-        if found {
-            hunt.kill().expect("the process exists");
-        }
-        let status = hunt.wait().expect("the process exits");
-        let cpu_seconds = child_cpu_seconds() - start;
-
-        let mut other_causes = Vec::new();
-        if !found {
-            let results = fs::read(results).expect("the file exists");
-            let results: Value = serde_json::from_slice(&results)
-                .unwrap_or_else(|_| panic!("swelkie failed ({status}): {stderr}"));
-            let findings = results["findings"].as_array().expect("a list of findings");
-            other_causes.extend(findings.iter().map(|finding| finding["cause"].to_string()));
-            assert!(
-                !other_causes.iter().any(|cause| is_violation(cause)),
-                "the hunt did not report its finding on stderr"
-            );
-            other_causes.extend((status.code() == Some(2)).then(|| "no verdict".to_owned()));
-        }
-        RaftHunt {
-            found,
-            cpu_seconds,
-            other_causes,
+            .stdout(Stdio::null())
+            .stderr(File::create(&log).expect("the directory is writable"))
+            .spawn()
+            .expect("swelkie starts");
+        loop {
+            thread::sleep(Duration::from_millis(50));
+            // The hunt reports each new cause as `TIME: CAUSE`.
+            let stderr = fs::read_to_string(&log).expect("the log is text");
+            let status = hunt.try_wait().expect("the process exists");
+            assert!(status.is_none(), "swelkie exited: {stderr}");
+            let causes = stderr.lines().filter_map(|line| line.split_once(": "));
+            let (violations, other_causes): (Vec<_>, _) = causes
+                .map(|(_, cause)| cause.to_owned())
+                .partition(|cause| buggy_raft::SAFETY_VIOLATIONS.contains(&cause.as_str()));
+            let (found, cpu_seconds) = (!violations.is_empty(), cpu_seconds(hunt.id()));
+            if found || cpu_seconds >= budget {
+                kill_process(Pid::from_child(&hunt), Signal::TERM).expect("the process exists");
+                hunt.wait().expect("the process exits");
+                return RaftHunt {
+                    found,
+                    cpu_seconds,
+                    other_causes,
+                };
+            }
         }
     }
 }
@@ -323,16 +308,15 @@ impl fmt::Display for RaftCase {
     }
 }
 
-/// Returns the user and system time of all descendants that have been reaped.
-fn child_cpu_seconds() -> f64 {
-    // SAFETY: `rusage` consists of integers, and getrusage(2) writes only to its argument.
-    let usage = unsafe {
-        let mut usage = std::mem::zeroed();
-        libc::getrusage(libc::RUSAGE_CHILDREN, &raw mut usage);
-        usage
-    };
-    let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
-    seconds(usage.ru_utime) + seconds(usage.ru_stime)
+/// Returns the user and system time of a process and of the descendants that it has reaped.
+fn cpu_seconds(pid: u32) -> f64 {
+    const TICKS_PER_SECOND: f64 = 100.0;
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process exists");
+    let (_, fields) = stat.rsplit_once(") ").expect("a command name");
+    // These are `utime`, `stime`, `cutime` and `cstime` in proc_pid_stat(5).
+    let ticks = fields.split(' ').skip(11).take(4);
+    let ticks = ticks.map(|field| field.parse::<f64>().expect("a number"));
+    ticks.sum::<f64>() / TICKS_PER_SECOND
 }
 
 /// Hunts for one Raft bug with several seeds. The notes show the find rate and the CPU times.
@@ -345,7 +329,9 @@ fn durable_raft(bencher: Bencher, case: RaftCase) {
     LazyLock::force(&buggy_raft::PROGRAM);
     bencher.bench_local(|| {
         let seed = seeds();
-        let mut hunts: Vec<RaftHunt> = (0..count).map(|_| case.hunt(seed(), budget)).collect();
+        let mut hunts: Vec<RaftHunt> = (0..count)
+            .map(|_| case.hunt(seed(), budget as f64))
+            .collect();
         hunts.sort_by(|a, b| {
             b.found
                 .cmp(&a.found)
