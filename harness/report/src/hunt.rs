@@ -11,7 +11,7 @@ use swelkie_store::causes::Cause;
 use swelkie_store::report::Report;
 
 use crate::counterexample;
-use crate::summary::{BAD, SummaryWriter, safe, warnings};
+use crate::summary::{BAD, GOOD, SummaryWriter, UNDECIDED, safe, warnings};
 
 /// The results of a finished hunt.
 pub struct HuntSummary {
@@ -114,9 +114,15 @@ impl HuntFinding {
 }
 
 impl HuntSummary {
-    /// Writes the results as terminal text.
-    pub fn write(&self, out: &mut SummaryWriter) {
-        out.wrapped(&self.headline, 2);
+    /// Writes the results of a hunt that took `duration` as terminal text.
+    pub fn write(&self, out: &mut SummaryWriter, exit_status: u8, duration: Duration) {
+        let verdict = match exit_status {
+            _ if !self.causes.is_empty() => out.paint("FAILED", BAD),
+            0 => out.paint("Passed", GOOD),
+            _ => out.paint("INCOMPLETE", UNDECIDED),
+        };
+        let duration = short_duration(duration);
+        out.line(&format!("{verdict}: {} ({duration})", self.headline));
         if !self.causes.is_empty() {
             let mut rows = vec![COLUMNS.map(String::from).to_vec()];
             rows.extend(self.causes.iter().map(|finding| finding.row().to_vec()));

@@ -563,7 +563,8 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
     let faults = || (run.faults.iter()).filter(|fault| !unfired.contains(&fault.index));
     let started = || faults().filter(|fault| fault.start.is_some());
     let on_links: Vec<_> = started().filter(|fault| fault.on_links).collect();
-    if !on_links.is_empty() && on_links.iter().all(|fault| fault.affected == 0) {
+    let is_required = on_links.iter().any(|fault| !fault.optional);
+    if is_required && on_links.iter().all(|fault| fault.affected == 0) {
         let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
         let between_nodes = |(src, dest, _)| src != dest && is_node(src) && is_node(dest);
         let hint = if run.traffic.links().any(between_nodes) {

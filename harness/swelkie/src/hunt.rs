@@ -303,7 +303,13 @@ impl Hunt {
     /// example, one lost update shows as many different cycles of transactions.
     fn merge_symptoms(&mut self) {
         let findings = &mut self.findings;
-        findings.sort_by_key(|finding| (!finding.is_explained(), finding.run));
+        findings.sort_by_key(|finding| {
+            (
+                finding.hazard.is_some(),
+                !finding.is_explained(),
+                finding.run,
+            )
+        });
         let mergeable = |findings: &[Finding]| {
             let mut pairs = (0..findings.len()).flat_map(|to| (0..to).map(move |from| (from, to)));
             pairs.find(|&(cause, symptom)| findings[symptom].is_symptom_of(&findings[cause]))
@@ -316,6 +322,7 @@ impl Hunt {
             cause.companions.extend(symptom.companions);
             cause.symptoms.extend(symptom.symptoms);
             cause.symptoms.insert(symptom.reason);
+            cause.symptoms.remove(&cause.reason);
         }
         findings.sort_by_key(|finding| finding.run);
     }
@@ -341,6 +348,11 @@ impl Finding {
     }
 
     fn is_symptom_of(&self, other: &Finding) -> bool {
+        // Removing duplicates changes the course of a run, which can hide any rare failure. If the
+        // same failure also occurred without duplicates, they were probably a coincidence.
+        if (self.hazard, other.hazard) == (Some(Hazard::Duplication), None) {
+            return family(&self.reason) == family(&other.reason);
+        }
         !self.is_explained()
             && self.hazard == other.hazard
             && !self.companions.is_disjoint(&other.companions)

@@ -96,7 +96,7 @@ fn hunt_passes_correct_node() {
     let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{stdout}");
-    assert!(stdout.starts_with("Passed: hunt: "), "{stdout}");
+    assert!(stdout.starts_with("Passed: no failures in "), "{stdout}");
     let coverage = stdout.lines().find(|line| line.starts_with("coverage"));
     assert!(coverage.expect(&stdout).contains(" simulated"), "{stdout}");
 }
@@ -123,9 +123,7 @@ fn hunt_does_not_count_undecided_runs_as_failed() {
     );
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{stdout}");
-    let header = stdout.lines().find(|line| line.starts_with("test "));
-    let columns: Vec<&str> = header.expect(&stdout).split_whitespace().collect();
-    assert_eq!(columns, ["test", "seeds", "passed", "undecided"]);
+    assert!(stdout.contains(" undecided ("), "{stdout}");
 }
 
 #[test]

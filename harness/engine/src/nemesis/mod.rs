@@ -68,6 +68,9 @@ pub struct FaultRecord {
     pub affected_nodes: BTreeSet<usize>,
     /// `true` for a link fault, in which case `affected` counts messages.
     pub on_links: bool,
+    /// `true` if the schedule allows the fault to have no effect.
+    #[serde(skip)]
+    pub optional: bool,
     /// The events that started and ended the fault, and explanations for a lack of effect.
     pub notes: Vec<String>,
 }
@@ -114,6 +117,7 @@ impl Activation {
                 summary: fault.summary.clone(),
                 scope: fault.scope.clone(),
                 on_links: matches!(fault.action, Action::Link { .. }),
+                optional: fault.reactive.optional,
                 ..FaultRecord::default()
             },
             action: fault.action.clone(),

@@ -71,6 +71,7 @@ fn fault(name: &str, summary: &str, action: &'static str, span: (u64, u64)) -> F
         affected: 2,
         affected_nodes: Default::default(),
         on_links: action == "partition",
+        optional: false,
         notes: Vec::new(),
     }
 }

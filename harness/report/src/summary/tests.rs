@@ -94,6 +94,7 @@ fn fault(name: &str, summary: &str, on_links: bool, affected: u64) -> FaultRecor
         scope: Default::default(),
         affected_nodes: Default::default(),
         on_links,
+        optional: false,
         notes: Vec::new(),
     }
 }

@@ -140,7 +140,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
             stop: &|| runner.signal().is_some(),
         };
         let shrunk = shrink(finding, &scenario(finding.run).options, limits, flags.quiet)?;
-        // Removing faults changes the course of a run, so a hazard may have been a coincidence.
+        // Shrinking has disproved a hazard if it removed all of the hazard's faults.
         let needs = |hazard: &Hazard| shrunk.minimized.without(hazard.kinds()).is_some();
         let hazard = finding.hazard.filter(needs);
         let is_same = |other: &Finding| other.hazard.is_none() && other.reason == finding.reason;
@@ -185,9 +185,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
     runner.print(
         || json(&results, &hunt, &summary, html.as_deref()),
         |out| {
-            suite::write_table(out, &results, Vec::new(), Vec::new());
-            out.blank_line();
-            summary.write(out);
+            summary.write(out, results.exit_status, results.wall);
             if let Some(file) = &html {
                 out.fact_unwrapped("report", &safe(&file.display().to_string()));
             }
@@ -299,18 +297,20 @@ fn shrink(
 fn notes(finding: &Finding, needs_hazard: bool, avoids_hazards: bool) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(hazard) = finding.hazard {
-        let (need, faults) = match hazard {
+        let (note, faults) = match hazard {
             Hazard::DisklessCrash => (
-                "a crash, and the node writes nothing to its data directory, so it restarts empty",
+                "this failure needs a crash, and the node writes nothing to its data directory, \
+                 so it restarts empty",
                 "crashes",
             ),
             Hazard::Duplication => (
-                "duplicated messages, which Maelstrom never produces",
+                "this run does not fail without duplicated messages, which Maelstrom never \
+                 produces",
                 "duplicates",
             ),
         };
         if needs_hazard {
-            notes.push(format!("this failure needs {need}"));
+            notes.push(note.to_owned());
         }
         if avoids_hazards {
             notes.push(format!("the rest of the search injected no {faults}"));
@@ -425,7 +425,7 @@ fn headline(hunt: &Hunt, causes: usize) -> String {
     let undecided = undecided
         .map(|(runs, reason)| format!("; {} undecided ({})", grouped(*runs), safe(reason)));
     let found = match causes as u64 {
-        0 => "No failures".to_owned(),
+        0 => "no failures".to_owned(),
         causes => counted(causes, "cause", "causes") + " of failure",
     };
     format!("{found} in {runs}{}", undecided.unwrap_or_default())

@@ -26,6 +26,8 @@ pub struct Profile {
     pub peer_messages: BTreeMap<String, u64>,
     /// The number of messages of each type that nodes sent to clients, except during startup.
     pub replies: BTreeMap<String, u64>,
+    /// `true` if any node sent a message to another node.
+    pub has_peer_traffic: bool,
     /// `true` if the nodes are programs, and left their data directories empty.
     pub is_diskless: bool,
 }
@@ -37,6 +39,7 @@ impl Default for Profile {
             time_scale: Profile::DEFAULT_TIME_SCALE,
             peer_messages: BTreeMap::new(),
             replies: BTreeMap::new(),
+            has_peer_traffic: false,
             is_diskless: false,
         }
     }
@@ -78,6 +81,16 @@ impl Profile {
         Ok(profile)
     }
 
+    /// Returns the types that are at least 25 times rarer than the most common one. Such messages
+    /// usually change the state of the cluster, as a vote does.
+    #[must_use]
+    pub fn rare_messages(&self) -> Vec<&String> {
+        let most_common = self.peer_messages.values().copied().max().unwrap_or(0);
+        let types = self.peer_messages.iter();
+        let rare = types.filter(|(_, count)| **count * 25 <= most_common);
+        rare.map(|(kind, _)| kind).collect()
+    }
+
     /// Derives the time scale and the message types from a journal.
     ///
     /// A send that does not directly follow a delivery is attributed to a timer. The time scale is
@@ -110,6 +123,7 @@ impl Profile {
                         continue;
                     }
                     count_type(&mut profile.peer_messages, body);
+                    profile.has_peer_traffic |= index(&message.dest).is_some_and(|to| to != node);
                     if record.time > last_activity[node] + REACTION_TIME {
                         first_timer.get_or_insert(record.time);
                         let previous = last_timer[node].replace(record.time);
@@ -166,7 +180,7 @@ mod tests {
             let profile = profile("lin-kv", &format!("raft:election={millis}ms"));
             let ratio = profile.time_scale.as_millis() as f64 / f64::from(millis);
             assert!((0.8..2.0).contains(&ratio), "{millis} ms: {profile:?}");
-            assert!(profile.peer_messages["vote"] < profile.peer_messages["append"]);
+            assert!(profile.rare_messages().iter().any(|kind| *kind == "vote"));
         }
     }
 

@@ -1,4 +1,4 @@
-//! The results table of suites, sweeps, comparisons and hunts.
+//! The results table of suites, sweeps and comparisons.
 //!
 //! The table has one row per test, with its seeds and run counts. Each command adds its own
 //! columns. The details of failed tests and the warnings follow the table.
@@ -71,14 +71,9 @@ pub fn write_table(
         }
     }));
     let left_aligned = columns.len();
-    // Only a hunt can succeed with runs that did not pass, if none of them found a violation.
-    let not_passed = match results.exit_status {
-        0 => "undecided",
-        _ => "failed",
-    };
     let counts = [
         count("passed", |counts| counts.passed),
-        count(not_passed, |counts| counts.failed),
+        count("failed", |counts| counts.failed),
         count("skipped", |counts| counts.skipped),
     ];
     columns.extend(counts.into_iter().chain(metrics).filter(has_content));
@@ -110,7 +105,7 @@ fn write_verdict(out: &mut SummaryWriter, results: &Results) {
     let mut parts = Vec::new();
     if per_test.len() > 1 {
         let tests = counted(per_test.len() as u64, "test", "tests");
-        if failed > 0 && results.exit_status != 0 {
+        if failed > 0 {
             parts.push(format!("{failed} of {tests} failed"));
         }
         if incomplete > 0 {

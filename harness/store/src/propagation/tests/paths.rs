@@ -216,6 +216,7 @@ fn fault(name: &str, span: (u64, u64), affected: u64) -> FaultRecord {
         scope: Scope::default(),
         affected_nodes: BTreeSet::new(),
         on_links: true,
+        optional: false,
         notes: Vec::new(),
     }
 }

@@ -6,14 +6,14 @@
 //!   the user's flags ┘
 //! ```
 //!
-//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. Each
-//! run enables only a few kinds of fault, because one kind often hides the effects of another. All
+//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. All
 //! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
 //! latency) therefore stay far below the time scale, link faults spare clients and services, clock
 //! rates stay within 5%, and no fault wipes a disk.
 
+mod mix;
 mod schedule;
 #[cfg(test)]
 mod tests;
@@ -22,38 +22,23 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rand::RngExt as _;
-use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use rand::seq::IndexedRandom as _;
 use swelkie_engine::Rate;
-use swelkie_network::faults::FaultKind::{
-    self, Clock, Duplicate, Hold, Kill, Loss, OneWay, Partition, Pause, Power, Reorder, Restart,
-    Slow,
-};
+use swelkie_network::faults::FaultKind::{self, Bandwidth, Clock, Kill, Latency, Partition, Stop};
 use swelkie_network::node_names;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 use swelkie_workloads::registry as workloads;
 
-use self::schedule::ScheduleBuilder;
+use self::mix::Mix;
+use self::schedule::{MAX_CLOCK_STEP, ScheduleBuilder};
 use crate::cli::test_options::{Setting, Syntax, TestOptions, value, values};
 use crate::hunt::Profile;
 use crate::input::InputFile;
 use crate::options::Options;
 
-/// The kinds of fault that a hunt injects by default, and how often each is enabled in a run.
-const KINDS: [(FaultKind, f64); 12] = [
-    (Partition, 0.55),
-    (OneWay, 0.25),
-    (Hold, 0.2),
-    (Loss, 0.15),
-    (Duplicate, 0.12),
-    (Reorder, 0.15),
-    (Slow, 0.12),
-    (Kill, 0.3),
-    (Restart, 0.2),
-    (Power, 0.3),
-    (Pause, 0.15),
-    (Clock, 0.15),
-];
+/// The kinds of fault that a hunt injects only if `--nemesis` names them.
+const OPT_IN_KINDS: [FaultKind; 3] = [Stop, Latency, Bandwidth];
 
 /// A stage of a hunt. The simple stages come first, so that the first failure is easy to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,15 +91,13 @@ struct Load {
     time_limit: f64,
     operations: f64,
     latency: f64,
-    /// The duration of the run's one very long fault, if it has one.
-    long_fault: Option<f64>,
 }
 
 /// Returns the stages that apply to the user's flags.
 pub(super) fn stages(given: &TestOptions) -> Vec<Stage> {
     let kinds = available_kinds(given, nodes(given, 3).len());
-    let is_available = |kind: &FaultKind| kinds.iter().any(|(other, _)| other == kind);
-    let single = [Kill, Partition].into_iter().filter(is_available);
+    let single = [Kill, Partition].into_iter();
+    let single = single.filter(|kind| kinds.contains(kind));
     let mut stages = vec![Stage::FaultFree];
     stages.extend(single.map(Stage::Single));
     stages.push(Stage::Swarm);
@@ -138,20 +121,26 @@ pub(super) fn draw(
         || values(&given.bin).iter().any(|bin| bin.node.is_some());
     let is_large = is_swarm && !names_nodes && rng.random_bool(0.15);
     let nodes = nodes(given, if is_large { 5 } else { 3 });
-    let mut load = draw_load(stage, scale, rng);
+    let mix = match stage {
+        Stage::FaultFree => Mix::default(),
+        Stage::Single(kind) => Mix {
+            series: vec![kind],
+            ..Mix::default()
+        },
+        Stage::Swarm => {
+            let available = available_kinds(given, nodes.len());
+            Mix::draw(&available, !profile.rare_messages().is_empty(), rng)
+        }
+    };
+    let kinds = mix.kinds();
+    let mut load = draw_load(stage, &mix, scale, rng);
     if let Some(limit) = value(&given.time_limit) {
         load.time_limit = limit.as_secs_f64();
     }
-    let kinds = match stage {
-        Stage::FaultFree => Vec::new(),
-        Stage::Single(kind) => vec![kind],
-        Stage::Swarm => draw_kinds(&available_kinds(given, nodes.len()), rng),
-    };
     let gap = value(&given.nemesis_interval).map(|interval| interval.as_secs_f64());
-    let gap = gap.unwrap_or_else(|| scale * log_uniform(rng, 0.7, 6.0));
     let drawn = TestOptions {
         node_count: setting(nodes.len()),
-        ..draw_flags(stage, &load, scale, given, rng)
+        ..draw_flags(stage, &load, &mix, scale, given, rng)
     };
     let mut options = given.or(&drawn);
     options.nemesis_interval = None;
@@ -166,14 +155,14 @@ pub(super) fn draw(
     // A run has only one schedule file, so the user's file is combined with `--nemesis` instead.
     if given.faults.is_some() && !kinds.is_empty() {
         options.nemesis = kinds.iter().map(setting).collect();
-        options.nemesis_interval = time(gap);
+        options.nemesis_interval = time(gap.unwrap_or_else(|| scale * log_uniform(rng, 1.0, 6.0)));
     }
     let schedule = (given.faults.is_none() && !kinds.is_empty()).then(|| {
         let has_disk = given.bin.is_some() && !profile.is_diskless;
-        let builder = ScheduleBuilder::new(rng, profile, &nodes, scale, has_disk);
+        let builder = ScheduleBuilder::new(rng, profile, &nodes, scale, load.time_limit, has_disk);
         match stage {
-            Stage::Single(kind) => builder.single(kind, load.time_limit),
-            _ => builder.random(&kinds, load.time_limit, gap, load.long_fault),
+            Stage::Single(kind) => builder.single(kind),
+            _ => builder.random(&mix, gap),
         }
     });
     Configuration {
@@ -193,61 +182,51 @@ fn nodes(given: &TestOptions, default_count: usize) -> Vec<String> {
     }
 }
 
-/// Returns the kinds of fault that can be injected, and the probability of enabling each.
-fn available_kinds(given: &TestOptions, node_count: usize) -> Vec<(FaultKind, f64)> {
+/// Returns the kinds of fault that can be injected.
+fn available_kinds(given: &TestOptions, node_count: usize) -> Vec<FaultKind> {
     let named = values(&given.nemesis);
-    let named = named.iter().filter_map(|name| FaultKind::parse(name));
-    let mut kinds: Vec<_> = named.map(|kind| (kind, 0.6)).collect();
-    if given.nemesis.is_none() {
-        kinds.extend(KINDS);
-    }
-    kinds.retain(|(kind, _)| {
-        (given.bin.is_some() || !kind.requires_simulation())
+    let is_available = |kind: &FaultKind| {
+        let is_wanted = match given.nemesis {
+            Some(_) => named.iter().any(|name| name == kind.name()),
+            None => !OPT_IN_KINDS.contains(kind),
+        };
+        is_wanted
+            && (given.bin.is_some() || !kind.requires_simulation())
             && (node_count > 1 || kind.targets_processes())
-    });
-    kinds
+    };
+    FaultKind::ALL.into_iter().filter(is_available).collect()
 }
 
-/// Draws a subset of `available`, which is empty only if `available` is.
-fn draw_kinds(available: &[(FaultKind, f64)], rng: &mut Rng) -> Vec<FaultKind> {
-    loop {
-        let enabled = available.iter().filter(|kind| rng.random_bool(kind.1));
-        let mut kinds: Vec<FaultKind> = enabled.map(|kind| kind.0).collect();
-        if !kinds.is_empty() || available.is_empty() {
-            kinds.shuffle(rng);
-            return kinds;
-        }
-    }
-}
-
-fn draw_load(stage: Stage, scale: f64, rng: &mut Rng) -> Load {
+fn draw_load(stage: Stage, mix: &Mix, scale: f64, rng: &mut Rng) -> Load {
     let simple = |length: f64| Load {
         time_limit: length * scale,
         operations: 60.0,
         latency: scale / 20.0,
-        long_fault: None,
     };
-    match stage {
-        Stage::FaultFree => simple(50.0),
-        Stage::Single(_) => simple(15.0),
+    let (length, operations) = match stage {
+        Stage::FaultFree => return simple(50.0),
+        Stage::Single(_) => return simple(15.0),
+        // A long outage lets retries run out and a large backlog build up.
+        Stage::Swarm if mix.long_outage.is_some() => (
+            log_uniform(rng, 40.0, 160.0),
+            log_uniform(rng, 150.0, 800.0),
+        ),
         Stage::Swarm => {
-            let long_fault = rng.random_bool(0.12);
-            let long_fault = long_fault.then(|| scale * log_uniform(rng, 25.0, 150.0));
-            // Only a long fault lets a large backlog build up.
-            let max_operations = long_fault.map_or(400.0, |_| 1500.0);
-            Load {
-                time_limit: scale * log_uniform(rng, 15.0, 45.0) + long_fault.unwrap_or(0.0),
-                operations: log_uniform(rng, 80.0, max_operations),
-                latency: scale * log_uniform(rng, 0.005, 0.1),
-                long_fault,
-            }
+            let length = log_uniform(rng, 18.0, 50.0);
+            (length, length * log_uniform(rng, 1.2, 8.0))
         }
+    };
+    Load {
+        time_limit: length * scale,
+        operations,
+        latency: scale * log_uniform(rng, 0.002, 0.12),
     }
 }
 
 fn draw_flags(
     stage: Stage,
     load: &Load,
+    mix: &Mix,
     scale: f64,
     given: &TestOptions,
     rng: &mut Rng,
@@ -257,7 +236,11 @@ fn draw_flags(
         _ => two_digits(load.operations / load.time_limit.max(scale)),
     };
     // Retries with exponential backoff can pause for about as long as the faults have lasted.
-    let recovery = (50.0 * scale).max(10.0) + 2.0 * load.time_limit;
+    let mut recovery = (50.0 * scale).max(10.0) + 2.0 * load.time_limit;
+    if mix.conditions.contains(&Clock) {
+        // A retry that is due at a time of day is late if the clock has stepped back.
+        recovery += MAX_CLOCK_STEP * scale;
+    }
     let workload = workloads::build(&given.workload_name(), &workloads::Options::default());
     let slowdown = scale / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
     let workload = workload.ok().filter(|_| slowdown > 1.0);
@@ -287,8 +270,8 @@ fn draw_flags(
     if given.bin.is_some() {
         // A node that syncs several times per operation must keep up.
         let slowest = (scale / 30.0).min(0.1 / rate);
-        flags.disk_latency = time(slowest * log_uniform(rng, 0.05, 1.0));
-        flags.explore = rng.random_bool(0.12).then_some(true);
+        flags.disk_latency = time(slowest * log_uniform(rng, 0.1, 1.0));
+        flags.explore = rng.random_bool(0.1).then_some(true);
     }
     flags
 }
@@ -300,6 +283,11 @@ fn log_uniform(rng: &mut Rng, min: f64, max: f64) -> f64 {
 
 fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
     choices.choose(rng).expect("there is a choice").clone()
+}
+
+fn pick_weighted<T: Clone>(rng: &mut Rng, choices: &[(T, f64)]) -> T {
+    let chosen = choices.choose_weighted(rng, |(_, weight)| *weight);
+    chosen.expect("a weight is positive").0.clone()
 }
 
 /// Rounds a positive number to two significant digits.

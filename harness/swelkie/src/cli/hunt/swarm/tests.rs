@@ -21,6 +21,7 @@ fn profile(millis: u64) -> Profile {
         time_scale: Duration::from_millis(millis),
         peer_messages: [("vote".into(), 2), ("append".into(), 400)].into(),
         replies: [("write_ok".into(), 30)].into(),
+        has_peer_traffic: true,
         is_diskless: false,
     }
 }
@@ -57,11 +58,15 @@ fn runs_vary_and_cover_every_kind() {
     assert!(subsets.len() > 50, "{subsets:?}");
     // One-way partitions count as partitions.
     let covered: BTreeSet<_> = subsets.iter().flatten().collect();
-    assert_eq!(covered.len(), KINDS.len() - 1, "{covered:?}");
+    assert_eq!(
+        covered.len(),
+        FaultKind::ALL.len() - OPT_IN_KINDS.len() - 1,
+        "{covered:?}"
+    );
     let count = |test: fn(&Plan) -> bool| plans.iter().filter(|plan| test(plan)).count();
     assert!((110..150).contains(&count(|plan| plan.options.nodes.len() == 3)));
     assert!((1..40).contains(&count(|plan| plan.options.explore)));
-    assert!((20..75).contains(&count(|plan| plan.schedule_toml.contains("\"vote\""))));
+    assert!((90..140).contains(&count(|plan| plan.schedule_toml.contains("\"vote\""))));
     let faults = plans
         .iter()
         .flat_map(|plan| &plan.fault_plan.schedule.faults);
@@ -72,7 +77,7 @@ fn runs_vary_and_cover_every_kind() {
 fn runs_stay_within_what_nodes_may_assume() {
     for plan in plans(PROGRAM, 200, 150) {
         let (options, mut total_drift) = (&plan.options, 0.0);
-        assert!(options.latency.mean <= Duration::from_millis(20));
+        assert!(options.latency.mean <= Duration::from_millis(25));
         assert!(options.recovery.timeout > 2 * options.time_limit);
         assert!(!options.engine.wipe && !plan.schedule_toml.contains("wipe"));
         for fault in &plan.fault_plan.schedule.faults {
