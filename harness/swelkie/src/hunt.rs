@@ -173,8 +173,13 @@ impl<'a> Hunter<'a> {
         for &hazard in &self.hazards {
             if let Some(setup) = failing.without(hazard.kinds()) {
                 let schedule = setup.schedule("");
-                match run_trial(setup.options, Some(&schedule), watcher)?.exit_status {
+                let control = run_trial(setup.options, Some(&schedule), watcher)?;
+                match control.exit_status {
                     0 | 2 => return Ok((failing.report, Some(hazard))),
+                    // An unclassified failure would probably repeat an existing finding.
+                    130 | 143 if !lock(&self.hunt).findings.is_empty() => {
+                        return Ok((control, None));
+                    }
                     _ => {}
                 }
             }
