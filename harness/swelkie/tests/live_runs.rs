@@ -164,7 +164,7 @@ fn lost_value_names_the_partition() {
 
 #[test]
 fn lost_value_names_the_nodes() {
-    let run = script("broadcast", "no_gossip.py")
+    let run = script("broadcast", "local_set.py")
         .nodes(3)
         .with(|options| options.recovery.timeout = Duration::from_millis(300));
     let (report, files) = execute(&run);

@@ -72,7 +72,7 @@ fn unfinished_shrinking_is_labeled() {
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn diskless_node_is_crashed_only_once() {
     let directory = tempfile::tempdir().unwrap();
-    let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/forgetful_set.py");
+    let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
     let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");
     let results = hunt(directory.path(), &flags);
     let finding = only_finding(&results);
