@@ -69,6 +69,20 @@ fn exit_status_decides_verdict() {
 }
 
 #[test]
+fn kind_is_not_repeated() {
+    for (output, expected) in [
+        ("two-holders", " rejected the run"),
+        ("two holders: n1", " rejected the run: n1"),
+        ("two-holders\\nc1", " rejected the run:\n  c1"),
+        ("n1 overlaps", " reports: n1 overlaps"),
+    ] {
+        let report = checked_by(echo(), &format!("printf '{output}'; exit 1")).report();
+        let text = &report.anomalies[0].text;
+        assert!(text.ends_with(expected), "{text}");
+    }
+}
+
+#[test]
 fn evidence_is_escaped_and_bounded() {
     let body = r"printf 'bad\n\033]0;title\n'; echo oops >&2; seq 1000000; exit 1";
     let report = checked_by(echo(), body).report();

@@ -73,10 +73,17 @@ impl CheckerOutput {
     pub(super) fn finding(&self, nodes: &[NodeId]) -> Option<(Validity, Anomaly)> {
         let stdout = strip_colors(&self.stdout);
         let stdout = stdout.trim();
-        let named = |validity, default: &str| {
+        let named = |validity, default: &str, conclusion: &str| {
             let kind = anomaly_kind(stdout.lines().next().unwrap_or_default(), nodes);
             let kind = kind.unwrap_or_else(|| default.to_owned());
-            (validity, kind, format!("reports: {}", evidence(stdout)))
+            // Reports print the kind before the text, so do not repeat it.
+            let (title, rest) = stdout.split_at(stdout.find([':', '\n']).unwrap_or(stdout.len()));
+            let predicate = match (title.trim().replace(' ', "-") == kind, rest) {
+                (false, _) => format!("reports: {}", evidence(stdout)),
+                (true, "") => conclusion.to_owned(),
+                (true, rest) => format!("{conclusion}:{}", evidence(rest.trim_start_matches(':'))),
+            };
+            (validity, kind, predicate)
         };
         let unknown = |kind: &str, text: String| (Validity::Unknown, kind.to_owned(), text);
         let failed = |text| unknown("checker-failed", text);
@@ -85,11 +92,15 @@ impl CheckerOutput {
             CheckerEnd::Exited(exit @ Exit::Code(1)) if stdout.is_empty() => {
                 failed(format!("{exit} without naming an anomaly on stdout"))
             }
-            CheckerEnd::Exited(Exit::Code(1)) => named(Validity::Invalid, "checker-rejected"),
+            CheckerEnd::Exited(Exit::Code(1)) => {
+                named(Validity::Invalid, "checker-rejected", "rejected the run")
+            }
             CheckerEnd::Exited(exit @ Exit::Code(2)) if stdout.is_empty() => {
                 unknown("checker-undecided", format!("{exit} (unknown)"))
             }
-            CheckerEnd::Exited(Exit::Code(2)) => named(Validity::Unknown, "checker-undecided"),
+            CheckerEnd::Exited(Exit::Code(2)) => {
+                named(Validity::Unknown, "checker-undecided", "could not decide")
+            }
             CheckerEnd::Exited(exit) => failed(format!(
                 "{exit}; expected status 0 (valid), 1 (invalid) or 2 (unknown)"
             )),
