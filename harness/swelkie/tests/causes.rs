@@ -179,3 +179,99 @@ fn headline_counts_unlisted_anomalies() {
     assert!(count > 9.0, "{count}");
     assert_eq!(report.headline, format!("duplicate-id ×{count}"));
 }
+
+/// Simulates three nodes for three seconds under the schedule `fault = [faults]`.
+fn simulate_faults(run: Run, faults: &str) -> Report {
+    let run = run.nodes(3).schedule(&format!("fault = [{faults}]"));
+    let report = simulate(
+        run.with(|options| {
+            options.time_limit = Duration::from_secs(3);
+            options.recovery.timeout = Duration::from_secs(2);
+        }),
+        1,
+        "",
+    );
+    assert_causes_cover_anomalies(&report);
+    report
+}
+
+/// Returns the key and the text of each cause, without times, values and totals.
+fn explanations(report: &Report) -> String {
+    let causes = report.causes.iter();
+    let text: Vec<String> = causes
+        .map(|it| format!("{}: {}\n", it.key, it.text))
+        .collect();
+    let varying = regex_lite::Regex::new(r"\d+\.\d+ s|\d+( values| never| messages)|(value )\d+");
+    let varying = varying.unwrap();
+    varying
+        .replace_all(&text.concat(), "${2}#${1}")
+        .into_owned()
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn outbox_bugs_are_explained() {
+    let partition = "{ kind = 'partition', targets = ['n0'], at = '500ms', for = '2s' }";
+    let restart = |node, at| format!("{{ kind = 'restart', targets = ['{node}'], at = '{at}' }}");
+    let between_writes = "{ kind = 'kill', targets = 'sender', at = '1s', for = '100ms', \
+                          on = { log = 'stored the number', from = ['n1'] } }";
+    let on_delivery = "{ kind = 'kill', targets = ['n0'], at = '500ms', for = '2s', \
+                       on = { delivered = { type = 'gossip' }, to = ['n0'] } }";
+    let cases = [
+        ("give-up", partition.to_owned()),
+        // n0 is killed before it can acknowledge a value, so its restart has lost nothing.
+        ("give-up", on_delivery.to_owned()),
+        (
+            "volatile-outbox",
+            format!("{partition}, {}", restart("n0", "2s")),
+        ),
+        // The second restart comes after n1 has ignored the values, and is not to blame.
+        (
+            "reused-numbers",
+            format!("{}, {}", restart("n0", "1s"), restart("n1", "2900ms")),
+        ),
+        ("number-first", between_writes.to_owned()),
+    ];
+    let mut output = String::new();
+    for (bug, faults) in cases {
+        let report = simulate_faults(Run::script("broadcast", "outbox.py", &[bug]), &faults);
+        output += &format!("{bug}\n{}\n", explanations(&report));
+    }
+    insta::assert_snapshot!(output);
+}
+
+#[test]
+fn permanent_kill_is_not_a_missing_retry() {
+    let kill =
+        |node| format!("{{ kind = 'kill', targets = ['{node}'], at = '1s', forever = true }}");
+    let isolate = "{ kind = 'partition', targets = ['n2'], at = '500ms', for = '1s' }";
+    let mut output = String::new();
+    // The topology is n1, n0, n2.
+    for faults in [kill("n0"), format!("{isolate}, {}", kill("n2"))] {
+        let report = simulate_faults(Run::sim("broadcast", "flood-retry"), &faults);
+        output += &format!("{}\n", explanations(&report));
+    }
+    insta::assert_snapshot!(output);
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn restart_that_kept_the_value_is_not_blamed() {
+    let faults = "{ name = 'harmless', kind = 'restart', targets = ['n0'], at = '1s' }, \
+                  { name = 'culprit', kind = 'kill', targets = 'sender', at = '2s', \
+                    on = { disk = 'write' }, for = '100ms' }";
+    let run = Run::script("g-set", "durable.py", &["in-place"]).nodes(1);
+    let run = run.schedule(&format!("fault = [{faults}]"));
+    let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(3)), 1, "");
+    assert_eq!(report.causes[0].key, "lost/lost-on-restart");
+    assert_eq!(report.causes[0].faults, ["culprit"]);
+}
+
+#[test]
+fn transactions_get_no_counter_advice() {
+    let run = Run::script("txn-list-append", "transactions.py", &["blind-write"]).nodes(3);
+    let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(3)), 1, "");
+    let cause = report.causes.iter().find(|it| it.key == "overwritten");
+    let advice = cause.and_then(|cause| cause.advice()).unwrap();
+    assert!(!advice.contains("per node"), "{advice}");
+}

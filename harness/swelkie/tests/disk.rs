@@ -128,6 +128,8 @@ fn power_failure_names_the_undone_rename() {
         "on n0, rename of state.tmp to state was undone",
     ];
     assert_eq!(report.faults[0].notes, expected);
+    let text = &report.causes[0].text;
+    assert!(text.contains("rename of state.tmp to state"), "{text}");
 
     // A node that syncs before it replies never reaches this crash point.
     let report = durable("replace").schedule(&schedule).report();

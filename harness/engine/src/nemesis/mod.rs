@@ -84,6 +84,26 @@ impl FaultRecord {
             false => counted(self.affected, "node", "nodes"),
         }
     }
+
+    /// Returns `true` if the notes say that the fault had no effect on its target `node`.
+    #[must_use]
+    pub fn spared(&self, node: &str) -> bool {
+        let prefix = format!("no effect on {node}:");
+        self.notes.iter().any(|note| note.starts_with(&prefix))
+    }
+
+    /// Returns the time at which the fault terminated `node` or undid its disk writes, if it did.
+    #[must_use]
+    pub fn took_down(&self, node: &str) -> Option<Time> {
+        (self.start).filter(|_| self.scope.terminates(node) && !self.spared(node))
+    }
+
+    /// Returns the changes that a power failure undid on `node`, as listed in the notes. An example
+    /// is `rename of a to b was undone`.
+    pub fn undone(&self, node: &str) -> impl Iterator<Item = &str> {
+        let prefix = format!("on {node}, ");
+        (self.notes.iter()).filter_map(move |note| note.strip_prefix(&prefix))
+    }
 }
 
 /// A queued change. At equal times, ends come first.

@@ -82,8 +82,7 @@ impl Engine {
     /// because a node that is down at the start may restart during it.
     fn note_never_paused(&mut self, index: usize, node: usize) {
         let record = &self.nemesis.activations[index].record;
-        let prefix = format!("no effect on {}:", self.config.nodes[node]);
-        let already_noted = record.notes.iter().any(|note| note.starts_with(&prefix));
+        let already_noted = record.spared(self.config.nodes[node].as_str());
         if !record.affected_nodes.contains(&node) && !already_noted {
             self.note_no_effect(index, node, "was down for the whole duration");
         }

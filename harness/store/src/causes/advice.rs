@@ -14,12 +14,26 @@ impl Cause {
         let reason = self.key.rsplit('/').next()?;
         Some(match reason {
             "not-retried" => {
-                "gossip is not retried. Resend until acknowledged, or add anti-entropy."
+                "gossip is not retried, or the retries stop too early. Resend each value until it \
+                 is acknowledged, or add anti-entropy."
+            }
+            "not-resumed" => {
+                "the values that still have to be sent are only in memory. Store them, resend all \
+                 stored values at startup, or add anti-entropy."
+            }
+            "not-replicated" => {
+                "the value is acknowledged or read before another node has it. To survive the \
+                 permanent loss of a node, replicate the value first."
+            }
+            "no-route" => {
+                "gossip does not route around a node that stays down. Send to more peers, or add \
+                 anti-entropy with random peers."
             }
             "lost-on-restart" => {
-                "the value is acknowledged or forwarded before it is stored. Write it to a file in \
-                 the working directory first (with `fsync`, to survive power loss), and read that \
-                 file at startup."
+                "the value is acknowledged or forwarded before it is stored, or the stored copy \
+                 does not survive a crash. Write it to a file in the working directory first, and \
+                 read that file at startup. To replace a file, write a new one, `fsync` it, \
+                 rename it, and `fsync` the directory."
             }
             "not-stored" => {
                 "values from peers are not merged into the node's state: they replace it, are \
@@ -28,8 +42,8 @@ impl Cause {
             }
             "never-sent" => "a node does not forward the values it receives, or skips a neighbor.",
             "too-late" => {
-                "propagation takes longer than the recovery period (`--recovery`), because of a long \
-                 gossip interval or many hops."
+                "propagation takes longer than the recovery period (`--recovery`), because of a \
+                 long gossip or retry interval, or many hops."
             }
             "type-mismatch" => {
                 "the keys of a JSON object are always strings. Convert them back when reading."
@@ -47,17 +61,22 @@ impl Cause {
                 "a node blocks while it waits for a reply, so two nodes deadlock or a lost message \
                  stalls one. Keep handling messages while waiting, and retry after a timeout."
             }
-            "overwritten" => {
+            // Only a counter can be split into one key per node.
+            "overwritten" if self.cases.contains_key("wrong-sum") => {
                 "read-modify-write is not atomic, so a concurrent write is lost. Use `cas` and \
                  retry, or use one key per node."
+            }
+            "overwritten" => {
+                "read-modify-write is not atomic, so a concurrent write is lost. Use `cas`, and \
+                 start over if it fails."
             }
             "converged-wrong" => {
                 "if the sum is too low, one node's state replaces another's; merge by taking the \
                  maximum count per node. If it is too high, retransmitted updates are applied twice."
             }
             "stale-read" => {
-                "`seq-kv` may return stale values. Write a new value first; later reads by the same \
-                 node then see all earlier writes."
+                "`seq-kv` and `lww-kv` may return stale values. With `seq-kv`, write a new value \
+                 first; later reads by the same node then see all earlier writes."
             }
             _ => return None,
         })

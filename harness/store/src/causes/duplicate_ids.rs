@@ -67,9 +67,7 @@ fn explain(index: usize, anomaly: &Anomaly, records: &Records) -> Option<Cause> 
         );
         ("clock-rollback", Some(fault), event)
     } else {
-        let kill = faults.find(|fault| {
-            fault.scope.terminates(name) && fault.start.is_some_and(|time| is_between(&time))
-        });
+        let kill = faults.find(|fault| fault.took_down(name).is_some_and(|time| is_between(&time)));
         let culprit = kill.and_then(|fault| Some((short(&fault.name), fault.start?)));
         let culprit = culprit.map(|(fault, time)| format!(" by {fault} at {time}"));
         (

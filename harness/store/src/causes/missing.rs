@@ -1,93 +1,86 @@
 //! Explains values that are missing from final reads by tracing the messages that contained them.
+//!
+//! `classify` finds the reason why one value is missing on one node. This module groups the values
+//! by reason, and describes each group with the times of one example.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod classify;
 
-use swelkie_checkers::{History, MissingValue, Nanos, Outcome, Phase, Value};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use swelkie_checkers::{MissingValue, Nanos, Outcome, Value};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
 use super::{ProvedCause, Records};
-use crate::propagation::{EndpointState, Path, format_faults, is_responsible};
-
-/// The reason why a value is missing on a node, according to the journal.
-///
-/// If several reasons apply to one value, the first variant wins, because the later ones may be
-/// its consequences.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum LossCause {
-    /// The node received the value, then restarted without it.
-    LostOnRestart,
-    /// The node received the value, but its reads do not return it.
-    NotStored,
-    /// The messages with the value were dropped, and the value was not resent.
-    NotRetried,
-    /// The value was never sent to the node.
-    NeverSent,
-    /// The value was still in flight when the final reads were invoked.
-    TooLate,
-}
-
-impl LossCause {
-    fn reason(self) -> &'static str {
-        match self {
-            LossCause::LostOnRestart => "lost-on-restart",
-            LossCause::NotStored => "not-stored",
-            LossCause::NotRetried => "not-retried",
-            LossCause::NeverSent => "never-sent",
-            LossCause::TooLate => "too-late",
-        }
-    }
-}
-
-/// A missing value and the path that it took.
-struct MissingCase<'a> {
-    missing: &'a MissingValue,
-    path: Path,
-}
+use crate::propagation::{Arrival, Path, Propagation, format_faults, is_responsible};
+use classify::{Classifier, Evidence, LossCause, Outage, incarnation_start, outages};
 
 /// The maximum number of nodes or faults to list by name.
 const MAX_NAMES: usize = 5;
 
+/// A missing value, its path, and the nodes on which it is missing for the same reason.
+struct Case<'a> {
+    missing: &'a MissingValue,
+    path: Path,
+    nodes: Vec<Evidence>,
+}
+
 pub(super) fn find(
     missing: &[&MissingValue],
-    propagation: &crate::propagation::Propagation,
+    propagation: &Propagation,
     records: &Records,
 ) -> Vec<ProvedCause> {
-    let last_read_times = last_reads(records.history);
-    let mut groups: BTreeMap<(LossCause, &str), Vec<MissingCase>> = BTreeMap::new();
+    let classifier = Classifier::new(missing, propagation, records);
+    let mut groups: BTreeMap<(LossCause, &str), Vec<Case>> = BTreeMap::new();
     for &missing in missing {
         let Some(path) = propagation.path(missing.value) else {
             continue;
         };
-        let causes = missing
-            .nodes
-            .iter()
-            .map(|&node| classify(&path, node, last_read_times[node]));
-        if let Some(cause) = causes.min() {
+        let mut nodes = classifier.classify(&path, &missing.nodes);
+        if let Some(cause) = nodes.iter().map(|evidence| evidence.cause).min() {
+            nodes.retain(|evidence| evidence.cause == cause);
             let cases = groups.entry((cause, missing.kind)).or_default();
-            cases.push(MissingCase { missing, path });
+            cases.push(Case {
+                missing,
+                path,
+                nodes,
+            });
         }
     }
+    merge_incidental_restarts(&mut groups);
+    discard_unconfirmed_restarts(&mut groups);
     let found = groups.into_iter().map(|((cause, _), cases)| {
-        let faults = responsible_faults(&cases, records.faults);
+        let group = Group {
+            cases: &cases,
+            propagation,
+            records,
+        };
         let mut text = match cause {
-            LossCause::LostOnRestart => describe_lost_on_restart(&cases, records),
-            LossCause::NotStored => describe_not_stored(&cases, &last_read_times),
-            LossCause::NotRetried => describe_not_retried(&cases, &faults),
-            LossCause::NeverSent => describe_never_sent(&cases),
+            LossCause::LostOnRestart => group.describe_lost_on_restart(),
+            LossCause::NotStored => group.describe_not_stored(),
+            LossCause::NotRetried => group.describe_not_retried(),
+            LossCause::NotResumed | LossCause::NotReplicated => group.describe_failed_sender(),
+            LossCause::NoRoute => group.describe_no_route(),
+            LossCause::NeverSent => format!(
+                "{}. No message containing {} was sent there",
+                group.describe_missing("never reached"),
+                group.pronoun()
+            ),
             LossCause::TooLate => format!(
-                "{} when the run ended",
-                describe_missing(&cases, "had not yet reached")
+                "{} when the final reads were invoked",
+                group.describe_missing("had not yet reached")
             ),
         };
         if !cases[0].path.exact {
             text += " (message contents are inferred)";
         }
+        let faults = group.faults().into_iter().map(|fault| fault.name.clone());
         ProvedCause {
             reason: cause.reason(),
             text,
-            faults: faults.iter().map(|fault| fault.name.clone()).collect(),
+            faults: faults.collect(),
             cases: cases
                 .iter()
                 .map(|case| (case.missing.kind, case.missing.value))
@@ -97,204 +90,368 @@ pub(super) fn find(
     found.collect()
 }
 
-/// Returns the invocation time of each node's last final read.
-fn last_reads(history: &History) -> Vec<Nanos> {
-    let mut times = vec![Nanos::MAX; history.nodes.len()];
-    for operation in &history.operations {
-        if operation.phase == Phase::Final {
-            times[operation.node] = operation.invoked;
+/// Discounts the restart of a sender if other values show that the node fails in the same way
+/// without a restart.
+fn merge_incidental_restarts(groups: &mut BTreeMap<(LossCause, &str), Vec<Case>>) {
+    let (restarted, others): (BTreeMap<_, _>, _) = std::mem::take(groups)
+        .into_iter()
+        .partition(|((cause, _), _)| *cause == LossCause::NotResumed);
+    *groups = others;
+    let simpler = |evidence: &Evidence| match evidence.dropped_at {
+        Some(_) => LossCause::NotRetried,
+        None => LossCause::NeverSent,
+    };
+    for ((restart, kind), cases) in restarted {
+        for mut case in cases {
+            let mut causes = case.nodes.iter().map(simpler);
+            let known = causes.find(|&cause| groups.contains_key(&(cause, kind)));
+            if let Some(cause) = known {
+                case.nodes.retain(|evidence| simpler(evidence) == cause);
+                (case.nodes.iter_mut()).for_each(|evidence| evidence.outages.clear());
+            }
+            let cases = groups.entry((known.unwrap_or(restart), kind)).or_default();
+            cases.push(case);
         }
     }
-    times
 }
 
-fn classify(path: &Path, node: usize, last_read: Nanos) -> LossCause {
-    let endpoint = &path.endpoints[node];
-    let Some(latest) = endpoint.latest else {
-        let was_dropped =
-            |endpoint: &EndpointState| endpoint.latest.is_none() && !endpoint.dropped.is_empty();
-        return if path
-            .endpoints
-            .iter()
-            .any(|endpoint| endpoint.latest.is_none() && endpoint.in_flight > 0)
-        {
-            LossCause::TooLate
-        } else if path.endpoints.iter().any(was_dropped) {
-            LossCause::NotRetried
-        } else {
-            LossCause::NeverSent
-        };
-    };
-    if !endpoint.restarts_ns.is_empty() {
-        LossCause::LostOnRestart
-    } else if path.arrivals[latest].at_ns >= last_read {
-        LossCause::TooLate
-    } else {
-        LossCause::NotStored
+/// Leaves values unexplained if a restart only may have lost them, and other values show a bug that
+/// needs no restart of the recipient.
+fn discard_unconfirmed_restarts(groups: &mut BTreeMap<(LossCause, &str), Vec<Case>>) {
+    let (mut confirmed, mut other_bug) = (false, false);
+    for case in groups.values().flatten() {
+        for evidence in &case.nodes {
+            match evidence.cause {
+                LossCause::LostOnRestart => confirmed |= !evidence.is_unconfirmed,
+                _ => other_bug |= case.path.first_arrival(evidence.node) == evidence.arrival,
+            }
+        }
+    }
+    if other_bug && !confirmed {
+        groups.retain(|(cause, _), _| *cause != LossCause::LostOnRestart);
     }
 }
 
-fn responsible_faults<'a>(
-    cases: &[MissingCase],
-    faults: &'a [FaultRecord],
-) -> Vec<&'a FaultRecord> {
-    let is_responsible = |fault: &&FaultRecord| {
-        cases.iter().any(|case| {
-            let mut endpoints = case
-                .missing
-                .nodes
+/// The values that are missing for one reason.
+struct Group<'a> {
+    cases: &'a [Case<'a>],
+    propagation: &'a Propagation,
+    records: &'a Records<'a>,
+}
+
+impl<'a> Group<'a> {
+    /// Returns each pair of a value and a node that lacks it.
+    fn losses(&self) -> impl Iterator<Item = (&'a Path, &'a Evidence)> {
+        let cases = self.cases.iter();
+        cases.flat_map(|case| {
+            case.nodes
                 .iter()
-                .map(|&node| &case.path.endpoints[node]);
-            endpoints.any(|endpoint| {
-                !endpoint.has_value() && is_responsible(fault, &case.path, endpoint)
-            })
+                .map(move |evidence| (&case.path, evidence))
         })
-    };
-    faults.iter().filter(is_responsible).collect()
-}
-
-/// Formats the number of values missing per node: `7 values never reached n1; 5 never reached n0`.
-fn describe_missing(cases: &[MissingCase], verb: &str) -> String {
-    let mut by_node: BTreeMap<usize, usize> = BTreeMap::new();
-    for &node in cases.iter().flat_map(|case| &case.missing.nodes) {
-        *by_node.entry(node).or_default() += 1;
     }
-    let mut by_count: BTreeMap<usize, Vec<&str>> = BTreeMap::new();
-    for (node, count) in by_node {
-        let name = cases[0].path.endpoints[node].name.as_str();
-        by_count.entry(count).or_default().push(name);
+
+    /// Returns the first loss with the lowest `rank`.
+    fn example<K: Ord>(&self, rank: impl Fn(&Path, &Evidence) -> K) -> (&'a Path, &'a Evidence) {
+        let example = (self.losses()).min_by_key(|(path, evidence)| rank(path, evidence));
+        example.expect("a group is never empty")
     }
-    let mut groups = by_count.into_iter().rev();
-    let Some((count, names)) = groups.next() else {
-        return String::new();
-    };
-    let subject = match cases.len() {
-        1 => describe_values(cases),
-        _ => count_values(count),
-    };
-    let text = format!("{subject} {verb} {}", list(&names, MAX_NAMES));
-    let others: Vec<String> = groups
-        .map(|(count, names)| format!("{count} {verb} {}", list(&names, MAX_NAMES)))
-        .collect();
-    match others.is_empty() {
-        true => text,
-        false => format!("{text}; {}", others.join("; ")),
+
+    fn name(&self, endpoint: usize) -> &'a str {
+        self.propagation.endpoints()[endpoint].as_str()
     }
-}
 
-/// Formats one value as `value 17`, and several as `29 values`.
-fn describe_values(cases: &[MissingCase]) -> String {
-    match cases {
-        [case] => format!("value {}", short(&case.path.value)),
-        many => count_values(many.len()),
+    /// Returns the faults that dropped the messages.
+    fn dropping_faults(&self) -> Vec<&'a FaultRecord> {
+        let dropped = |fault: &&FaultRecord| {
+            self.losses().any(|(path, evidence)| {
+                let recipient = evidence.dropped_at.map(|index| &path.endpoints[index]);
+                recipient.is_some_and(|recipient| is_responsible(fault, path, recipient))
+            })
+        };
+        self.records.faults.iter().filter(dropped).collect()
     }
-}
 
-fn count_values(count: usize) -> String {
-    counted(count as u64, "value", "values")
-}
+    /// Returns the faults that dropped the messages or took the nodes down.
+    fn faults(&self) -> Vec<&'a FaultRecord> {
+        let mut faults = self.dropping_faults();
+        let outages = self.losses().flat_map(|(_, evidence)| &evidence.outages);
+        let kills = outages.flat_map(|outage| &outage.faults);
+        faults.extend(kills.map(|&index| &self.records.faults[index]));
+        faults.sort_by_key(|fault| (fault.start, &fault.name));
+        faults.dedup_by_key(|fault| &fault.name);
+        faults
+    }
 
-fn pronoun(cases: &[MissingCase]) -> &'static str {
-    if cases.len() == 1 { "it" } else { "them" }
-}
-
-fn describe_not_retried(cases: &[MissingCase], faults: &[&FaultRecord]) -> String {
-    let them = pronoun(cases);
-    let culprit = match faults {
-        [] => "the network".to_owned(),
-        [_] => format_faults(faults),
-        many => {
-            let names: Vec<String> = many.iter().map(|fault| short(&fault.name)).collect();
-            list(&names, MAX_NAMES)
+    /// Formats the number of values per node: `7 values never reached n1; 5 never reached n0`.
+    fn describe_missing(&self, verb: &str) -> String {
+        let verb = match self
+            .losses()
+            .any(|(_, evidence)| evidence.arrival.is_some())
+        {
+            true => "did not reach the last incarnation of",
+            false => verb,
+        };
+        let mut by_node: BTreeMap<usize, u64> = BTreeMap::new();
+        for (_, evidence) in self.losses() {
+            *by_node.entry(evidence.node).or_default() += 1;
         }
-    };
-    format!(
-        "{}. The messages containing {them} were dropped by {culprit}, and no node resent {them}",
-        describe_missing(cases, "never reached")
-    )
-}
-
-fn describe_never_sent(cases: &[MissingCase]) -> String {
-    let them = pronoun(cases);
-    format!(
-        "{}. No message containing {them} was sent there",
-        describe_missing(cases, "never reached")
-    )
-}
-
-fn describe_not_stored(cases: &[MissingCase], last_read_times: &[Nanos]) -> String {
-    let names: BTreeSet<usize> = (cases.iter())
-        .flat_map(|case| {
-            let nodes = case.missing.nodes.iter().copied();
-            nodes.filter(|&node| {
-                classify(&case.path, node, last_read_times[node]) == LossCause::NotStored
-            })
-        })
-        .collect();
-    let (case, node_name) = (&cases[0], |node: usize| {
-        cases[0].path.endpoints[node].name.as_str()
-    });
-    let names: Vec<&str> = names.into_iter().map(node_name).collect();
-    let node = case.missing.nodes.iter().copied();
-    let mut node = node
-        .filter(|&node| classify(&case.path, node, last_read_times[node]) == LossCause::NotStored);
-    let example = node.next().and_then(|node| {
-        let arrival = &case.path.arrivals[case.path.endpoints[node].latest?];
-        let (from, to) = (arrival.from.as_str(), arrival.to.as_str());
-        let (value, time) = (short(&case.path.value), timestamp(arrival.at_ns));
-        Some(format!(
-            ": {to} received value {value} from {from} at {time}"
-        ))
-    });
-    format!(
-        "{} received {}, but reads do not return {}{}",
-        list(&names, MAX_NAMES),
-        describe_values(cases),
-        pronoun(cases),
-        example.unwrap_or_default(),
-    )
-}
-
-/// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, and restarted …`.
-fn describe_lost_on_restart(cases: &[MissingCase], records: &Records) -> String {
-    let mut descriptions = cases
-        .iter()
-        .filter_map(|case| describe_restart(case, records));
-    let text = descriptions.next().unwrap_or_default();
-    match cases.len() {
-        1 => text,
-        count => format!("{text}. The same happened to {} more", count - 1),
+        let mut by_count: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
+        for (node, count) in by_node {
+            by_count.entry(count).or_default().push(self.name(node));
+        }
+        let parts = by_count.into_iter().rev().enumerate();
+        let parts = parts.map(|(position, (count, names))| {
+            let subject = match (position, self.cases) {
+                (0, [_]) => self.describe_values(),
+                (0, _) => counted(count, "value", "values"),
+                _ => count.to_string(),
+            };
+            format!("{subject} {verb} {}", list(&names, MAX_NAMES))
+        });
+        parts.collect::<Vec<_>>().join("; ")
     }
-}
 
-fn describe_restart(case: &MissingCase, records: &Records) -> Option<String> {
-    let endpoints = (case.missing.nodes.iter()).map(|&node| (node, &case.path.endpoints[node]));
-    let restarted = endpoints.filter_map(|(node, endpoint)| {
-        let arrival = &case.path.arrivals[endpoint.latest?];
-        Some((node, endpoint.restarts_ns.first()?, arrival))
-    });
-    // Prefer the node that received the value from a client, because that node acknowledged it.
-    let (node, restart, arrival) = restarted.min_by_key(|(_, _, arrival)| arrival.hops)?;
-    let name = arrival.to.as_str();
-    let acknowledged = records.history.operations.iter().find(|operation| {
-        let added = operation.input == Value::Interned(case.missing.value);
-        added && operation.node == node && operation.outcome == Outcome::Ok
-    });
-    let (verb, since) = match acknowledged.and_then(|operation| operation.completed) {
-        Some(time) => ("acknowledged", time),
-        None => ("received", arrival.at_ns),
-    };
-    let kill = records.faults.iter().find_map(|fault| {
-        let start = fault.start.filter(|_| fault.scope.terminates(name))?;
-        let is_in_range = (arrival.at_ns..=*restart).contains(&start.nanos());
-        is_in_range.then(|| format!("was killed by {} at {start}, ", short(&fault.name)))
-    });
-    Some(format!(
-        "{name} {verb} {} {} at {}, {}and restarted at {} without it",
-        "value",
-        short(&case.path.value),
-        timestamp(since),
-        kill.unwrap_or_default(),
-        timestamp(*restart),
-    ))
+    /// Formats one value as `value 17`, and several as `29 values`.
+    fn describe_values(&self) -> String {
+        match self.cases {
+            [case] => format!("value {}", short(&case.path.value)),
+            many => counted(many.len() as u64, "value", "values"),
+        }
+    }
+
+    fn pronoun(&self) -> &'static str {
+        if self.cases.len() == 1 { "it" } else { "them" }
+    }
+
+    /// Returns the words that introduce an example, unless it is the only case.
+    fn for_example(&self) -> &'static str {
+        match self.losses().nth(1) {
+            Some(_) => "For example, ",
+            None => "",
+        }
+    }
+
+    /// Formats the causes of the drops: `partition-1 and the network`.
+    fn describe_droppers(&self) -> String {
+        let faults = self.dropping_faults();
+        let by_network = self.losses().any(|(path, evidence)| {
+            let recipient = evidence.dropped_at.map(|index| &path.endpoints[index]);
+            let mut drops = recipient.into_iter().flat_map(|it| &it.dropped);
+            drops.any(|drops| {
+                drops.reason == "loss" && drops.fault.as_ref().is_none_or(|it| it == "network")
+            })
+        });
+        if faults.len() == 1 && !by_network {
+            return format_faults(&faults);
+        }
+        let mut names: Vec<String> = faults.iter().map(|fault| short(&fault.name)).collect();
+        names.extend((by_network || names.is_empty()).then(|| "the network".to_owned()));
+        list(&names, MAX_NAMES)
+    }
+
+    /// Formats the dropped messages to `recipient`: `n1 sent value 3 to n0 once, at 1.200 s`.
+    fn describe_attempts(&self, path: &Path, recipient: usize) -> String {
+        let attempts = &path.endpoints[recipient].attempts;
+        let senders: Vec<&str> = attempts.iter().map(|it| it.from.as_str()).collect();
+        let first = timestamp(attempts.iter().map(|it| it.first_ns).min().unwrap_or(0));
+        let last = timestamp(attempts.iter().map(|it| it.last_ns).max().unwrap_or(0));
+        let times = match attempts.iter().map(|it| it.count).sum::<u64>() {
+            1 => format!("once, at {last}"),
+            count if count == senders.len() as u64 => format!("once each, last at {last}"),
+            2 => format!("twice, at {first} and {last}"),
+            count => format!("{count} times, first at {first} and last at {last}"),
+        };
+        let verb = match path.endpoints[recipient].latest {
+            Some(_) => "resent",
+            None => "sent",
+        };
+        format!(
+            "{} {verb} value {} to {} {times}",
+            list(&senders, MAX_NAMES),
+            short(&path.value),
+            self.name(recipient),
+        )
+    }
+
+    /// Formats an outage: `was killed by kill-1 at 2.422 s, and restarted at 3.100 s`.
+    fn describe_outage(&self, outage: &Outage) -> String {
+        let kill = (outage.faults.first()).map(|&index| &self.records.faults[index]);
+        let start = match kill.and_then(|fault| Some((short(&fault.name), fault.start?))) {
+            Some((fault, time)) => format!("was killed by {fault} at {time}"),
+            None => "exited".to_owned(),
+        };
+        match outage.restart {
+            Some(time) => format!("{start}, and restarted at {}", timestamp(time)),
+            None => format!("{start}, and stayed down"),
+        }
+    }
+
+    /// Returns the loss with the most attempts by one sender, which shows when the retries stop.
+    fn most_retried(&self) -> (&'a Path, &'a Evidence) {
+        self.example(|path, evidence| {
+            let recipient = evidence.dropped_at.map(|index| &path.endpoints[index]);
+            let attempts = recipient.into_iter().flat_map(|it| &it.attempts);
+            let count = attempts.map(|attempts| attempts.count).max();
+            (evidence.arrival.is_some(), Reverse(count))
+        })
+    }
+
+    fn describe_not_retried(&self) -> String {
+        let (path, evidence) = self.most_retried();
+        let recipient = evidence.dropped_at.unwrap_or(evidence.node);
+        format!(
+            "{}. The messages containing {} were dropped by {}. {}{}, and no node sent it there \
+             after that",
+            self.describe_missing("never reached"),
+            self.pronoun(),
+            self.describe_droppers(),
+            self.for_example(),
+            self.describe_attempts(path, recipient),
+        )
+    }
+
+    /// Describes values whose sender restarted or stayed down before it got them through.
+    fn describe_failed_sender(&self) -> String {
+        let (path, evidence) = self.most_retried();
+        let outage = &evidence.outages[0];
+        let (sender, value) = (self.name(outage.node), short(&path.value));
+        let (before, recipient) = match evidence.dropped_at {
+            Some(recipient) => {
+                let attempts = self.describe_attempts(path, recipient);
+                (format!("{attempts}, but no copy arrived"), recipient)
+            }
+            None => {
+                let arrival = path.first_arrival(outage.node);
+                let time = timestamp(arrival.map_or(0, |index| path.arrivals[index].at_ns));
+                let received = format!("{sender} received value {value} at {time}");
+                (received, evidence.node)
+            }
+        };
+        format!(
+            "{}. {}{before}. Then {sender} {}. No node sent the value to {} after that",
+            self.describe_missing("never reached"),
+            self.for_example(),
+            self.describe_outage(outage),
+            self.name(recipient),
+        )
+    }
+
+    fn describe_no_route(&self) -> String {
+        let (path, evidence) = self.most_retried();
+        let outage = &evidence.outages[0];
+        let relay = self.name(outage.node);
+        let attempts = match evidence.dropped_at {
+            Some(recipient) => format!(". {}", self.describe_attempts(path, recipient)),
+            None => String::new(),
+        };
+        format!(
+            "{}. No message containing {} was sent there. The route to {} leads through {relay}, \
+             which {}{attempts}",
+            self.describe_missing("never reached"),
+            self.pronoun(),
+            self.name(evidence.node),
+            self.describe_outage(outage),
+        )
+    }
+
+    fn describe_not_stored(&self) -> String {
+        let mut nodes: Vec<usize> = self.losses().map(|(_, evidence)| evidence.node).collect();
+        nodes.sort_unstable();
+        nodes.dedup();
+        let names: Vec<&str> = nodes.into_iter().map(|node| self.name(node)).collect();
+        let (path, evidence) = self.example(|_, _| ());
+        let arrival = &path.arrivals[evidence.arrival.expect("the value arrived")];
+        let (from, to) = (arrival.from.as_str(), arrival.to.as_str());
+        let mut text = format!(
+            "{} received {}, but the final reads do not return {}: {to} received value {} from \
+             {from} at {}",
+            list(&names, MAX_NAMES),
+            self.describe_values(),
+            self.pronoun(),
+            short(&path.value),
+            timestamp(arrival.at_ns),
+        );
+        // A restart is worth mentioning only if every case has one.
+        let is_repeated = |(path, evidence): (&Path, &Evidence)| {
+            path.first_arrival(evidence.node) != evidence.arrival
+        };
+        if self.losses().all(is_repeated)
+            && let Some(first) = path.first_arrival(evidence.node)
+        {
+            let first = &path.arrivals[first];
+            if let Some(outage) = self.outage_after(first) {
+                let (first, outage) = (timestamp(first.at_ns), self.describe_outage(&outage));
+                text += &format!(". Before that, {to} received it at {first}, {outage}");
+            }
+        } else if self
+            .losses()
+            .all(|loss| self.sender_restart(loss).is_some())
+            && let Some(restart) = self.sender_restart((path, evidence))
+        {
+            text += &format!(", after {from} had restarted at {}", timestamp(restart));
+        }
+        text
+    }
+
+    fn outage_after(&self, arrival: &Arrival) -> Option<Outage> {
+        let since = incarnation_start(self.propagation, arrival);
+        outages(self.propagation, self.records, arrival.endpoint, since).next()
+    }
+
+    /// Returns the last restart of the node that delivered the value, before the delivery.
+    fn sender_restart(&self, (path, evidence): (&Path, &Evidence)) -> Option<Nanos> {
+        let arrival = &path.arrivals[evidence.arrival?];
+        let sender = &path.arrivals[arrival.parent?];
+        let restarts = self.propagation.incarnations(sender.endpoint).get(1..)?;
+        (restarts.iter().copied()).rfind(|&time| time <= sender.at_ns)
+    }
+
+    /// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, and …`.
+    fn describe_lost_on_restart(&self) -> String {
+        // Prefer a certain loss that has one possible culprit, on the node that a client sent it to.
+        let hops = |path: &Path, evidence: &Evidence| Some(path.arrivals[evidence.arrival?].hops);
+        let (path, evidence) =
+            self.example(|path, it| (it.is_unconfirmed, it.outages.len(), hops(path, it)));
+        let arrival = &path.arrivals[evidence.arrival.expect("the value arrived")];
+        let acknowledged = self.records.history.operations.iter().find(|operation| {
+            let added = operation.input == Value::Interned(path.value_id);
+            added && operation.node == evidence.node && operation.outcome == Outcome::Ok
+        });
+        let (verb, since) = match acknowledged.and_then(|operation| operation.completed) {
+            Some(time) => ("acknowledged", time),
+            None => ("received", arrival.at_ns),
+        };
+        let (name, value) = (self.name(evidence.node), short(&path.value));
+        let mut text = format!("{name} {verb} value {value} at {}, ", timestamp(since));
+        let first_restart = self.outage_after(arrival);
+        if let Some(read) = evidence.last_returned
+            && first_restart.as_ref() != evidence.outages.first()
+        {
+            text += &format!("still returned it at {}, ", timestamp(read));
+        }
+        text += &match &evidence.outages[..] {
+            [outage] => format!("{} without it", self.describe_outage(outage)),
+            many => {
+                let times = many.iter().filter_map(|outage| outage.restart);
+                let times: Vec<String> = times.map(timestamp).collect();
+                let times = list(&times, MAX_NAMES);
+                format!("and no longer had it after its restarts at {times}")
+            }
+        };
+        let faults = evidence.outages.iter().flat_map(|outage| &outage.faults);
+        let undone = faults.filter_map(|&index| {
+            let fault = &self.records.faults[index];
+            let changes: Vec<&str> = fault.undone(name).collect();
+            (!changes.is_empty()).then(|| (short(&fault.name), changes.join("; ")))
+        });
+        for (fault, changes) in undone.take(MAX_NAMES) {
+            text += &format!(". In the power failure {fault}, {changes}");
+        }
+        if self.cases.len() > 1 {
+            let more = self.cases.len() as u64 - 1;
+            let more = counted(more, "more value was", "more values were");
+            text += &format!(". {more} missing after a restart");
+        }
+        text
+    }
 }

@@ -68,9 +68,10 @@ pub(crate) type LostUpdate = [(String, String, Nanos); 2];
 const BLOCKED_KINDS: [&str; 2] = ["unresponsive", "no-final-read"];
 /// The kinds of anomaly that a lost update can explain. Those of `lin-kv` are excluded, because
 /// its clients overwrite values on purpose.
-const LOST_UPDATE_KINDS: [&str; 4] = [
+const LOST_UPDATE_KINDS: [&str; 5] = [
     "wrong-sum",
     "incompatible-order",
+    "lost-update",
     "lost-write",
     "inconsistent-offsets",
 ];
@@ -428,18 +429,20 @@ pub(super) fn find_blocked(
             .iter()
             .min_by_key(|(_, _, request)| (request.dropped.is_none(), request.sent));
         let (_, node, request) = first.expect("a group is never empty");
-        let (verb, auxiliary) = match names.len() {
-            1 => ("is waiting for a reply that", "has"),
-            _ => ("are waiting for replies that", "have"),
+        let (requests, auxiliary) = match names.len() {
+            1 => ("a request", "has"),
+            _ => ("requests", "have"),
         };
         let outcome = match &request.dropped {
-            Some(Some(fault)) => format!("the request or its reply was dropped by {}", short(fault)),
+            Some(Some(fault)) => {
+                format!("the request or its reply was dropped by {}", short(fault))
+            }
             Some(None) => "the request or its reply was dropped".to_owned(),
-            None => format!("{} never replied", short(&request.recipient)),
+            None => "no reply arrived".to_owned(),
         };
         let text = format!(
-            "{} {verb} never arrived, and {auxiliary} not replied to a client since. {node} sent `{}` \
-             to {} at {}: {outcome}",
+            "{} sent {requests} that got no reply, and {auxiliary} not replied to a client since. \
+             {node} sent `{}` to {} at {}: {outcome}",
             list(&names, 5),
             short(&request.kind),
             short(&request.recipient),

@@ -56,7 +56,7 @@ impl Propagation {
                 [] => "No fault had any effect after that".to_owned(),
                 active => format!("Faults in effect after that: {}", format_faults(active)),
             },
-            responsible => format!("Caused by: {}", format_faults(responsible)),
+            responsible => format!("Faults involved: {}", format_faults(responsible)),
         };
         Some(format!("{text}. {attribution}."))
     }

@@ -48,7 +48,7 @@ pub use arrivals::metric_names;
 pub(crate) use explain::{format_faults, is_responsible};
 pub use manifest::Manifest;
 pub use path::{Arrival, EndpointState, Path};
-pub use trace::{DropGroup, Loss};
+pub use trace::{Attempts, DropGroup, Loss};
 pub use values::AddedValues;
 
 /// The parameters of a propagation analysis.
@@ -190,6 +190,16 @@ impl Propagation {
     #[must_use]
     pub fn endpoints(&self) -> &[NodeId] {
         &self.endpoints.names
+    }
+
+    /// Returns the start time of each incarnation of an endpoint.
+    pub(crate) fn incarnations(&self, endpoint: usize) -> &[Nanos] {
+        &self.endpoints.incarnations[endpoint]
+    }
+
+    /// Returns an endpoint's neighbors in the topology, and the senders of messages to it.
+    pub(crate) fn upstream(&self, endpoint: usize) -> impl Iterator<Item = usize> {
+        (self.endpoints.upstream(endpoint as u32)).map(|peer| peer as usize)
     }
 
     /// Returns the time at which a value first reached a node, if it did.

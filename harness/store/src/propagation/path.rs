@@ -5,7 +5,7 @@ use swelkie_checkers::{Nanos, ValueId};
 use swelkie_protocol::NodeId;
 
 use super::Propagation;
-use super::trace::{DropGroup, Loss, ValueTrace};
+use super::trace::{Attempts, DropGroup, Loss, ValueTrace};
 
 /// The arrivals of one value, and its final state at each node and service.
 #[derive(Clone, Debug, Serialize)]
@@ -64,6 +64,9 @@ pub struct EndpointState {
     pub redundant_deliveries: u64,
     /// The messages with the value to this endpoint that were dropped since the last delivery.
     pub dropped: Vec<DropGroup>,
+    /// The same messages, by sender.
+    #[serde(skip)]
+    pub attempts: Vec<Attempts>,
     /// The number of messages with the value that were in flight to here when recording ended.
     pub in_flight: u64,
 }
@@ -150,6 +153,7 @@ impl Propagation {
                 }),
                 redundant_deliveries: inbound.redundant_deliveries,
                 dropped: inbound.drops.clone(),
+                attempts: inbound.attempts.clone(),
                 in_flight: inbound.in_flight,
             }
         });

@@ -253,7 +253,7 @@ impl<'a> PropagationReader<'a> {
         let Some(pending) = self.in_flight.update(record) else {
             return;
         };
-        let Contents::Values(_, _, legs) = &pending.contents else {
+        let Contents::Values(_, _, legs) = &mut pending.contents else {
             return;
         };
         let endpoint = pending.dest;
@@ -338,7 +338,7 @@ impl<'a> PropagationReader<'a> {
         let legs = if self.traces.is_empty() {
             Vec::new()
         } else {
-            self.legs(&message.src, from, dest)
+            self.legs(record.time, &message.src, from, dest)
         };
         let contents = Contents::Values(record.time, self.found.as_slice().into(), legs);
         self.message_counts.with_values += u64::from(from.is_some());
@@ -354,7 +354,7 @@ impl<'a> PropagationReader<'a> {
     }
 
     /// Returns one leg for each traced value in the current message.
-    fn legs(&mut self, src: &str, from: Option<u32>, dest: u32) -> Vec<Leg> {
+    fn legs(&mut self, sent: Nanos, src: &str, from: Option<u32>, dest: u32) -> Vec<Leg> {
         let mut legs = Vec::new();
         for value in &self.found {
             let trace = self.trace_index[*value as usize];
@@ -366,6 +366,7 @@ impl<'a> PropagationReader<'a> {
                 trace,
                 from: src.into(),
                 parent: from.and_then(|from| self.traces[trace].latest[from as usize]),
+                sent: Some(sent),
             };
             self.traces[trace].on_send(dest);
             legs.push(leg);

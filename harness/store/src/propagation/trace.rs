@@ -55,12 +55,42 @@ pub struct DropGroup {
     pub from: NodeId,
 }
 
+/// The dropped messages with one value that one sender sent to one recipient.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Attempts {
+    /// The sender.
+    pub from: NodeId,
+    /// The number of messages, without the duplicates that the network made.
+    pub count: u64,
+    /// The time at which the first message was sent.
+    pub first_ns: Nanos,
+    /// The time at which the last message was sent.
+    pub last_ns: Nanos,
+    /// The time between the last two messages, or 0 if there is only one.
+    pub interval_ns: Nanos,
+}
+
+impl Attempts {
+    /// Adds a message. Messages are not always dropped in the order in which they were sent.
+    fn add(&mut self, sent: Nanos) {
+        let gap = sent.abs_diff(self.last_ns);
+        if sent > self.last_ns || self.count == 1 || gap < self.interval_ns {
+            self.interval_ns = gap;
+        }
+        self.count += 1;
+        self.first_ns = self.first_ns.min(sent);
+        self.last_ns = self.last_ns.max(sent);
+    }
+}
+
 /// The state of the messages that contain the value and were sent to one endpoint.
 #[derive(Clone, Default)]
 pub(super) struct Inbound {
     pub in_flight: u64,
     /// The drops since the last delivery.
     pub drops: Vec<DropGroup>,
+    /// The same messages, by sender.
+    pub attempts: Vec<Attempts>,
     /// The number of deliveries to an incarnation that already had the value.
     pub redundant_deliveries: u64,
 }
@@ -88,6 +118,8 @@ pub(super) struct Leg {
     pub trace: usize,
     pub from: NodeId,
     pub parent: Option<usize>,
+    /// The send time, until the first copy of the message is dropped.
+    pub sent: Option<Nanos>,
 }
 
 impl ValueTrace {
@@ -117,6 +149,7 @@ impl ValueTrace {
     ) {
         let inbound = &mut self.inbound[endpoint as usize];
         inbound.in_flight -= 1;
+        inbound.attempts.clear();
         let dropped_before = std::mem::take(&mut inbound.drops);
         let latest = &mut self.latest[endpoint as usize];
         if latest.is_some_and(|arrival| self.arrivals[arrival].incarnation == incarnation) {
@@ -142,10 +175,22 @@ impl ValueTrace {
         endpoint: u32,
         reason: &str,
         fault: Option<&str>,
-        leg: &Leg,
+        leg: &mut Leg,
     ) {
         let inbound = &mut self.inbound[endpoint as usize];
         inbound.in_flight -= 1;
+        if let Some(sent) = leg.sent.take() {
+            match (inbound.attempts.iter_mut()).find(|attempts| attempts.from == leg.from) {
+                Some(attempts) => attempts.add(sent),
+                None => inbound.attempts.push(Attempts {
+                    from: leg.from.clone(),
+                    count: 1,
+                    first_ns: sent,
+                    last_ns: sent,
+                    interval_ns: 0,
+                }),
+            }
+        }
         let is_same_group =
             |drops: &&mut DropGroup| drops.reason == reason && drops.fault.as_deref() == fault;
         if let Some(drops) = inbound.drops.iter_mut().find(is_same_group) {

@@ -141,7 +141,9 @@ fn describe_state(
 /// Lists the faults that took `node` down at or after `since`, such as ` (nemesis-kill-2)`.
 fn restart_faults(trace: &ValueTrace, node: &str, since: Nanos) -> String {
     let took_down = |fault: &&FaultRecord| {
-        fault.scope.terminates(node) && fault.start.is_some_and(|start| start.nanos() >= since)
+        fault
+            .took_down(node)
+            .is_some_and(|start| start.nanos() >= since)
     };
     let names = trace.faults.iter().filter(took_down);
     let names: Vec<String> = names.map(|fault| safe(&fault.name)).collect();

@@ -238,7 +238,7 @@ fn explanation_names_dropping_faults() {
         .unwrap();
     assert!(
         explanation.ends_with(
-            "it reached 3 of 5 nodes. Caused by: partition-1 (summary of partition-1, 1.250 s to \
+            "it reached 3 of 5 nodes. Faults involved: partition-1 (summary of partition-1, 1.250 s to \
              3.000 s, affected 40 messages)."
         ),
         "{}",
@@ -269,8 +269,9 @@ fn explanation_names_responsible_kill() {
     let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
     let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
     assert!(
-        explanation
-            .ends_with("Caused by: kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1 node)."),
+        explanation.ends_with(
+            "Faults involved: kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1 node)."
+        ),
         "{}",
         explanation
     );
@@ -300,7 +301,7 @@ fn explanation_names_upstream_drop() {
     ];
     let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
     assert!(
-        explanation.contains("Caused by: partition-1"),
+        explanation.contains("Faults involved: partition-1"),
         "{}",
         explanation
     );
