@@ -6,7 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::{UnitError, parse_fraction, timestamp};
+use swelkie_protocol::units::{UnitError, parse_fraction};
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase};
@@ -97,11 +97,11 @@ pub fn check(history: &History, required: Option<Availability>) -> Verdict {
         let first = &history.operations[failed[0]];
         let cause = first.cause.as_ref().map_or("", |cause| cause.kind.as_str());
         let text = format!(
-            "{ok} of {completed} operations succeeded ({}%), expected {expected}; the first failure was {} on {} at {} ({})",
+            "{ok} of {completed} operations succeeded ({}%), expected {expected}; the first failure was {} on {}{} ({})",
             percent(fraction),
             first.f,
             history.nodes[first.node].name,
-            timestamp(first.invoked),
+            history.when("at", first.invoked),
             if cause.is_empty() {
                 "no cause given".to_owned()
             } else {

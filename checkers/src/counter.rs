@@ -11,8 +11,6 @@
 //! Counters are eventually consistent, so a read may be lower than an earlier one. The metric
 //! `<prefix>.backward-reads` counts such reads within one incarnation of a node.
 
-use swelkie_protocol::units::timestamp;
-
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::liveness;
@@ -127,9 +125,9 @@ fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -
     let operation = &history.operations[index];
     let time = operation.completed.unwrap_or(operation.invoked);
     let text = format!(
-        "the final read of {} at {} returned {value}, expected {} ({} adds acknowledged, {} indeterminate)",
+        "the final read of {}{} returned {value}, expected {} ({} adds acknowledged, {} indeterminate)",
         history.nodes[operation.node].name,
-        timestamp(time),
+        history.when("at", time),
         sums.describe_near(i128::from(value)),
         sums.acknowledged,
         sums.indeterminate,

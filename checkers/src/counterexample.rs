@@ -156,6 +156,14 @@ pub enum Reason {
     Conflict {
         /// A superset of the values that the others allow it to observe. Empty if unknown.
         possible: Vec<String>,
+        /// `true` if the operation observed an older value, which an acknowledged write had
+        /// replaced before the operation began.
+        #[serde(default)]
+        overwritten: bool,
+        /// `true` if the key's history was shown to be linearizable without the reads of the
+        /// operation's node.
+        #[serde(default)]
+        only_node: bool,
     },
 }
 

@@ -13,7 +13,6 @@
 use std::collections::BTreeMap;
 
 use swelkie_protocol::text::{counted, short};
-use swelkie_protocol::units::timestamp;
 
 use crate::history::{History, Operation, Outcome, Phase};
 use crate::verdict::{Anomaly, Validity, Verdict};
@@ -160,11 +159,11 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
         None => "no cause given".to_owned(),
     };
     let text = format!(
-        "{} was tried {} and never succeeded{detail}; the attempt on {} at {} ended with {error}",
+        "{} was tried {} and never succeeded{detail}; the attempt on {}{} ended with {error}",
         operation.f,
         counted(failed.len() as u64, "time", "times"),
         history.nodes[operation.node].name,
-        timestamp(operation.invoked),
+        history.when("at", operation.invoked),
     );
     let anomaly = Anomaly::new(NEVER_SUCCEEDED, text)
         .provisional()

@@ -4,7 +4,6 @@
 //! `echo.count` (the number of replies) and `echo.anomalies.mismatch`.
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::timestamp;
 
 use crate::canonical::canonical;
 use crate::catalog::{MetricCatalog, MetricKind};
@@ -39,10 +38,10 @@ pub fn check(history: &History) -> Verdict {
         let operation = &history.operations[index];
         let time = operation.completed.unwrap_or(operation.invoked);
         let text = format!(
-            "{} replied {} at {} to the echo of {} (c{}); the reply must equal the request",
+            "{} replied {}{} to the echo of {} (c{}); the reply must equal the request",
             history.nodes[operation.node].name,
             short(reply),
-            timestamp(time),
+            history.when("at", time),
             short(request),
             operation.client,
         );

@@ -15,6 +15,7 @@
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
+use swelkie_protocol::units::timestamp;
 
 use crate::value_table::{ValueId, ValueTable};
 
@@ -149,9 +150,20 @@ pub struct History {
     pub completions: Vec<usize>,
     /// The values that [`Value::Interned`] and [`Value::ReadDiff`] refer to.
     pub values: ValueTable,
+    /// `true` if the times were made up to reflect the order of events, and must not be reported.
+    pub untimed: bool,
 }
 
 impl History {
+    /// Formats a time for the end of a phrase, such as ` at 1.250 s` for the `prefix` `at`.
+    /// Returns an empty string if the history is [untimed](History::untimed).
+    pub(crate) fn when(&self, prefix: &str, time: Nanos) -> String {
+        match self.untimed {
+            true => String::new(),
+            false => format!(" {prefix} {}", timestamp(time)),
+        }
+    }
+
     /// Returns the completed operations with their indices, in completion order.
     pub fn completed(&self) -> impl Iterator<Item = (usize, &Operation)> {
         self.completions

@@ -15,7 +15,6 @@
 //! ```
 
 use swelkie_protocol::text::{excerpt, short};
-use swelkie_protocol::units::timestamp;
 
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::verdict::{Anomaly, Validity, Verdict};
@@ -146,8 +145,8 @@ fn unresponsive(history: &History, last: &LastRequests) -> Anomaly {
         "too few to tell whether the node has hung; increase the time limit"
     };
     let text = format!(
-        "{name} left {count} unanswered from {} to the end of the run: {conclusion}",
-        timestamp(since)
+        "{name} left {count} unanswered{} to the end of the run: {conclusion}",
+        history.when("from", since)
     );
     let evidence = last.unanswered.iter().copied().take(crate::MAX_EXAMPLES);
     Anomaly::new("unresponsive", text)
@@ -158,10 +157,10 @@ fn unresponsive(history: &History, last: &LastRequests) -> Anomaly {
 fn unavailable(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let since = history.operations[last.unanswered[0]].invoked;
     let text = format!(
-        "{} is unavailable: it left {} requests unanswered from {} to the end of recovery, but still responded to its peers. It may be waiting for a leader or a quorum; try a longer --recovery or a lower --latency",
+        "{} is unavailable: it left {} requests unanswered{} to the end of recovery, but still responded to its peers. It may be waiting for a leader or a quorum; try a longer --recovery or a lower --latency",
         history.nodes[node].name,
         last.unanswered.len(),
-        timestamp(since)
+        history.when("from", since)
     );
     let evidence = last.unanswered.iter().copied().take(crate::MAX_EXAMPLES);
     Anomaly::new("unavailable", text)
@@ -179,7 +178,7 @@ fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly
                 Some(cause) if cause.text.is_empty() => short(&cause.kind),
                 Some(cause) => format!("{}: {}", short(&cause.kind), excerpt(&cause.text, 200)),
             };
-            format!("invoked at {}: {cause}", timestamp(operation.invoked))
+            format!("invoked{}: {cause}", history.when("at", operation.invoked))
         });
     let name = &history.nodes[node].name;
     let text = format!(

@@ -32,7 +32,6 @@ use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::timestamp;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Operation, Outcome};
@@ -519,9 +518,9 @@ impl<'a> LogChecker<'a> {
         let time = operation.completed.unwrap_or(operation.invoked);
         let node = &self.history.nodes[operation.node].name;
         format!(
-            "the {} of {node} at {} (operation {index})",
+            "the {} of {node}{} (operation {index})",
             operation.f,
-            timestamp(time)
+            self.history.when("at", time)
         )
     }
 }

@@ -39,7 +39,6 @@ mod visibility;
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, excerpt};
-use swelkie_protocol::units::timestamp;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::counterexample::Counterexample;
@@ -342,8 +341,8 @@ fn describe_operation(history: &History, index: usize) -> String {
     };
     let node = &history.nodes[operation.node].name;
     format!(
-        "T{index}: {text} on {node} at {}, {outcome}",
-        timestamp(operation.invoked)
+        "T{index}: {text} on {node}{}, {outcome}",
+        history.when("at", operation.invoked)
     )
 }
 

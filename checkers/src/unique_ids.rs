@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::timestamp;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Value};
@@ -86,8 +85,8 @@ fn duplicate(history: &History, id: ValueId, original: usize, later: &[usize]) -
         let time = operation.completed.unwrap_or(operation.invoked);
         let node = &history.nodes[operation.node].name;
         format!(
-            "{node} at {} (c{}, operation {index})",
-            timestamp(time),
+            "{node}{} (c{}, operation {index})",
+            history.when("at", time),
             operation.client
         )
     };

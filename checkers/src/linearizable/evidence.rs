@@ -6,8 +6,8 @@ use swelkie_protocol::text::{alternatives, counted, short};
 use swelkie_protocol::units::timestamp;
 
 use super::accesses::{Accesses, KeyAccess, NO_KEY};
+use super::blame::Key;
 use super::chains::{Guarantee, INITIAL};
-use super::excerpt::Excerpt;
 use super::keys::{Rejections, Violation};
 use super::models::{Access, Value};
 use super::{Position, timeline};
@@ -41,7 +41,12 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
     };
     let entries: Vec<&KeyAccess> = explainer.entries.iter().filter(relevant).collect();
     let calls: Vec<_> = entries.iter().map(|entry| entry.call.clone()).collect();
-    let excerpt = Excerpt::new(&calls, violation.prefix_end);
+    let key = Key {
+        history,
+        all: explainer.entries,
+        values: accesses.values.len(),
+    };
+    let (excerpt, only_node) = key.excerpt(&entries, &calls, violation.prefix_end);
     let shown: Vec<&KeyAccess> = excerpt.calls.iter().map(|&index| entries[index]).collect();
     let failing = entries[excerpt.blamed];
     let mut text = explainer.describe(failing);
@@ -76,6 +81,13 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
             explainer.value(expected)
         );
     }
+    if only_node {
+        let node = &history.nodes[explainer.operation(failing).node].name;
+        let _ = write!(
+            text,
+            ". Without the reads of {node}, the key's history is linearizable"
+        );
+    }
     let caused_by_rejection = violation.rejections == Rejections::Essential;
     if caused_by_rejection {
         text.push_str(
@@ -90,11 +102,11 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
         let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
         let _ = write!(text, "\n  ({hidden} not shown; see the JSON results)");
     }
-    text.push_str(&explainer.draw(&shown[hidden..]));
+    text.push_str(&explainer.draw(&shown[hidden..], failing));
     let blamed = failing.operation as usize;
     let others = shown.iter().map(|entry| entry.operation as usize);
     let operation = explainer.operation(failing);
-    let register = timeline::build(history, accesses, &entries, &calls, &excerpt);
+    let register = timeline::build(history, accesses, &entries, &calls, &excerpt, only_node);
     Anomaly::new(
         if caused_by_rejection {
             WRONGLY_REJECTED
@@ -221,6 +233,9 @@ impl<'a> Explainer<'a> {
                 )
             }
         };
+        if self.history.untimed {
+            return format!("{node} {action} (operation {})", entry.operation);
+        }
         format!(
             "{node} {action} (invoked at {}, completed at {})",
             timestamp(operation.invoked),
@@ -239,7 +254,8 @@ impl<'a> Explainer<'a> {
     }
 
     /// Draws one row per operation, with a column for each invocation and completion in order.
-    fn draw(&self, shown: &[&KeyAccess]) -> String {
+    /// Marks the row of `failing` if it is not the last one.
+    fn draw(&self, shown: &[&KeyAccess], failing: &KeyAccess) -> String {
         let ends = shown.iter().filter_map(|entry| entry.call.end);
         let mut positions: Vec<Position> = shown
             .iter()
@@ -266,6 +282,12 @@ impl<'a> Explainer<'a> {
                 None => format!("|{}", "·".repeat(positions.len() * EVENT_WIDTH - begin - 1)),
             };
             let _ = write!(text, "\n  {label:width$}  {:begin$}{track}", "");
+            let is_last = shown
+                .last()
+                .is_some_and(|last| last.operation == entry.operation);
+            if entry.operation == failing.operation && !is_last {
+                text.push_str(" ✗");
+            }
         }
         text
     }

@@ -35,8 +35,8 @@ pub(super) struct Excerpt {
     pub calls: Vec<usize>,
     /// The calls that contradict each other, whichever of the others take effect.
     pub required: Vec<usize>,
-    /// The call to blame: the last failed cas if the contradiction needs one, and otherwise the
-    /// last read or cas.
+    /// The call to blame: the last suspect or else the last failed cas, if the contradiction needs
+    /// one, and otherwise the last read or cas.
     pub blamed: usize,
     /// A superset of the values that the other calls allow the blamed one to observe. Empty if
     /// unknown.
@@ -47,8 +47,13 @@ pub(super) struct Excerpt {
 
 impl Excerpt {
     /// Reduces `calls`, which are in invocation order and not linearizable up to `prefix_end`.
-    pub(super) fn new(calls: &[Call<Access>], prefix_end: Position) -> Excerpt {
-        let window = Window::anchored(calls, prefix_end, &mut { STAGE_BUDGET });
+    /// `is_suspect` selects the reads that should be blamed if possible.
+    pub(super) fn new(
+        calls: &[Call<Access>],
+        prefix_end: Position,
+        is_suspect: &dyn Fn(usize) -> bool,
+    ) -> Excerpt {
+        let window = Window::anchored(calls, prefix_end, is_suspect, &mut { STAGE_BUDGET });
         let mut window = window.unwrap_or_else(|| Window::new(calls, None, prefix_end));
         window.minimize(&mut { STAGE_BUDGET });
         window.drop_unrelated();
@@ -56,6 +61,7 @@ impl Excerpt {
             .filter(|&index| !matches!(calls[index].operation, Access::Write(_)))
             .max_by_key(|&index| {
                 (
+                    is_suspect(index),
                     calls[index].operation.excluded().is_some(),
                     calls[index].end,
                 )
@@ -98,7 +104,7 @@ pub(super) fn refute_locally(
     let invoked = calls.iter().filter(|call| call.begin < position);
     let prefix_end = invoked.filter_map(|call| call.end).max()?;
     with_limit(budget, STAGE_BUDGET, |steps| {
-        Window::anchored(calls, prefix_end, steps)
+        Window::anchored(calls, prefix_end, &|_| false, steps)
     })
     .map(|_| prefix_end)
 }
@@ -140,10 +146,12 @@ impl<'a> Window<'a> {
         }
     }
 
-    /// Returns a window that is not linearizable, trying ever earlier anchors.
+    /// Returns a window that is not linearizable, trying ever earlier anchors. An anchor is taken
+    /// for granted, so it is never a suspect.
     fn anchored(
         calls: &'a [Call<Access>],
         prefix_end: Position,
+        is_suspect: &dyn Fn(usize) -> bool,
         budget: &mut u64,
     ) -> Option<Window<'a>> {
         let last = calls
@@ -151,7 +159,7 @@ impl<'a> Window<'a> {
             .rposition(|call| call.end == Some(prefix_end))?;
         let mut anchors = (0..last).rev().filter(|&index| {
             let precedes = calls[index].end.is_some_and(|end| end < calls[last].begin);
-            precedes && calls[index].operation.result().is_some()
+            precedes && calls[index].operation.result().is_some() && !is_suspect(index)
         });
         let mut attempts = 0;
         while *budget > 0 {

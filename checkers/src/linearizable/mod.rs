@@ -22,6 +22,7 @@
 //! of two events matters even if their timestamps are equal.
 
 mod accesses;
+mod blame;
 mod breadth_first;
 pub(crate) mod chains;
 mod depth_first;

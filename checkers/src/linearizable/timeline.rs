@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::accesses::{Accesses, KeyAccess, NO_KEY};
+use super::blame::is_overwritten;
 use super::chains::INITIAL;
 use super::excerpt::Excerpt;
 use super::models::{Access, Value};
@@ -25,12 +26,14 @@ struct Selection {
 }
 
 /// Returns the counterexample for `excerpt`, whose indices refer to both `entries` and `calls`.
+/// `only_node` is passed on to [`Reason::Conflict`].
 pub(super) fn build(
     history: &History,
     accesses: &Accesses,
     entries: &[&KeyAccess],
     calls: &[Call<Access>],
     excerpt: &Excerpt,
+    only_node: bool,
 ) -> Register {
     let text = |value: Value| value_text(accesses.values.text(value));
     let id = |index: usize| entries[index].operation as usize;
@@ -56,6 +59,8 @@ pub(super) fn build(
                     true => Reason::Unwritten,
                     false => Reason::Conflict {
                         possible: excerpt.possible.iter().copied().map(text).collect(),
+                        overwritten: is_overwritten(calls, offender),
+                        only_node,
                     },
                 },
                 from_initial: !excerpt.any_initial_value,

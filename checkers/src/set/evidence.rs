@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use swelkie_protocol::text::{list, short};
-use swelkie_protocol::units::timestamp;
 
 use super::ledger::{Ledger, NONE, Read, Reads};
 use super::{LEAKED, Rules, SetFindings, Vanished};
@@ -233,9 +232,9 @@ impl EvidenceWriter<'_> {
     fn describe_operation(&self, index: u32) -> String {
         let operation = self.operation(index);
         format!(
-            "{} at {} (c{})",
+            "{}{} (c{})",
             self.name(operation.node),
-            timestamp(completion_time(operation)),
+            self.history.when("at", completion_time(operation)),
             operation.client
         )
     }
@@ -323,9 +322,9 @@ impl EvidenceWriter<'_> {
         }
         let sent = self.operation(entry.sent);
         format!(
-            "was sent to {} at {} (c{}) and never acknowledged, then read from {}",
+            "was sent to {}{} (c{}) and never acknowledged, then read from {}",
             self.name(sent.node),
-            timestamp(sent.invoked),
+            self.history.when("at", sent.invoked),
             sent.client,
             self.describe_operation(entry.first_read)
         )
@@ -344,9 +343,9 @@ impl EvidenceWriter<'_> {
         if let Some(read) = self.latest(missing_nodes.iter().map(|&node| &per_node[node])) {
             let read = self.operation(read);
             return format!(
-                "{} last returned it at {}",
+                "{} last returned it{}",
                 self.name(read.node),
-                timestamp(completion_time(read))
+                self.history.when("at", completion_time(read))
             );
         }
         let has_value = |node: &usize| {
@@ -373,10 +372,10 @@ impl EvidenceWriter<'_> {
             self.operation(vanished.absent_from),
         );
         let text = format!(
-            "{} was read from {}, but is missing from the same node's read invoked at {} (c{}), without a restart in between",
+            "{} was read from {}, but is missing from the same node's later read{} (c{}), without a restart in between",
             self.describe_value(vanished.value),
             self.describe_operation(vanished.present_in),
-            timestamp(missing.invoked),
+            self.history.when("invoked at", missing.invoked),
             missing.client,
         );
         let operations = [vanished.present_in as usize, vanished.absent_from as usize];
@@ -394,8 +393,8 @@ impl EvidenceWriter<'_> {
         let sent = match entry.sent {
             NONE => "it was never sent".to_owned(),
             sent => format!(
-                "it was not sent until {}",
-                timestamp(self.operation(sent).invoked)
+                "it was only sent later{}",
+                self.history.when("at", self.operation(sent).invoked)
             ),
         };
         let text = format!(

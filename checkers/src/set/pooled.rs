@@ -5,7 +5,6 @@
 //! module uses the order of events and not their timestamps, which may be coarse.
 
 use swelkie_protocol::text::short;
-use swelkie_protocol::units::timestamp;
 
 use super::{Audiences, Ledger, Reads, Rules, evidence, find_anomalies};
 use crate::history::History;
@@ -73,10 +72,10 @@ fn compare_last_read(
         } else if let Some((index, verb)) = known {
             let value = history.values.text(id);
             let text = format!(
-                "value {} was {verb} (operation {index}), but is missing from the last read, by {} at {} (operation {})",
+                "value {} was {verb} (operation {index}), but is missing from the last read, by {}{} (operation {})",
                 short(value),
                 history.nodes[node].name,
-                timestamp(last.operation.invoked),
+                history.when("at", last.operation.invoked),
                 last.index,
             );
             let anomaly = Anomaly::new("lost", text)

@@ -161,6 +161,7 @@ impl<'a> Reader<'a> {
                 .event(&event)
                 .map_err(|error| source.error(error.to_string()))?;
         }
+        reader.history.untimed = reader.time_missing || reader.time_decreased;
         Ok(reader)
     }
 

@@ -64,7 +64,7 @@ fn stale_read_names_its_source() {
 }
 
 #[test]
-fn indeterminate_write_prevents_stale_heading() {
+fn observed_write_can_be_overwritten() {
     let history = sequence(&[
         ("write", json!([7, 1]), "info"),
         ("read", json!([7, 1]), "ok"),
@@ -76,7 +76,56 @@ fn indeterminate_write_prevents_stale_heading() {
         json!([0, 1, 2])
     );
     let html = render_history("lin-kv", "", &check("lin-kv", &history), None);
-    assert_eq!(heading(&html), "Non-linearizable read on n3");
+    assert_eq!(heading(&html), "Stale read on n3");
+}
+
+#[test]
+fn stale_node_is_blamed_despite_indeterminate_write() {
+    // The indeterminate write explains operation 3, so the first invalid prefix ends on n1.
+    let history = sequence(&[
+        ("write", json!([7, 4]), "ok"),
+        ("write", json!([7, 4]), "info"),
+        ("write", json!([7, 2]), "ok"),
+        ("read", json!([7, 4]), "ok"),
+        ("read", json!([7, 2]), "ok"),
+    ]);
+    let verdict = check("lin-kv", &history.replace("n3", "n0").replace("n4", "n1"));
+    let anomaly = &verdict.anomalies[0];
+    assert_eq!(anomaly.operations[0], 3, "{}", anomaly.text);
+    assert_eq!(json!(anomaly.counterexample)["offender"], 3);
+    let html = render_history("lin-kv", "", &verdict, None);
+    assert_eq!(heading(&html), "Stale read on n0");
+    insta::assert_snapshot!(anomaly.text);
+}
+
+#[test]
+fn prose_has_no_invented_times() {
+    let txn = |value| ("txn", value, "ok");
+    let cases = [
+        ("lin-kv", stale_read()),
+        (
+            "txn-list-append",
+            sequence(&[txn(json!([["append", 1, 1]])), txn(json!([["r", 1, [2]]]))]),
+        ),
+        (
+            "g-set",
+            sequence(&[("add", json!(1), "ok"), ("read", json!([2]), "ok")]),
+        ),
+        (
+            "g-counter",
+            sequence(&[("add", json!(1), "ok"), ("read", json!(2), "ok")]),
+        ),
+    ];
+    let time = regex_lite::Regex::new(r"\d\.\d+ s|_ns.:\d|latency").unwrap();
+    for (workload, history) in cases {
+        let has_times = |history: &str| {
+            let verdict = check(workload, history);
+            assert!(!verdict.anomalies.is_empty(), "{workload}");
+            time.is_match(&json!([json!(verdict.anomalies), json!(verdict.metrics)]).to_string())
+        };
+        assert!(has_times(&history), "{workload}");
+        assert!(!has_times(&history.replace("time", "other")), "{workload}");
+    }
 }
 
 #[test]

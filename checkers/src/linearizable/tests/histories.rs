@@ -65,7 +65,12 @@ proptest! {
         ],
         restored in any::<u32>(),
     ) {
-        let verdict = keys::check(&history(&calls, |_| 0));
+        let mut history = history(&calls, |_| 0);
+        history.nodes = vec![history.nodes[0].clone(); 3];
+        for (index, operation) in history.operations.iter_mut().enumerate() {
+            operation.node = index % 3;
+        }
+        let verdict = keys::check(&history);
         let invalid = !brute_force(&Register { initial: 0 }, &calls);
         prop_assert_eq!(verdict.validity == Validity::Invalid, invalid);
         if invalid {
@@ -151,6 +156,13 @@ fn assert_timeline(calls: &[Call<Access>], anomaly: &Anomaly) {
             assert!(writes.all(|write| precedes(write, newer)), "{context}");
         }
         Reason::Unwritten => assert_eq!(writes.next(), None, "{context}"),
+        Reason::Conflict { overwritten, .. } if overwritten => {
+            let mut acknowledged = writes.filter(|&write| calls[write].end.is_some());
+            assert!(
+                acknowledged.all(|write| precedes(write, offender)),
+                "{context}"
+            );
+        }
         Reason::Conflict { .. } => {}
     }
 }

@@ -39,9 +39,14 @@ pub(super) fn heading(
     offender: &RegisterOperation,
     cluster: Cluster,
 ) -> String {
+    let is_stale = match register.reason {
+        Reason::Stale { .. } => true,
+        Reason::Conflict { overwritten, .. } => overwritten,
+        Reason::Unwritten => false,
+    };
     let what = match (&register.reason, &offender.action) {
-        (Reason::Stale { .. }, Action::Read { .. }) => "Stale read",
-        (Reason::Stale { .. }, _) => "Cas from a stale value",
+        (_, Action::Read { .. }) if is_stale => "Stale read",
+        _ if is_stale => "Cas from a stale value",
         (Reason::Unwritten, Action::Read { .. }) => "Read of an unwritten value",
         (Reason::Unwritten, _) => "Cas from an unwritten value",
         (_, Action::Read { .. }) => "Non-linearizable read",
@@ -84,10 +89,9 @@ fn circumstance(
     let sides: Vec<Option<Side>> = (partitions.iter().copied().filter(throughout))
         .map(|fault| side(fault, node, cluster))
         .collect();
-    // A note means that the fault had no effect on some of its targets.
     let mut recovered = cluster.faults.iter().filter(|fault| {
         let ended = fault.end.zip(since);
-        fault.notes.is_empty()
+        !fault.spared(node)
             && ended.is_some_and(|(end, since)| Time(since) < end && end < completed)
     });
     let pauses = |fault: &FaultRecord| {
@@ -177,7 +181,10 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 "."
             }
             Reason::Unwritten => "No operation can have set that value by then.",
-            Reason::Conflict { possible } => {
+            Reason::Conflict { possible, overwritten, only_node } => {
+                @if *overwritten {
+                    "That is an older value, which an acknowledged write had replaced. "
+                }
                 @if (1..=MAX_POSSIBLE_VALUES).contains(&possible.len()) {
                     @let names: Vec<String> = possible.iter().map(|value| name(value)).collect();
                     "In every valid order of the other operations, the value at that point is "
@@ -185,7 +192,13 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 } @else {
                     "No valid order of the other operations allows that."
                 }
-                " The bug may also be in one of those operations."
+                @match offender.origin.node.as_ref().filter(|_| *only_node) {
+                    Some(node) => {
+                        " Without the reads of " (name(node)) ", the history of " (key)
+                        " is linearizable."
+                    }
+                    None => " The bug may also be in one of those operations.",
+                }
             }
         }
     }

@@ -9,7 +9,9 @@ use std::io::Read;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::set::{self, Audiences, Rules};
-use swelkie_checkers::{Anomaly, Operation, Outcome, Phase, Validity, Value, Verdict, stats};
+use swelkie_checkers::{
+    Anomaly, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, stats,
+};
 use swelkie_protocol::text::list;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
@@ -57,8 +59,8 @@ pub fn check_from(
             "`time` decreases in places; events were checked in the order of the file",
         );
     }
-    reader.remove_placeholders(&mut verdict);
     verdict.metrics.0.extend(stats::metrics(&reader.history).0);
+    reader.remove_placeholders(&mut verdict);
     headline::describe_valid(
         workload,
         &reader.history,
@@ -79,8 +81,15 @@ fn is_ok(operation: &Operation) -> bool {
 }
 
 impl Reader<'_> {
-    /// Removes the nodes and times that the history does not state from the counterexamples.
+    /// Removes the nodes and times that the history does not state from the verdict.
     fn remove_placeholders(&self, verdict: &mut Verdict) {
+        if self.time_missing {
+            let metrics = &mut verdict.metrics.0;
+            metrics.retain(|_, metric| !matches!(metric, Metric::Duration(_)));
+        }
+        for anomaly in &mut verdict.anomalies {
+            anomaly.time.take_if(|_| self.history.untimed);
+        }
         let anomalies = verdict.anomalies.iter_mut();
         let counterexamples = anomalies.filter_map(|anomaly| anomaly.counterexample.as_mut());
         for origin in counterexamples.flat_map(|counterexample| counterexample.origins_mut()) {
@@ -88,7 +97,7 @@ impl Reader<'_> {
             if self.placeholders.get(&operation.process) == Some(&operation.node) {
                 origin.node = None;
             }
-            if self.time_missing || self.time_decreased {
+            if self.history.untimed {
                 (origin.invoked, origin.completed) = (None, None);
             }
         }
