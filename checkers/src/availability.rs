@@ -97,7 +97,8 @@ pub fn check(history: &History, required: Option<Availability>) -> Verdict {
         let first = &history.operations[failed[0]];
         let cause = first.cause.as_ref().map_or("", |cause| cause.kind.as_str());
         let text = format!(
-            "{ok} of {completed} operations succeeded ({}%), expected {expected}; the first failure was {} on {}{} ({})",
+            "{ok} of {completed} operations succeeded ({}%), expected {expected}; \
+             the first failure was {} on {}{} ({})",
             percent(fraction),
             first.f,
             history.nodes[first.node].name,

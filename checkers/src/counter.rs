@@ -125,7 +125,8 @@ fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -
     let operation = &history.operations[index];
     let time = operation.completed.unwrap_or(operation.invoked);
     let text = format!(
-        "the final read of {}{} returned {value}, expected {} ({} adds acknowledged, {} indeterminate)",
+        "the final read of {}{} returned {value}, expected {} \
+         ({} adds acknowledged, {} indeterminate)",
         history.nodes[operation.node].name,
         history.when("at", time),
         sums.describe_near(i128::from(value)),

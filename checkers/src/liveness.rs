@@ -157,7 +157,9 @@ fn unresponsive(history: &History, last: &LastRequests) -> Anomaly {
 fn unavailable(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let since = history.operations[last.unanswered[0]].invoked;
     let text = format!(
-        "{} is unavailable: it left {} requests unanswered{} to the end of recovery, but still responded to its peers. It may be waiting for a leader or a quorum; try a longer --recovery or a lower --latency",
+        "{} is unavailable: it left {} requests unanswered{} to the end of recovery, but still \
+         responded to its peers. It may be waiting for a leader or a quorum; \
+         try a longer --recovery or a lower --latency",
         history.nodes[node].name,
         last.unanswered.len(),
         history.when("from", since)

@@ -372,7 +372,8 @@ impl EvidenceWriter<'_> {
             self.operation(vanished.absent_from),
         );
         let text = format!(
-            "{} was read from {}, but is missing from the same node's later read{} (c{}), without a restart in between",
+            "{} was read from {}, but is missing from the same node's later read{} (c{}), \
+             without a restart in between",
             self.describe_value(vanished.value),
             self.describe_operation(vanished.present_in),
             self.history.when("invoked at", missing.invoked),
@@ -393,7 +394,7 @@ impl EvidenceWriter<'_> {
         let sent = match entry.sent {
             NONE => "it was never sent".to_owned(),
             sent => format!(
-                "it was only sent later{}",
+                "it was sent later{}",
                 self.history.when("at", self.operation(sent).invoked)
             ),
         };

@@ -72,7 +72,8 @@ fn compare_last_read(
         } else if let Some((index, verb)) = known {
             let value = history.values.text(id);
             let text = format!(
-                "value {} was {verb} (operation {index}), but is missing from the last read, by {}{} (operation {})",
+                "value {} was {verb} (operation {index}), but is missing from the last read, \
+                 by {}{} (operation {})",
                 short(value),
                 history.nodes[node].name,
                 history.when("at", last.operation.invoked),

@@ -157,7 +157,7 @@ fn reads_are_monotonic_within_an_incarnation() {
     );
     assert!(
         anomaly.text.contains(
-            "at 0.011 s (c1), but is missing from the same node's read invoked at 0.012 s"
+            "at 0.011 s (c1), but is missing from the same node's later read invoked at 0.012 s"
         ),
         "{}",
         anomaly.text
@@ -215,7 +215,7 @@ fn value_read_before_being_sent_is_unexpected() {
     assert!(
         only_anomaly(&builder, "unexpected")
             .text
-            .contains("it was not sent until 0.031 s")
+            .contains("it was sent later at 0.031 s")
     );
     let mut builder = base_history(1);
     builder.read(0, Main, ok(20, 30), &[0, 1]);

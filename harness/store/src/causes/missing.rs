@@ -406,9 +406,9 @@ impl<'a> Group<'a> {
         (restarts.iter().copied()).rfind(|&time| time <= sender.at_ns)
     }
 
-    /// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, and …`.
+    /// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, ...`.
     fn describe_lost_on_restart(&self) -> String {
-        // Prefer a certain loss that has one possible culprit, on the node that a client sent it to.
+        // Prefer a certain loss with one possible culprit, on the node that acknowledged it.
         let hops = |path: &Path, evidence: &Evidence| Some(path.arrivals[evidence.arrival?].hops);
         let (path, evidence) =
             self.example(|path, it| (it.is_unconfirmed, it.outages.len(), hops(path, it)));

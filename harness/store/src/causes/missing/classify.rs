@@ -263,7 +263,8 @@ impl<'a> Classifier<'a> {
         }
     }
 
-    /// Classifies a value that was sent to `recipient`, on its way to `node`, but never delivered.
+    /// Classifies a value that was sent to `recipient`, which is `node` or upstream of it, but not
+    /// delivered.
     fn classify_undelivered(&self, path: &Path, node: usize, recipient: usize) -> Evidence {
         let evidence = |cause, outage: Option<Outage>| Evidence {
             dropped_at: Some(recipient),
@@ -320,7 +321,7 @@ impl<'a> Classifier<'a> {
         let undelivered = (gap.iter())
             .filter(|&&endpoint| path.endpoints[endpoint].has_undelivered())
             .map(|&endpoint| self.classify_undelivered(path, node, endpoint));
-        // The value can still arrive as long as it is on its way to any part of the gap.
+        // The value can still arrive as long as it is being sent to any part of the gap.
         let undelivered = undelivered.max_by_key(|evidence| evidence.cause);
         let evidence = undelivered.unwrap_or_else(|| self.classify_unsent(path, node, &border));
         (gap, evidence)

@@ -238,8 +238,8 @@ fn explanation_names_dropping_faults() {
         .unwrap();
     assert!(
         explanation.ends_with(
-            "it reached 3 of 5 nodes. Faults involved: partition-1 (summary of partition-1, 1.250 s to \
-             3.000 s, affected 40 messages)."
+            "it reached 3 of 5 nodes. Faults involved: partition-1 (summary of partition-1, \
+             1.250 s to 3.000 s, affected 40 messages)."
         ),
         "{}",
         explanation
