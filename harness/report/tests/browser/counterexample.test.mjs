@@ -124,7 +124,7 @@ test("dozens of clients without nodes or times", async () => {
   const events = [...writes, ...rounds.flat()];
   await withPage(checkedReport("lin-kv", events), {}, async (page) => {
     await assertLegible(page);
-    assert.equal(await textOf(page, ".counterexample h3"), "Non-linearizable read");
+    assert.equal(await textOf(page, ".counterexample h3"), "Stale read");
     assert.equal(await textOf(page, ".lane-names .offender"), "c84");
     assert.ok((await page.locator(".lane-names text").count()) > 36);
     assert.equal(await page.locator(".operation.unused").count(), 0);
