@@ -217,6 +217,9 @@ fn outbox_bugs_are_explained() {
                           on = { log = 'stored the number', from = ['n1'] } }";
     let on_delivery = "{ kind = 'kill', targets = ['n0'], at = '500ms', for = '2s', \
                        on = { delivered = { type = 'gossip' }, to = ['n0'] } }";
+    let both = on_delivery
+        .replace("targets = ['n0']", "targets = 'all'")
+        .replace("2s", "1s");
     let cases = [
         ("give-up", partition.to_owned()),
         // n0 is killed before it can acknowledge a value, so its restart has lost nothing.
@@ -225,6 +228,7 @@ fn outbox_bugs_are_explained() {
             "volatile-outbox",
             format!("{partition}, {}", restart("n0", "2s")),
         ),
+        ("volatile-outbox", both),
         // The second restart comes after n1 has ignored the values, and is not to blame.
         (
             "reused-numbers",

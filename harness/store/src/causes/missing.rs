@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use swelkie_checkers::{MissingValue, Nanos, Outcome, Value};
 use swelkie_engine::FaultRecord;
+use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
@@ -53,6 +54,7 @@ pub(super) fn find(
     discard_unconfirmed_restarts(&mut groups);
     let found = groups.into_iter().map(|((cause, _), cases)| {
         let group = Group {
+            cause,
             cases: &cases,
             propagation,
             records,
@@ -65,12 +67,12 @@ pub(super) fn find(
             LossCause::NoRoute => group.describe_no_route(),
             LossCause::NeverSent => format!(
                 "{}. No message containing {} was sent there",
-                group.describe_missing("never reached"),
+                group.describe_missing(),
                 group.pronoun()
             ),
             LossCause::TooLate => format!(
                 "{} when the final reads were invoked",
-                group.describe_missing("had not yet reached")
+                group.describe_missing()
             ),
         };
         if !cases[0].path.exact {
@@ -134,6 +136,7 @@ fn discard_unconfirmed_restarts(groups: &mut BTreeMap<(LossCause, &str), Vec<Cas
 
 /// The values that are missing for one reason.
 struct Group<'a> {
+    cause: LossCause,
     cases: &'a [Case<'a>],
     propagation: &'a Propagation,
     records: &'a Records<'a>,
@@ -183,13 +186,14 @@ impl<'a> Group<'a> {
     }
 
     /// Formats the number of values per node: `7 values never reached n1; 5 never reached n0`.
-    fn describe_missing(&self, verb: &str) -> String {
-        let verb = match self
-            .losses()
-            .any(|(_, evidence)| evidence.arrival.is_some())
-        {
-            true => "did not reach the last incarnation of",
-            false => verb,
+    fn describe_missing(&self) -> String {
+        let mut evidence = self.losses().map(|(_, evidence)| evidence);
+        let was_delivered = evidence.any(|evidence| evidence.arrival.is_some());
+        let verb = match (self.cause, was_delivered) {
+            (LossCause::TooLate, false) => "had not yet reached",
+            (LossCause::TooLate, true) => "had not yet reached the last incarnation of",
+            (_, false) => "never reached",
+            (_, true) => "went missing on",
         };
         let mut by_node: BTreeMap<usize, u64> = BTreeMap::new();
         for (_, evidence) in self.losses() {
@@ -302,7 +306,7 @@ impl<'a> Group<'a> {
         format!(
             "{}. The messages containing {} were dropped by {}. {}{}, and no node sent it there \
              after that",
-            self.describe_missing("never reached"),
+            self.describe_missing(),
             self.pronoun(),
             self.describe_droppers(),
             self.for_example(),
@@ -329,7 +333,7 @@ impl<'a> Group<'a> {
         };
         format!(
             "{}. {}{before}. Then {sender} {}. No node sent the value to {} after that",
-            self.describe_missing("never reached"),
+            self.describe_missing(),
             self.for_example(),
             self.describe_outage(outage),
             self.name(recipient),
@@ -347,7 +351,7 @@ impl<'a> Group<'a> {
         format!(
             "{}. No message containing {} was sent there. The route to {} leads through {relay}, \
              which {}{attempts}",
-            self.describe_missing("never reached"),
+            self.describe_missing(),
             self.pronoun(),
             self.name(evidence.node),
             self.describe_outage(outage),
@@ -446,6 +450,18 @@ impl<'a> Group<'a> {
         });
         for (fault, changes) in undone.take(MAX_NAMES) {
             text += &format!(". In the power failure {fault}, {changes}");
+        }
+        // The node may have been killed before it read the message, which needs a retry.
+        if evidence.is_unconfirmed
+            && path.endpoints[evidence.node].latest == evidence.arrival
+            && let Some(sender) = arrival.parent.map(|index| path.arrivals[index].endpoint)
+            && let Some(outage) =
+                outages(self.propagation, self.records, sender, arrival.at_ns).next()
+            && let Some(&kill) = outage.faults.first()
+            && self.records.faults[kill].start.map(Time::nanos) <= evidence.outages[0].restart
+        {
+            let (sender, outage) = (self.name(sender), self.describe_outage(&outage));
+            text += &format!(". Its sender {sender} {outage}. No node sent it to {name} again");
         }
         if self.cases.len() > 1 {
             let more = self.cases.len() as u64 - 1;
