@@ -77,7 +77,6 @@ impl Checker {
             Ok(!out.is_empty() || !err.is_empty())
         };
         let start = platform::uptime();
-        let mut ready = Vec::new();
         let end = loop {
             match supervisor.poll_event()? {
                 Some(ProcessEvent::Exited { exit, .. }) => break CheckerEnd::Exited(exit),
@@ -90,7 +89,7 @@ impl Checker {
             if platform::uptime() - start >= self.timeout {
                 break CheckerEnd::TimedOut(self.timeout);
             }
-            poller.wait(POLL_INTERVAL, &mut ready)?;
+            poller.wait(POLL_INTERVAL)?;
             read_output(&poller)?;
         };
         // No writer remains after this, so the rest of the output is finite.

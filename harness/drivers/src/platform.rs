@@ -29,13 +29,6 @@ pub(crate) fn uptime() -> Duration {
     Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)
 }
 
-/// A readiness event for one file descriptor.
-#[derive(Clone, Copy)]
-pub(crate) struct Ready {
-    /// The token with which the file descriptor was registered.
-    pub(crate) token: u64,
-}
-
 /// A level-triggered epoll instance.
 pub(crate) struct Poller {
     epoll: OwnedFd,
@@ -56,25 +49,6 @@ impl Poller {
         Ok(epoll::add(&self.epoll, fd, data, epoll::EventFlags::IN)?)
     }
 
-    /// Registers `fd` for `EPOLLOUT`. The poller also reports when the read end is closed.
-    pub(crate) fn add_writer(&self, fd: impl AsFd, token: u64) -> io::Result<()> {
-        let data = epoll::EventData::new_u64(token);
-        Ok(epoll::add(&self.epoll, fd, data, epoll::EventFlags::OUT)?)
-    }
-
-    /// Enables or disables `EPOLLOUT` for a file descriptor that is registered as a reader.
-    pub(crate) fn set_write_interest(
-        &self,
-        fd: impl AsFd,
-        token: u64,
-        enabled: bool,
-    ) -> io::Result<()> {
-        let mut flags = epoll::EventFlags::IN;
-        flags.set(epoll::EventFlags::OUT, enabled);
-        let data = epoll::EventData::new_u64(token);
-        Ok(epoll::modify(&self.epoll, fd, data, flags)?)
-    }
-
     /// Deregisters `fd`. Closing the file descriptor has the same effect.
     pub(crate) fn remove(&self, fd: impl AsFd) -> io::Result<()> {
         Ok(epoll::delete(&self.epoll, fd)?)
@@ -86,8 +60,7 @@ impl Poller {
     /// `epoll_pwait2` has nanosecond resolution, but requires Linux 5.11. This function therefore
     /// uses `epoll_wait` for whole milliseconds, and `ppoll` on the epoll instance for shorter
     /// timeouts.
-    pub(crate) fn wait(&mut self, timeout: Duration, ready: &mut Vec<Ready>) -> io::Result<()> {
-        ready.clear();
+    pub(crate) fn wait(&mut self, timeout: Duration) -> io::Result<()> {
         self.events.clear();
         let mut whole_millis = Duration::from_millis(timeout.as_millis().min(60_000) as u64);
         if whole_millis.is_zero() && !timeout.is_zero() {
@@ -109,8 +82,6 @@ impl Poller {
             // Poll again without blocking: events may have arrived if this process was stopped.
             whole_millis = Duration::ZERO;
         }
-        let tokens = self.events.iter().map(|event| event.data.u64());
-        ready.extend(tokens.map(|token| Ready { token }));
         Ok(())
     }
 }
@@ -128,7 +99,7 @@ pub(crate) fn pipe() -> io::Result<(OwnedFd, OwnedFd)> {
     Ok(pipe_with(PipeFlags::CLOEXEC)?)
 }
 
-/// Sets `O_NONBLOCK`, so that [`read`] and [`write()`] return `None` instead of blocking.
+/// Sets `O_NONBLOCK`, so that [`read`] returns `None` instead of blocking.
 pub(crate) fn set_nonblocking(fd: impl AsFd) -> io::Result<()> {
     Ok(rustix::io::ioctl_fionbio(fd, true)?)
 }
@@ -143,11 +114,6 @@ pub(crate) fn read(fd: impl AsFd, buffer: &mut [u8]) -> io::Result<Option<usize>
     would_block(rustix::io::retry_on_intr(|| {
         rustix::io::read(&fd, &mut *buffer)
     }))
-}
-
-/// Writes once. Returns `None` if the write would block.
-pub(crate) fn write(fd: impl AsFd, bytes: &[u8]) -> io::Result<Option<usize>> {
-    would_block(rustix::io::retry_on_intr(|| rustix::io::write(&fd, bytes)))
 }
 
 pub(crate) fn would_block<T>(result: rustix::io::Result<T>) -> io::Result<Option<T>> {
@@ -183,34 +149,6 @@ pub(crate) fn set_file_limit(files: Option<u64>) {
     };
     // On failure the limit is unchanged, and `EMFILE` is reported where it occurs.
     let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
-}
-
-/// A guard that reduces the calling thread's timer slack from the default of 50 µs to 1 ns.
-pub(crate) struct PreciseTimers {
-    previous_slack: libc::c_ulong,
-}
-
-impl PreciseTimers {
-    pub(crate) fn enable() -> PreciseTimers {
-        let previous_slack = replace_timer_slack(1);
-        PreciseTimers { previous_slack }
-    }
-}
-
-impl Drop for PreciseTimers {
-    fn drop(&mut self) {
-        replace_timer_slack(self.previous_slack);
-    }
-}
-
-/// Sets the timer slack in nanoseconds and returns the previous value. 0 restores the default.
-fn replace_timer_slack(slack: libc::c_ulong) -> libc::c_ulong {
-    // SAFETY: both `prctl` operations take only integer arguments and do not access memory.
-    unsafe {
-        let previous = libc::prctl(libc::PR_GET_TIMERSLACK);
-        libc::prctl(libc::PR_SET_TIMERSLACK, slack);
-        previous.try_into().unwrap_or(0)
-    }
 }
 
 /// Waits up to `timeout` for an unreaped child to exit, without reaping it.
@@ -400,33 +338,11 @@ mod tests {
     }
 
     #[test]
-    fn wait_has_submillisecond_precision() {
-        let _timers = PreciseTimers::enable();
-        let mut poller = Poller::new().unwrap();
-        for micros in [150, 1150] {
-            let timeout = Duration::from_micros(micros);
-            let waited = (0..50).map(|_| {
-                let before = uptime();
-                while uptime() - before < timeout {
-                    let remaining = timeout.saturating_sub(uptime() - before);
-                    poller.wait(remaining, &mut Vec::new()).unwrap();
-                }
-                uptime() - before
-            });
-            let shortest = waited.min().unwrap();
-            assert!(
-                shortest < timeout + Duration::from_micros(500),
-                "{shortest:?}"
-            );
-        }
-    }
-
-    #[test]
     fn full_pipe_would_block() {
         let (reader, writer) = pipe().unwrap();
         set_nonblocking(&writer).unwrap();
         let mut written = 0;
-        while let Some(bytes) = write(&writer, &[0; 4096]).unwrap() {
+        while let Ok(bytes) = rustix::io::write(&writer, &[0; 4096]) {
             written += bytes as u64;
         }
         assert_eq!(unread_bytes(&reader), written);

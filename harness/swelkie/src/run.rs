@@ -41,7 +41,7 @@ use crate::options::{DEFAULT_DISK_LATENCY, Keep, Options, Target, UsageError};
 use crate::plan::{Nodes, Plan};
 
 /// An observer of a run, called at least every 100 ms while the run is in progress.
-pub trait Watcher {
+pub trait Watcher: Send {
     /// Receives the current progress of the run.
     fn progress(&mut self, progress: &Progress) {
         let _ = progress;

@@ -13,23 +13,22 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use super::driver::READ_SIZE;
-use super::process::LARGE_PIPE_SIZE;
 use crate::platform;
 
 /// A longer gap between two clock reads counts as a stall. The driver normally reads the clock at
 /// least every 200 ms.
 const STALL_THRESHOLD: Duration = Duration::from_millis(500);
-/// The number of polls needed to drain a full pipe, even if more data keeps arriving.
-const CATCH_UP_POLLS: usize = LARGE_PIPE_SIZE / READ_SIZE + 1;
+/// The number of turns of the runtime for which the clock stays paused after a stall. One turn
+/// finds up to 1,024 readable pipes, and the next one empties them.
+const CATCH_UP_TURNS: usize = 16;
 
 /// A real-time clock that excludes stalls. See the [module documentation](self).
 pub(super) struct WallClock {
     /// The system uptime at the start of the run, plus the duration of all stalls.
     origin: Duration,
     now: Time,
-    /// The number of polls for which the clock remains paused.
-    catch_up_polls: usize,
+    /// The number of turns for which the clock remains paused.
+    catch_up_turns: usize,
     stall: Option<Duration>,
 }
 
@@ -43,7 +42,7 @@ impl WallClock {
         WallClock {
             origin: uptime,
             now: Time::ZERO,
-            catch_up_polls: 0,
+            catch_up_turns: 0,
             stall: None,
         }
     }
@@ -58,9 +57,9 @@ impl WallClock {
         let gap = now - self.now;
         if gap > STALL_THRESHOLD {
             *self.stall.get_or_insert_default() += gap;
-            self.catch_up_polls = CATCH_UP_POLLS;
+            self.catch_up_turns = CATCH_UP_TURNS;
         }
-        if self.catch_up_polls > 0 {
+        if self.is_paused() {
             self.origin += gap;
         } else {
             self.now = now;
@@ -68,12 +67,14 @@ impl WallClock {
         self.now
     }
 
-    /// Records a poll of the nodes. `had_events` is `true` if any file descriptor was ready.
-    pub(super) fn record_poll(&mut self, had_events: bool) {
-        self.catch_up_polls = match had_events {
-            true => self.catch_up_polls.saturating_sub(1),
-            false => 0,
-        };
+    /// Records a turn of the runtime, in which it polled the pipes and ran their tasks.
+    pub(super) fn record_turn(&mut self) {
+        self.catch_up_turns = self.catch_up_turns.saturating_sub(1);
+    }
+
+    /// Returns `true` if the output that nodes wrote during a stall may still be unread.
+    pub(super) fn is_paused(&self) -> bool {
+        self.catch_up_turns > 0
     }
 
     /// Takes the total duration of the stalls since the last call, if there were any.
@@ -97,28 +98,13 @@ mod tests {
         let time_at =
             |clock: &mut WallClock, millis| clock.advance_to(boot + ms(millis)) - Time::ZERO;
         assert_eq!(time_at(&mut clock, 400), ms(400));
-        clock.record_poll(false);
         assert_eq!(time_at(&mut clock, 7000), ms(400));
         assert_eq!(clock.take_stall(), Some(ms(6600)));
-        clock.record_poll(true);
-        assert_eq!(
-            time_at(&mut clock, 7050),
-            ms(400),
-            "the pipes may not be drained yet"
-        );
-        clock.record_poll(false);
+        for _ in 0..CATCH_UP_TURNS {
+            assert_eq!(time_at(&mut clock, 7050), ms(400));
+            clock.record_turn();
+        }
         assert_eq!(time_at(&mut clock, 7060), ms(410));
         assert_eq!(clock.take_stall(), None);
-    }
-
-    #[test]
-    fn resumes_despite_continuous_output() {
-        let mut clock = WallClock::start_at(ms(0));
-        clock.advance_to(ms(1000));
-        for poll in 0..CATCH_UP_POLLS as u64 {
-            assert_eq!(clock.advance_to(ms(1000 + poll)), Time::ZERO);
-            clock.record_poll(true);
-        }
-        assert!(clock.advance_to(ms(2000 - 600)) > Time::ZERO);
     }
 }

@@ -1,67 +1,42 @@
-//! The event loop: polls, passes inputs to the core, executes its outputs and flushes the outboxes.
+//! The main loop: waits for events, passes them to the core and executes its outputs.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::future::poll_fn;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use swelkie_engine::{Input, Output};
 use swelkie_protocol::Time;
+use tokio::sync::mpsc;
+use tokio::task::{spawn_blocking, yield_now};
+use tokio::time::sleep;
+use tracing::debug;
 
 use super::backlog::Backlog;
 use super::clock::WallClock;
+use super::pipes::{self, Event};
 use super::process::{LiveNode, LiveProcess};
-use super::watch::FileWatcher;
+use super::writing::poll_writable;
 use super::{Core, LiveReport};
-use crate::platform::{self, Poller, PreciseTimers, Ready};
 use crate::programs::{
     Error, Hooks, NodePaths, ProgramSettings, create_data_dir, create_node_files,
 };
 use crate::supervisor::{IncarnationId, ProcessEvent, Signal, Supervisor};
 
-/// The time spent busy-polling before blocking.
+/// The time spent polling after an event. The next event is often only microseconds away, and
+/// sleeping and waking up would take longer.
 const SPIN_DURATION: Duration = Duration::from_micros(20);
-/// The maximum interval between calls of the tick hook.
+/// The time by which a tokio timer can be late, because it rounds to milliseconds twice.
+const TIMER_ERROR: Duration = Duration::from_millis(2);
+/// The time by which a sleeping thread is typically late. A nearer deadline is polled for.
+const SLEEP_ERROR: Duration = Duration::from_micros(50);
+/// The maximum interval between ticks.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
-/// The interval at which a long iteration flushes the outboxes, so that a flood from one node does
-/// not delay delivery to the others.
+/// The interval between ticks if a node writes an Antithesis file, which is read at each tick.
+const ANTITHESIS_INTERVAL: Duration = Duration::from_millis(10);
+/// The interval at which a long turn flushes the outboxes, so that a flood from one node does not
+/// delay delivery to the others.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(1);
-/// The size of one read in bytes.
-pub(super) const READ_SIZE: usize = 64 * 1024;
-
-/// The origin of a readiness event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EventSource {
-    Stdout(usize),
-    Stderr(usize),
-    Stdin(usize),
-    Supervisor,
-    FileWatcher,
-}
-
-impl EventSource {
-    pub(super) fn token(self) -> u64 {
-        let (kind, index) = match self {
-            EventSource::Stdout(node) => (0, node),
-            EventSource::Stderr(node) => (1, node),
-            EventSource::Stdin(node) => (2, node),
-            EventSource::Supervisor => (3, 0),
-            EventSource::FileWatcher => (4, 0),
-        };
-        (index as u64) << 3 | kind
-    }
-
-    pub(super) fn from_token(token: u64) -> EventSource {
-        let index = (token >> 3) as usize;
-        match token & 7 {
-            0 => EventSource::Stdout(index),
-            1 => EventSource::Stderr(index),
-            2 => EventSource::Stdin(index),
-            3 => EventSource::Supervisor,
-            _ => EventSource::FileWatcher,
-        }
-    }
-}
 
 pub(super) struct Driver<'a, C> {
     pub(super) core: &'a mut C,
@@ -69,34 +44,25 @@ pub(super) struct Driver<'a, C> {
     pub(super) hooks: Hooks<'a, C>,
     pub(super) clock: WallClock,
     pub(super) supervisor: Supervisor,
-    pub(super) poller: Poller,
-    watcher: FileWatcher,
+    events: mpsc::Receiver<Event>,
+    sender: mpsc::Sender<Event>,
     pub(super) nodes: Vec<LiveNode>,
     /// The directory shared by all nodes.
     shared_dir: PathBuf,
     pub(super) backlog: Backlog,
-    /// Nodes whose outbox must be flushed at the end of the iteration.
-    pub(super) dirty: Vec<usize>,
-    /// Throttled nodes, whose stdout is read only once every 10 ms.
-    pub(super) throttled: BTreeSet<usize>,
+    /// The nodes whose outbox is not empty.
+    pub(super) unflushed: Vec<usize>,
     /// `true` if all nodes are throttled because too many bytes are in flight.
     pub(super) network_full: bool,
     pub(super) next_throttle_update: Time,
-    /// The deadlines of the grace periods of nodes that have closed a pipe or exited.
-    pub(super) grace_periods: BTreeSet<(Time, usize)>,
-    /// Inputs that were produced while executing outputs.
-    pub(super) pending_inputs: VecDeque<Input>,
     pub(super) overloaded: bool,
     pub(super) finished: bool,
-    /// The read buffer.
-    pub(super) read_buffer: Vec<u8>,
     /// The first error that occurred while writing a log.
     pub(super) log_error: Option<String>,
-    supervisor_blocked: bool,
-    next_tick: Time,
-    /// `true` if the previous poll returned events.
-    had_events: bool,
-    _timers: PreciseTimers,
+    /// The time until which the loop polls instead of sleeping.
+    spin_until: Time,
+    /// The time of the most recently requested [`Event::Alarm`].
+    alarm: Time,
 }
 
 impl<'a, C: Core> Driver<'a, C> {
@@ -111,16 +77,9 @@ impl<'a, C: Core> Driver<'a, C> {
         // The supervisor starts first, so that it removes the temporary directory if this fails.
         let (node_files, shared_dir) = create_node_files(settings)?;
         let nodes: Vec<LiveNode> = node_files.into_iter().map(LiveNode::new).collect();
-        let poller = Poller::new().map_err(poll_error)?;
-        let token = EventSource::Supervisor.token();
-        poller
-            .add_reader(supervisor.fd(), token)
-            .map_err(poll_error)?;
-        let watcher = FileWatcher::new();
-        if let Some(fd) = watcher.fd() {
-            let token = EventSource::FileWatcher.token();
-            poller.add_reader(fd, token).map_err(poll_error)?;
-        }
+        // There is room for one turn: an event from each pipe, the supervisor and the alarm.
+        let (sender, events) = mpsc::channel(2 * nodes.len() + 2);
+        pipes::watch_supervisor(supervisor.fd(), sender.clone()).map_err(start_error)?;
         let names = nodes.iter().map(|node| node.files.name.clone()).collect();
         Ok(Driver {
             core,
@@ -128,162 +87,139 @@ impl<'a, C: Core> Driver<'a, C> {
             hooks,
             clock: WallClock::start(),
             supervisor,
-            poller,
-            watcher,
+            events,
+            sender,
             nodes,
             shared_dir,
             backlog: Backlog::new(settings.backlog_limit, names),
-            dirty: Vec::new(),
-            throttled: BTreeSet::new(),
+            unflushed: Vec::new(),
             network_full: false,
             next_throttle_update: Time::ZERO,
-            grace_periods: BTreeSet::new(),
-            pending_inputs: VecDeque::new(),
             overloaded: false,
             finished: false,
-            read_buffer: vec![0; READ_SIZE],
             log_error: None,
-            supervisor_blocked: false,
-            next_tick: Time::ZERO,
-            had_events: false,
-            _timers: PreciseTimers::enable(),
+            spin_until: Time::ZERO,
+            alarm: Time::ZERO,
         })
     }
 
-    pub(super) fn run(mut self) -> Result<LiveReport, Error> {
-        let result = self.event_loop().and_then(|()| self.shut_down());
+    pub(super) async fn run(mut self) -> Result<LiveReport, Error> {
+        let result = match self.main_loop().await {
+            Ok(()) => self.shut_down().await,
+            Err(error) => Err(error),
+        };
         if result.is_err() {
             self.abort();
         }
         result
     }
 
-    fn event_loop(&mut self) -> Result<(), Error> {
-        let mut ready = Vec::new();
+    async fn main_loop(&mut self) -> Result<(), Error> {
         let now = self.clock.now();
         self.input(now, Input::Deadline)?;
+        let mut next_tick = now;
         while !self.finished {
-            self.flush()?;
-            let timeout = self.timeout();
-            self.poll(timeout, &mut ready)?;
-            self.run_iteration(&ready)?;
+            let deadline = self.core.next_deadline().unwrap_or(Time::MAX);
+            let now = self.turn(deadline, next_tick).await?;
+            self.apply_backpressure(now)?;
+            if self.core.next_deadline().is_some_and(|due| due <= now) {
+                self.input(now, Input::Deadline)?;
+            }
+            self.flush();
+            if next_tick <= now || self.core.wants_tick() {
+                let mut files = self.nodes.iter().map(|node| &node.files.antithesis);
+                next_tick = match files.any(|file| file.is_used()) {
+                    true => now + ANTITHESIS_INTERVAL,
+                    false => now + TICK_INTERVAL,
+                };
+                self.supervisor.resume_guard();
+                // A request can be held back while the socket is writable, so no event follows.
+                if self.supervisor.has_unsent() {
+                    self.handle_supervisor_events(now)?;
+                }
+                (0..self.nodes.len())
+                    .try_for_each(|node| self.read_antithesis(node, now, false))?;
+                self.tick(now)?;
+            }
         }
         Ok(())
     }
 
-    pub(super) fn poll(&mut self, timeout: Duration, ready: &mut Vec<Ready>) -> Result<(), Error> {
-        if self.supervisor.has_unsent() != self.supervisor_blocked {
-            self.supervisor_blocked = !self.supervisor_blocked;
-            let (fd, token) = (self.supervisor.fd(), EventSource::Supervisor.token());
-            let changed = self
-                .poller
-                .set_write_interest(fd, token, self.supervisor_blocked);
-            changed.map_err(poll_error)?;
-        }
-        // After an event, the next one is often only microseconds away. Sleeping and waking up
-        // would take longer than that, so busy-poll briefly first.
-        ready.clear();
-        if self.had_events {
-            let start = platform::uptime();
-            while ready.is_empty() && platform::uptime() - start < SPIN_DURATION.min(timeout) {
-                self.poller
-                    .wait(Duration::ZERO, ready)
-                    .map_err(poll_error)?;
-            }
-        }
-        if ready.is_empty() {
-            self.poller.wait(timeout, ready).map_err(poll_error)?;
-        }
-        self.had_events = !ready.is_empty();
-        self.clock.record_poll(self.had_events);
-        Ok(())
-    }
-
-    fn timeout(&mut self) -> Duration {
-        let mut deadline = self.next_tick;
-        deadline = deadline.min(self.core.next_deadline().unwrap_or(Time::MAX));
-        if let Some(&(grace_deadline, _)) = self.grace_periods.first() {
-            deadline = deadline.min(grace_deadline);
-        }
-        if !self.throttled.is_empty() {
-            deadline = deadline.min(self.next_throttle_update);
-        }
-        deadline - self.clock.now()
-    }
-
-    fn run_iteration(&mut self, ready: &[Ready]) -> Result<(), Error> {
-        let mut flushed_at = self.clock.now();
-        for ready in ready {
-            let now = self.handle_event(EventSource::from_token(ready.token))?;
-            if self.finished {
-                return Ok(());
-            }
+    /// Lets the tasks run, handles their events and returns the time. May return at any time
+    /// before `deadline`, which is precise, and `timeout`, which is not.
+    pub(super) async fn turn(&mut self, deadline: Time, timeout: Time) -> Result<Time, Error> {
+        let mut first = self.wait(deadline, timeout).await;
+        let mut now = self.clock.now();
+        let mut flushed_at = now;
+        while let Some(event) = first.take().or_else(|| self.events.try_recv().ok()) {
+            self.handle_event(event, now)?;
+            now = self.clock.now();
+            self.spin_until = now + SPIN_DURATION;
             if now - flushed_at > FLUSH_INTERVAL {
-                self.handle_deadline(now)?;
-                self.flush()?;
+                self.flush();
                 flushed_at = now;
             }
         }
+        Ok(now)
+    }
+
+    async fn wait(&mut self, deadline: Time, timeout: Time) -> Option<Event> {
         let now = self.clock.now();
-        self.expire_grace_periods(now)?;
-        self.apply_backpressure(now)?;
-        self.handle_deadline(now)?;
-        self.flush()?;
-        if self.next_tick <= now || self.core.wants_tick() {
-            self.next_tick = now + TICK_INTERVAL;
-            self.supervisor.resume_guard();
-            self.report_stalled_lines(now)?;
-            for node in self.watcher.unwatched.clone() {
-                self.read_antithesis(node, now, false)?;
+        let mut remaining = deadline - now;
+        if now >= self.spin_until && remaining > SLEEP_ERROR && !self.clock.is_paused() {
+            if remaining > TIMER_ERROR {
+                remaining -= TIMER_ERROR;
+            } else if deadline < self.alarm || self.alarm <= now + SLEEP_ERROR {
+                // A late timer would add to each latency and lower the rate of operations.
+                self.alarm = deadline;
+                let sender = self.sender.clone();
+                spawn_blocking(move || {
+                    std::thread::sleep(remaining - SLEEP_ERROR);
+                    let _ = sender.try_send(Event::Alarm);
+                });
             }
-            self.tick(now)?;
+            tokio::select! {
+                biased;
+                event = self.events.recv() => return event,
+                () = poll_fn(|cx| poll_writable(&self.nodes, &self.unflushed, cx)) => return None,
+                // Continue below, so that replies are read before timeouts expire.
+                () = sleep(remaining.min(timeout - now)) => {}
+            }
         }
-        Ok(())
+        yield_now().await;
+        self.clock.record_turn();
+        None
+    }
+
+    /// Sends an event to the main loop after a delay.
+    pub(super) fn send_after(&self, delay: Duration, event: Event) {
+        let sender = self.sender.clone();
+        tokio::spawn(async move {
+            sleep(delay).await;
+            sender.send(event).await
+        });
     }
 
     pub(super) fn tick(&mut self, now: Time) -> Result<(), Error> {
         let result = (self.hooks.tick)(self.core, now);
         result.map_err(|error| Error::new("failed to write the results", error))?;
         // The hook may have interrupted the core.
-        if self.finished {
-            return Ok(());
-        }
-        self.drain_all(now)
+        if self.finished { Ok(()) } else { self.drain() }
     }
 
-    fn handle_deadline(&mut self, now: Time) -> Result<(), Error> {
-        if self
-            .core
-            .next_deadline()
-            .is_some_and(|deadline| deadline <= now)
-        {
-            self.input(now, Input::Deadline)?;
+    fn handle_event(&mut self, event: Event, now: Time) -> Result<(), Error> {
+        match event {
+            Event::Chunk(id, stream, chunk) => self.handle_chunk(id, stream, &chunk, now),
+            Event::Idle(id) => self.report_stalled_line(id, now),
+            Event::End(id, stream) => self.handle_end(id, stream, now),
+            Event::Closed(id, input) => self.report_closed(id, input, now),
+            Event::SpawnFailed(id, error) => self.handle_spawn_failure(id, error, now),
+            Event::Supervisor => self.handle_supervisor_events(now),
+            Event::Alarm => Ok(()),
         }
-        Ok(())
     }
 
-    /// Handles one readiness event and returns the time at which it was handled.
-    pub(super) fn handle_event(&mut self, source: EventSource) -> Result<Time, Error> {
-        let now = self.clock.now();
-        match source {
-            EventSource::Stdout(node) => {
-                self.read_stdout(node, now)?;
-            }
-            EventSource::Stderr(node) => {
-                self.read_stderr(node, now)?;
-            }
-            EventSource::Stdin(node) => self.mark_dirty(node),
-            EventSource::Supervisor => self.handle_supervisor_events(now)?,
-            EventSource::FileWatcher => {
-                for node in self.watcher.take_changed() {
-                    self.read_antithesis(node, now, false)?;
-                }
-            }
-        }
-        Ok(now)
-    }
-
-    pub(super) fn handle_supervisor_events(&mut self, now: Time) -> Result<(), Error> {
+    fn handle_supervisor_events(&mut self, now: Time) -> Result<(), Error> {
         self.supervisor.flush().map_err(supervisor_error)?;
         loop {
             match self.supervisor.poll_event() {
@@ -294,9 +230,7 @@ impl<'a, C: Core> Driver<'a, C> {
                 Ok(Some(ProcessEvent::SpawnFailed {
                     incarnation_id,
                     error,
-                })) => {
-                    self.handle_spawn_failure(incarnation_id, error, now)?;
-                }
+                })) => self.handle_spawn_failure(incarnation_id, error, now)?,
                 Ok(Some(ProcessEvent::Exited {
                     incarnation_id,
                     exit,
@@ -312,7 +246,6 @@ impl<'a, C: Core> Driver<'a, C> {
 
     /// Handles the death of the supervisor, after which no node can be started or signaled.
     fn handle_supervisor_exit(&mut self, now: Time) -> Result<(), Error> {
-        self.supervisor_blocked = false;
         let exit = self.abort();
         self.input(now, Input::ReaperExited { exit })
     }
@@ -324,22 +257,13 @@ impl<'a, C: Core> Driver<'a, C> {
         }
         if let Some(duration) = self.clock.take_stall() {
             self.core.handle(now, Input::Suspended { duration });
-            self.drain_all(now)?;
-        }
-        self.core.handle(now, input);
-        self.drain_all(now)
-    }
-
-    /// Executes the core's outputs, and passes it any inputs that this produces.
-    fn drain_all(&mut self, now: Time) -> Result<(), Error> {
-        self.drain()?;
-        while let Some(input) = self.pending_inputs.pop_front() {
-            self.core.handle(now, input);
             self.drain()?;
         }
-        Ok(())
+        self.core.handle(now, input);
+        self.drain()
     }
 
+    /// Executes the core's outputs.
     fn drain(&mut self) -> Result<(), Error> {
         while let Some(output) = self.core.poll_output() {
             match output {
@@ -355,7 +279,7 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(())
     }
 
-    pub(super) fn execute(&mut self, output: Output) -> Result<(), Error> {
+    fn execute(&mut self, output: Output) -> Result<(), Error> {
         let node = match output {
             Output::Start { node, .. }
             | Output::Kill { node, .. }
@@ -375,31 +299,27 @@ impl<'a, C: Core> Driver<'a, C> {
             self.nodes[node].deferred.push(output);
             return Ok(());
         }
-        if let Output::CloseStdin { .. } = output {
-            if let Some(process) = &mut self.nodes[node].process {
-                process.stdin = None;
-                process.stdin_close_reported = true;
-            }
-            return Ok(());
-        }
         let signal = match output {
             Output::Start {
                 incarnation, wipe, ..
             } => {
                 return self.start_node(IncarnationId { node, incarnation }, wipe);
             }
+            Output::CloseStdin { .. } => {
+                self.close_stdin(node);
+                return Ok(());
+            }
             Output::Kill { .. } => Signal::Kill,
             Output::Terminate { .. } => Signal::Terminate,
             Output::Pause { .. } => Signal::Stop,
             Output::Resume { .. } => Signal::Continue,
-            Output::Deliver { .. }
-            | Output::CloseStdin { .. }
-            | Output::SetClock { .. }
-            | Output::Finished => return Ok(()),
+            Output::Deliver { .. } | Output::SetClock { .. } | Output::Finished => return Ok(()),
         };
-        let Some(process) = &mut self.nodes[node].process else {
+        let LiveNode { process, files, .. } = &mut self.nodes[node];
+        let Some(process) = process else {
             return Ok(());
         };
+        debug!(node = files.name.as_str(), ?signal, "sending a signal");
         process.killed |= signal == Signal::Kill;
         process.signaled |= matches!(signal, Signal::Kill | Signal::Terminate);
         self.supervisor
@@ -424,7 +344,6 @@ impl<'a, C: Core> Driver<'a, C> {
     }
 
     fn start_node(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
-        let count = self.nodes.len();
         let node = &mut self.nodes[incarnation_id.node];
         node.files.start_incarnation();
         let command = &self.settings.nodes[incarnation_id.node].command;
@@ -445,99 +364,68 @@ impl<'a, C: Core> Driver<'a, C> {
             )
         };
         create_data_dir(&node.files.data_dir, wipe).map_err(data_dir_error)?;
-        (self.watcher).watch(incarnation_id.node, node.files.antithesis.path());
-        let prepared = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit, count);
-        let (process, stdio) =
-            prepared.map_err(|error| Error::new("failed to create pipes", error))?;
-        let Err(error) = self.supervisor.spawn(spawn, stdio) else {
-            node.process = Some(process);
-            return Ok(());
-        };
-        let (IncarnationId { node, incarnation }, error) = (incarnation_id, error.to_string());
-        self.pending_inputs.push_back(Input::SpawnFailed {
-            node,
-            incarnation,
-            error,
-        });
+        let (process, stdio) = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit)
+            .map_err(|error| Error::new("failed to create pipes", error))?;
+        node.process = Some(process);
+        debug!(node = spawn.name, program = ?spawn.program, args = ?spawn.args, "spawning");
+        if let Err(error) = self.supervisor.spawn(spawn, stdio) {
+            let event = Event::SpawnFailed(incarnation_id, error.to_string());
+            self.send_after(Duration::ZERO, event);
+        }
         Ok(())
     }
 
-    fn handle_spawned(
-        &mut self,
-        incarnation_id: IncarnationId,
-        pid: i32,
-        now: Time,
-    ) -> Result<(), Error> {
-        let IncarnationId { node, incarnation } = incarnation_id;
-        let Some(process) = &mut self.nodes[node].process else {
-            return Ok(());
-        };
-        process.pid = Some(pid);
-        if let Some(stdout) = &process.stdout {
-            let token = EventSource::Stdout(node).token();
-            self.poller.add_reader(stdout, token).map_err(poll_error)?;
-        }
-        if let Some(stderr) = &process.stderr {
-            let token = EventSource::Stderr(node).token();
-            self.poller.add_reader(stderr, token).map_err(poll_error)?;
+    fn handle_spawned(&mut self, id: IncarnationId, pid: i32, now: Time) -> Result<(), Error> {
+        let IncarnationId { node, incarnation } = id;
+        let LiveNode { process, files, .. } = &mut self.nodes[node];
+        debug!(node = files.name.as_str(), pid, "spawned");
+        if let Some(process) = process {
+            process.pid = Some(pid);
+            // Reading starts only now, so that no output precedes `Input::Started`.
+            for (stream, pipe) in process.unread.drain(..) {
+                pipes::read(pipe, id, stream, &process.flow, self.sender.clone());
+                process.open_pipes += 1;
+            }
         }
         self.input(now, Input::Started { node, incarnation })
     }
 
     fn handle_spawn_failure(
         &mut self,
-        incarnation_id: IncarnationId,
+        id: IncarnationId,
         error: String,
         now: Time,
     ) -> Result<(), Error> {
-        let IncarnationId { node, incarnation } = incarnation_id;
-        if let Some(process) = self.nodes[node].process.take() {
-            self.backlog.remove(node, process.outbox.len());
-        }
+        let IncarnationId { node, incarnation } = id;
+        let input = Input::SpawnFailed {
+            node,
+            incarnation,
+            error,
+        };
+        self.end_incarnation(node, input, now)
+    }
+
+    /// Releases a node's process, reports its end as `input`, and executes the deferred outputs.
+    pub(super) fn end_incarnation(
+        &mut self,
+        node: usize,
+        input: Input,
+        now: Time,
+    ) -> Result<(), Error> {
+        self.close_stdin(node);
+        self.nodes[node].process = None;
         let deferred = std::mem::take(&mut self.nodes[node].deferred);
-        self.input(
-            now,
-            Input::SpawnFailed {
-                node,
-                incarnation,
-                error,
-            },
-        )?;
-        self.execute_deferred(deferred)
-    }
-
-    /// Executes the outputs that were deferred until an incarnation exited.
-    pub(super) fn execute_deferred(&mut self, deferred: Vec<Output>) -> Result<(), Error> {
-        for output in deferred {
-            self.execute(output)?;
+        self.input(now, input)?;
+        if self.finished {
+            return Ok(());
         }
-        Ok(())
+        deferred
+            .into_iter()
+            .try_for_each(|output| self.execute(output))
     }
-}
-
-pub(super) fn poll_error(error: std::io::Error) -> Error {
-    Error::new("failed to poll the nodes", error)
 }
 
 /// Wraps an error on the supervisor's socket. It ends the run; closing the socket kills the nodes.
 pub(super) fn supervisor_error(error: std::io::Error) -> Error {
     Error::new("failed to communicate with the node supervisor", error)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn token_round_trips() {
-        for source in [
-            EventSource::Stdout(0),
-            EventSource::Stderr(999),
-            EventSource::Stdin(3),
-            EventSource::Supervisor,
-            EventSource::FileWatcher,
-        ] {
-            assert_eq!(EventSource::from_token(source.token()), source);
-        }
-    }
 }

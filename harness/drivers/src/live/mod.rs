@@ -1,14 +1,13 @@
 //! The live driver: runs nodes as child processes in real time.
 //!
-//! The driver is a single-threaded epoll loop. It passes the nodes' output and exits to the engine,
-//! and executes the engine's outputs. Messages for a node are queued in its outbox as complete
-//! lines. The outboxes are flushed no later than the end of each iteration, with one write per
-//! node.
+//! The driver runs on a current-thread tokio runtime. One task per pipe reads the nodes' output.
+//! The main loop owns the engine: it passes on the tasks' events and executes the engine's outputs.
+//! Messages for a node are queued in its outbox, and written in batches.
 //!
 //! ```text
-//!             ┌─────────────────── one iteration ────────────────────┐
-//!   epoll ──► read a chunk ─► lines ─► core ─► outputs ─► outboxes ──► write, once per node
-//!             exits, signals, deadlines ─┘           └─► supervisor: spawn, kill, stop, continue
+//!   stdout, stderr ─► tasks ─┐                              ┌─► outboxes ─► stdin
+//!   supervisor ─────► task ──┼─► events ─► main loop ─► core┤
+//!   timers ──────────────────┘                              └─► supervisor: spawn, signal
 //! ```
 //!
 //! # Guarantees
@@ -20,6 +19,7 @@
 //! - An [`Output::Start`] is deferred until the exit of the previous incarnation has been reported.
 //! - The run's clock pauses while the harness is stopped, suspended or frozen, and until the output
 //!   that nodes wrote in the meantime has been read. The stall is reported as [`Input::Suspended`].
+//! - A deadline that is already due is handled without waiting for a timer.
 //! - Nodes that send to a node with a large backlog are throttled, but never blocked completely.
 //! - The supervisor kills all nodes when the harness exits, for whatever reason.
 
@@ -27,14 +27,19 @@ mod backlog;
 mod clock;
 mod driver;
 mod outbox;
+mod pipes;
 mod process;
 mod reading;
 mod shutdown;
-mod watch;
 mod writing;
+
+use std::{panic, thread};
 
 use swelkie_engine::{Engine, Input, Output};
 use swelkie_protocol::Time;
+use tokio::runtime;
+use tracing::Instrument as _;
+use tracing::instrument::WithSubscriber as _;
 
 use crate::programs::{Error, Hooks, ProgramSettings};
 
@@ -103,13 +108,31 @@ pub struct LiveReport {
 /// Blocks the calling thread. No process of the run remains when this function returns or panics.
 /// Several runs can execute concurrently in one process, each on its own thread.
 ///
+/// The run has its own tokio runtime. Runtimes cannot be nested, so if the caller is inside one,
+/// `core` and `hooks` are called on another thread.
+///
 /// # Errors
 /// Returns an error if the supervisor cannot be started or fails, if the run directory cannot be
 /// written, or if a hook fails.
-pub fn run<'a, C: Core>(
+pub fn run<'a, C: Core + Send>(
     core: &'a mut C,
     settings: &'a ProgramSettings,
     hooks: Hooks<'a, C>,
 ) -> Result<LiveReport, Error> {
-    driver::Driver::start(core, settings, hooks)?.run()
+    let run = async { driver::Driver::start(core, settings, hooks)?.run().await };
+    let run = run.in_current_span().with_current_subscriber();
+    let block_on = || {
+        runtime::Builder::new_current_thread()
+            .enable_all()
+            // Each turn of the runtime then runs every ready task, however large the cluster is.
+            .event_interval(u32::MAX)
+            .build()
+            .map_err(|error| Error::new("failed to start the runtime", error))?
+            .block_on(run)
+    };
+    if runtime::Handle::try_current().is_err() {
+        return block_on();
+    }
+    thread::scope(|scope| scope.spawn(block_on).join())
+        .unwrap_or_else(|payload| panic::resume_unwind(payload))
 }

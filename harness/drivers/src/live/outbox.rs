@@ -2,11 +2,9 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::os::fd::AsFd;
 
 use swelkie_protocol::{Body, NodeId};
 
-use crate::platform;
 use crate::programs::push_line;
 
 /// The approximate segment size in bytes. Segments avoid copying a long queue when it grows.
@@ -45,35 +43,31 @@ impl Outbox {
         bytes
     }
 
-    /// Writes until the outbox is empty or the pipe is full. Returns the number of bytes written.
+    /// Passes the queued bytes to `write` until the outbox is empty.
     ///
     /// # Errors
-    /// Returns `BrokenPipe` if the read end has been closed.
-    pub(super) fn write_to(&mut self, fd: impl AsFd) -> io::Result<u64> {
-        let before = self.len;
-        let mut segments = self.segments.len();
-        while let Some(first) = self.segments.front_mut() {
-            let rest = &first[self.written..];
-            if !rest.is_empty() {
-                let Some(bytes) = platform::write(&fd, rest)? else {
-                    break;
-                };
-                self.written += bytes;
-                self.len -= bytes as u64;
-                if self.written < first.len() {
-                    break;
-                }
+    /// Returns the first error of `write`, such as `WouldBlock`. Unwritten bytes remain queued.
+    pub(super) fn flush(
+        &mut self,
+        mut write: impl FnMut(&[u8]) -> io::Result<usize>,
+    ) -> io::Result<()> {
+        while self.len > 0 {
+            let is_last = self.segments.len() == 1;
+            let first = &mut self.segments[0];
+            let bytes = write(&first[self.written..])?;
+            self.written += bytes;
+            self.len -= bytes as u64;
+            if self.written < first.len() {
+                continue;
             }
             self.written = 0;
-            if segments > 1 || first.capacity() > 4 * SEGMENT_SIZE {
-                segments -= 1;
-                self.segments.pop_front();
-            } else {
+            if is_last && first.capacity() <= 4 * SEGMENT_SIZE {
                 first.clear();
-                break;
+            } else {
+                self.segments.pop_front();
             }
         }
-        Ok(before - self.len)
+        Ok(())
     }
 }
 
@@ -89,15 +83,17 @@ mod tests {
         outbox.push(id, &src.into(), &dest.into(), &body)
     }
 
+    /// Flushes to a writer that accepts 1,000 bytes at a time, and would block in between.
     fn drain(outbox: &mut Outbox) -> Vec<u8> {
-        let (reader, writer) = platform::pipe().unwrap();
-        platform::set_nonblocking(&writer).unwrap();
-        let (mut output, mut chunk) = (Vec::new(), vec![0; 1 << 20]);
-        while outbox.len() > 0 {
-            outbox.write_to(&writer).unwrap();
-            let bytes = platform::read(&reader, &mut chunk).unwrap().unwrap();
-            output.extend_from_slice(&chunk[..bytes]);
-        }
+        let (mut output, mut is_full) = (Vec::new(), true);
+        let mut write = |bytes: &[u8]| {
+            is_full = !is_full;
+            match is_full {
+                true => Err(io::ErrorKind::WouldBlock.into()),
+                false => io::Write::write(&mut output, &bytes[..bytes.len().min(1000)]),
+            }
+        };
+        while outbox.flush(&mut write).is_err() {}
         output
     }
 

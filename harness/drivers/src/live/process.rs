@@ -4,17 +4,14 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use swelkie_engine::{Exit, Output};
-use swelkie_protocol::Time;
+use tokio::net::unix::pipe::{Receiver, Sender};
+use tokio::sync::watch;
 
 use super::outbox::Outbox;
+use super::pipes::{Flow, Stream};
 use crate::platform;
 use crate::programs::{LineReader, NodeFiles};
 use crate::supervisor::IncarnationId;
-
-/// The pipe capacity for small clusters. Large pipes reduce context switches, but count toward a
-/// per-user limit (`pipe-user-pages-soft`, 64 MiB by default).
-pub(super) const LARGE_PIPE_SIZE: usize = 1 << 20;
-const MAX_NODES_WITH_LARGE_PIPES: usize = 16;
 
 /// The state of a node across all of its incarnations.
 pub(super) struct LiveNode {
@@ -38,19 +35,18 @@ impl LiveNode {
 /// One incarnation of a node, from the spawn request until its exit is reported.
 pub(super) struct LiveProcess {
     pub(super) incarnation_id: IncarnationId,
-    /// `None` until the process has been spawned.
+    /// `None` until the process has been spawned, and after the supervisor has shut down.
     pub(super) pid: Option<i32>,
     /// `None` once either end of the pipe has been closed.
-    pub(super) stdin: Option<OwnedFd>,
-    /// `None` after EOF.
-    pub(super) stdout: Option<OwnedFd>,
-    pub(super) stderr: Option<OwnedFd>,
-    pub(super) lines: LineReader,
+    pub(super) stdin: Option<Sender>,
     pub(super) outbox: Outbox,
-    /// `true` if stdin is full and registered with the poller.
-    pub(super) blocked: bool,
-    /// `true` if the outbox must be flushed at the end of this iteration.
-    pub(super) dirty: bool,
+    /// The output pipes, until their tasks are started.
+    pub(super) unread: Vec<(Stream, Receiver)>,
+    /// The number of output pipes whose task is running.
+    pub(super) open_pipes: usize,
+    /// Controls the tasks of the output pipes.
+    pub(super) flow: watch::Sender<Flow>,
+    pub(super) lines: LineReader,
     /// `true` if the harness has sent SIGKILL.
     pub(super) killed: bool,
     /// `true` if the harness has sent SIGKILL or SIGTERM. An incomplete line is then not an
@@ -58,12 +54,6 @@ pub(super) struct LiveProcess {
     pub(super) signaled: bool,
     /// The exit status, once known. The pipes may still contain output.
     pub(super) exit: Option<Exit>,
-    /// The end of the grace period that follows a closed pipe or an exit.
-    pub(super) grace_deadline: Option<Time>,
-    /// `true` if the core has been notified that stdout is closed.
-    pub(super) stdout_close_reported: bool,
-    /// `true` if the core knows that stdin is closed.
-    pub(super) stdin_close_reported: bool,
 }
 
 impl LiveProcess {
@@ -72,34 +62,25 @@ impl LiveProcess {
     pub(super) fn with_pipes(
         incarnation_id: IncarnationId,
         line_limit: usize,
-        node_count: usize,
     ) -> io::Result<(LiveProcess, [OwnedFd; 3])> {
         let (child_stdin, stdin) = platform::pipe()?;
         let (stdout, child_stdout) = platform::pipe()?;
         let (stderr, child_stderr) = platform::pipe()?;
-        for end in [&stdin, &stdout, &stderr] {
-            platform::set_nonblocking(end)?;
-        }
-        if node_count <= MAX_NODES_WITH_LARGE_PIPES {
-            platform::grow_pipe(&stdin, LARGE_PIPE_SIZE);
-            platform::grow_pipe(&stdout, LARGE_PIPE_SIZE);
-        }
         let process = LiveProcess {
             incarnation_id,
             pid: None,
-            stdin: Some(stdin),
-            stdout: Some(stdout),
-            stderr: Some(stderr),
-            lines: LineReader::new(line_limit),
+            stdin: Some(Sender::from_owned_fd(stdin)?),
             outbox: Outbox::default(),
-            blocked: false,
-            dirty: false,
+            unread: vec![
+                (Stream::Stdout, Receiver::from_owned_fd(stdout)?),
+                (Stream::Stderr, Receiver::from_owned_fd(stderr)?),
+            ],
+            open_pipes: 0,
+            flow: watch::Sender::new(Flow::Normal),
+            lines: LineReader::new(line_limit),
             killed: false,
             signaled: false,
             exit: None,
-            grace_deadline: None,
-            stdout_close_reported: false,
-            stdin_close_reported: false,
         };
         Ok((process, [child_stdin, child_stdout, child_stderr]))
     }

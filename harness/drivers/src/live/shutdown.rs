@@ -4,8 +4,11 @@
 use std::time::Duration;
 
 use swelkie_engine::Exit;
+use swelkie_protocol::Time;
 
-use super::driver::{Driver, EventSource, poll_error};
+use super::driver::Driver;
+use super::pipes::Flow;
+use super::process::LiveProcess;
 use super::{Core, LiveReport};
 use crate::platform;
 use crate::programs::Error;
@@ -16,7 +19,7 @@ const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_millis(200);
 
 impl<C: Core> Driver<'_, C> {
     /// Shuts down the nodes. Further output on stdout is discarded, but logs are still read.
-    pub(super) fn shut_down(&mut self) -> Result<LiveReport, Error> {
+    pub(super) async fn shut_down(&mut self) -> Result<LiveReport, Error> {
         let finished = self.clock.now();
         // Collected first, because many nodes panic when their stdin closes.
         let panics = self
@@ -24,26 +27,28 @@ impl<C: Core> Driver<'_, C> {
             .iter()
             .map(|node| node.files.stderr.first_panic())
             .collect();
-        self.close_stdins()?;
-        let kill_at = finished + SHUTDOWN_GRACE_PERIOD;
-        let mut ready = Vec::new();
-        loop {
-            let now = self.clock.now();
-            if now >= kill_at || self.running_nodes().next().is_none() {
-                break;
-            }
-            self.poll(kill_at - now, &mut ready)?;
-            for ready in &ready {
-                self.handle_event(EventSource::from_token(ready.token))?;
-            }
+        for node in 0..self.nodes.len() {
+            self.close_stdin(node);
+            // A throttled node would block on stdout and not see EOF on stdin in time.
+            self.set_throttled(node, false);
+        }
+        let mut now = self.clock.now();
+        let kill_at = now + SHUTDOWN_GRACE_PERIOD;
+        while now < kill_at && self.running_nodes().next().is_some() {
+            now = self.turn(Time::MAX, kill_at).await?;
         }
         let survivors = self.running_nodes().collect();
         let result = self.supervisor.shut_down();
         result.map_err(|error| Error::new("failed to stop the node processes", error))?;
-        let now = self.clock.now();
-        for node in 0..self.nodes.len() {
-            self.finish_logs(node, now)?;
+        for process in (self.nodes.iter_mut()).filter_map(|node| node.process.as_mut()) {
+            process.pid = None;
+            process.flow.send_replace(Flow::Exited);
         }
+        while self.processes().any(|process| process.open_pipes > 0) {
+            self.turn(Time::MAX, Time::MAX).await?;
+        }
+        let now = self.clock.now();
+        (0..self.nodes.len()).try_for_each(|node| self.finish_logs(node, now))?;
         self.tick(now)?;
         Ok(LiveReport {
             finished,
@@ -53,24 +58,8 @@ impl<C: Core> Driver<'_, C> {
         })
     }
 
-    fn close_stdins(&mut self) -> Result<(), Error> {
-        for (index, node) in self.nodes.iter_mut().enumerate() {
-            node.deferred.clear();
-            let Some(process) = &mut node.process else {
-                continue;
-            };
-            process.stdin = None;
-            // A throttled node would block on stdout and never see EOF on stdin.
-            if let Some(stdout) = process
-                .stdout
-                .as_ref()
-                .filter(|_| self.throttled.remove(&index))
-            {
-                let token = EventSource::Stdout(index).token();
-                self.poller.add_reader(stdout, token).map_err(poll_error)?;
-            }
-        }
-        Ok(())
+    fn processes(&self) -> impl Iterator<Item = &LiveProcess> {
+        self.nodes.iter().filter_map(|node| node.process.as_ref())
     }
 
     fn running_nodes(&self) -> impl Iterator<Item = usize> {
@@ -86,7 +75,7 @@ impl<C: Core> Driver<'_, C> {
     /// groups are also killed here.
     pub(super) fn abort(&mut self) -> Exit {
         let exit = self.supervisor.shut_down().unwrap_or(Exit::Code(FAILURE));
-        for process in self.nodes.iter().filter_map(|node| node.process.as_ref()) {
+        for process in self.processes() {
             if let Some(pid) = process.pid.filter(|_| process.exit.is_none()) {
                 platform::kill_group(pid);
             }

@@ -3,23 +3,29 @@
 //! A throttled node's stdout is read once every 10 ms instead of whenever it is readable. Reading
 //! never stops completely, because two nodes that are blocked on full pipes would deadlock.
 
-use std::collections::BTreeSet;
-use std::io;
-use std::time::Duration;
+use std::io::ErrorKind;
+use std::task::{Context, Poll};
 
 use swelkie_engine::Input;
 use swelkie_protocol::{Body, NodeId, Time};
+use tracing::debug;
 
 use super::Core;
-use super::driver::{Driver, EventSource, poll_error};
-use super::outbox::Outbox;
+use super::driver::Driver;
+use super::pipes::{Event, Flow, GRACE_PERIOD, THROTTLE_INTERVAL};
 use super::process::LiveNode;
 use crate::programs::Error;
+use crate::supervisor::IncarnationId;
 
-/// The interval at which throttled nodes are read and the set of throttled nodes is updated.
-const THROTTLE_INTERVAL: Duration = Duration::from_millis(10);
-/// The time to wait for a process to exit after `EPIPE` on its stdin.
-const GRACE_PERIOD: Duration = Duration::from_millis(100);
+/// Returns `Ready` if the stdin of any of the `unflushed` nodes may be writable.
+pub(super) fn poll_writable(nodes: &[LiveNode], unflushed: &[usize], cx: &mut Context) -> Poll<()> {
+    let stdin = |&node: &usize| nodes[node].process.as_ref()?.stdin.as_ref();
+    let mut stdins = unflushed.iter().filter_map(stdin);
+    match stdins.any(|stdin| stdin.poll_write_ready(cx).is_ready()) {
+        true => Poll::Ready(()),
+        false => Poll::Pending,
+    }
+}
 
 impl<C: Core> Driver<'_, C> {
     /// Queues a message for a node. Drops the message if the node has exited or closed its stdin.
@@ -28,73 +34,55 @@ impl<C: Core> Driver<'_, C> {
         let Some(process) = process.as_mut().filter(|process| process.stdin.is_some()) else {
             return;
         };
+        if process.outbox.len() == 0 {
+            self.unflushed.push(node);
+        }
         let bytes = process.outbox.push(id, src, &files.name, body);
         self.backlog.add(node, src, bytes);
-        if !process.dirty && !process.blocked {
-            process.dirty = true;
-            self.dirty.push(node);
-        }
     }
 
-    /// Schedules a flush of a node's outbox, after its stdin has become writable or was closed.
-    pub(super) fn mark_dirty(&mut self, node: usize) {
-        if let Some(process) = &mut self.nodes[node].process
-            && !process.dirty
-        {
-            process.dirty = true;
-            self.dirty.push(node);
-        }
-    }
-
-    /// Flushes each dirty outbox once.
-    pub(super) fn flush(&mut self) -> Result<(), Error> {
-        let mut dirty = std::mem::take(&mut self.dirty);
-        for &node in &dirty {
-            self.write_stdin(node)?;
-        }
-        dirty.clear();
-        self.dirty = dirty;
-        Ok(())
-    }
-
-    fn write_stdin(&mut self, node: usize) -> Result<(), Error> {
-        let Some(process) = &mut self.nodes[node].process else {
-            return Ok(());
-        };
-        process.dirty = false;
-        let Some(stdin) = &process.stdin else {
-            return Ok(());
-        };
-        let before = process.outbox.len();
-        match process.outbox.write_to(stdin) {
-            Ok(written) => self.backlog.remove(node, written),
-            Err(_broken_pipe) => {
-                self.backlog.remove(node, before);
-                process.outbox = Outbox::default();
-                process.stdin = None;
-                process.blocked = false;
-                let deadline = self.clock.now() + GRACE_PERIOD;
-                self.start_grace_period(node, deadline);
-                return Ok(());
-            }
-        }
-        let blocked = process.outbox.len() > 0;
-        if blocked != process.blocked {
-            process.blocked = blocked;
-            let changed: io::Result<()> = if blocked {
-                self.poller
-                    .add_writer(stdin, EventSource::Stdin(node).token())
-            } else {
-                self.poller.remove(stdin)
+    /// Writes each outbox until it is empty or the pipe is full. A pipe that is known to be full
+    /// costs no system call.
+    pub(super) fn flush(&mut self) {
+        let mut unflushed = std::mem::take(&mut self.unflushed);
+        unflushed.retain(|&node| {
+            let Some(process) = &mut self.nodes[node].process else {
+                return false;
             };
-            changed.map_err(poll_error)?;
-        }
-        Ok(())
+            let Some(stdin) = &process.stdin else {
+                return false;
+            };
+            let before = process.outbox.len();
+            let result = process.outbox.flush(|bytes| stdin.try_write(bytes));
+            self.backlog.remove(node, before - process.outbox.len());
+            match result {
+                Ok(()) => false,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => true,
+                Err(_broken_pipe) => {
+                    let id @ IncarnationId { node, incarnation } = process.incarnation_id;
+                    self.close_stdin(node);
+                    let input = Input::StdinClosed { node, incarnation };
+                    self.send_after(GRACE_PERIOD, Event::Closed(id, input));
+                    false
+                }
+            }
+        });
+        self.unflushed = unflushed;
     }
 
-    /// Updates the set of throttled nodes, reads from them, and ends the run if the queue limit is
-    /// exceeded. Acts every 10 ms, and as soon as a backlog crosses its limit, because a fast
-    /// writer can produce more than 10 MiB in one interval.
+    /// Closes a node's stdin and discards its outbox.
+    pub(super) fn close_stdin(&mut self, node: usize) {
+        if let Some(process) = &mut self.nodes[node].process {
+            process.stdin = None;
+            let outbox = std::mem::take(&mut process.outbox);
+            self.backlog.remove(node, outbox.len());
+            self.unflushed.retain(|&other| other != node);
+        }
+    }
+
+    /// Updates the set of throttled nodes, and ends the run if the queue limit is exceeded. Acts
+    /// every 10 ms, and as soon as a backlog crosses its limit, because a fast writer can produce
+    /// more than 10 MiB in one interval.
     pub(super) fn apply_backpressure(&mut self, now: Time) -> Result<(), Error> {
         let in_flight = self.core.in_flight_bytes();
         let network_overflowed = !self.network_full && in_flight > self.settings.backlog_limit;
@@ -109,9 +97,9 @@ impl<C: Core> Driver<'_, C> {
             self.settings.backlog_limit
         };
         self.network_full = in_flight > threshold;
-        self.update_throttled()?;
-        for node in self.throttled.clone() {
-            self.read_stdout(node, now)?;
+        let senders = self.backlog.senders_to_throttle();
+        for node in 0..self.nodes.len() {
+            self.set_throttled(node, self.network_full || senders.contains(&node));
         }
         Ok(())
     }
@@ -126,33 +114,17 @@ impl<C: Core> Driver<'_, C> {
         self.input(now, Input::Overload { description })
     }
 
-    fn update_throttled(&mut self) -> Result<(), Error> {
-        let to_throttle: BTreeSet<usize> = if self.network_full {
-            (0..self.nodes.len()).collect()
-        } else {
-            self.backlog.senders_to_throttle()
+    pub(super) fn set_throttled(&self, node: usize, throttled: bool) {
+        let LiveNode { process, files, .. } = &self.nodes[node];
+        let (from, to) = match throttled {
+            true => (Flow::Normal, Flow::Throttled),
+            false => (Flow::Throttled, Flow::Normal),
         };
-        if to_throttle == self.throttled {
-            return Ok(());
+        if let Some(process) = process
+            && *process.flow.borrow() == from
+        {
+            debug!(node = files.name.as_str(), throttled, "backpressure");
+            process.flow.send_replace(to);
         }
-        let was_throttled = std::mem::take(&mut self.throttled);
-        for (node, LiveNode { process, .. }) in self.nodes.iter().enumerate() {
-            let running = process.as_ref().filter(|process| process.pid.is_some());
-            let Some(stdout) = running.and_then(|process| process.stdout.as_ref()) else {
-                continue;
-            };
-            let changed = match (was_throttled.contains(&node), to_throttle.contains(&node)) {
-                (false, true) => self.poller.remove(stdout),
-                (true, false) => self
-                    .poller
-                    .add_reader(stdout, EventSource::Stdout(node).token()),
-                _ => Ok(()),
-            };
-            changed.map_err(poll_error)?;
-            if to_throttle.contains(&node) {
-                self.throttled.insert(node);
-            }
-        }
-        Ok(())
     }
 }

@@ -52,6 +52,11 @@ impl AntithesisFile {
         &self.path
     }
 
+    /// Returns `true` if anything has been read from the current incarnation.
+    pub(crate) fn is_used(&self) -> bool {
+        self.offset > 0
+    }
+
     /// Removes the file of the previous incarnation.
     pub(crate) fn start_incarnation(&mut self) {
         // If the file cannot be removed, its records are merely read again.

@@ -40,8 +40,6 @@ pub(crate) struct LineReader {
     limit: usize,
     /// The current incomplete line.
     partial: Vec<u8>,
-    /// The number of calls of [`LineReader::take_stalled`] since the last chunk.
-    idle_polls: u32,
     /// The current incomplete line, if it exceeds the limit.
     overlong: Option<Overlong>,
 }
@@ -69,14 +67,12 @@ impl LineReader {
         LineReader {
             limit,
             partial: Vec::new(),
-            idle_polls: 0,
             overlong: None,
         }
     }
 
     /// Consumes the next chunk of the stream.
     pub(crate) fn feed(&mut self, mut chunk: &[u8]) -> Completed {
-        self.idle_polls = 0;
         let mut overlong = None;
         if let Some(line) = &mut self.overlong {
             let end = memchr(b'\n', chunk);
@@ -97,12 +93,6 @@ impl LineReader {
         let lines = self.join_partial(&chunk[..complete_len]);
         self.buffer_partial(&chunk[complete_len..]);
         Completed { overlong, lines }
-    }
-
-    /// Returns the incomplete line if it has not grown since the previous call, but only once.
-    pub(crate) fn take_stalled(&mut self) -> Option<Fragment> {
-        self.idle_polls = self.idle_polls.saturating_add(1);
-        self.incomplete_line().filter(|_| self.idle_polls == 2)
     }
 
     /// Returns the incomplete line, if there is one.
@@ -276,21 +266,6 @@ mod tests {
         assert!(reader.partial.capacity() < 1000);
         assert!(reader.feed(b"\nnext\n").overlong.is_none());
         assert_eq!(reader.finish(), None);
-    }
-
-    #[test]
-    fn stalled_line_is_reported_once() {
-        let mut reader = LineReader::new(100);
-        reader.feed(b"whole\nhal");
-        assert_eq!(reader.take_stalled(), None);
-        reader.feed(b"f");
-        let reported: Vec<u64> = (0..9)
-            .filter_map(|_| reader.take_stalled())
-            .map(|fragment| fragment.len)
-            .collect();
-        assert_eq!(reported, [4]);
-        reader.feed(b"\n");
-        assert!((0..9).all(|_| reader.take_stalled().is_none()));
     }
 
     proptest! {

@@ -109,13 +109,13 @@ impl ProgramSettings {
 }
 
 /// A callback that receives a node's index and one line of its stderr.
-pub(crate) type StderrHook<'a> = dyn FnMut(usize, &[u8]) + 'a;
+pub(crate) type StderrHook<'a> = dyn FnMut(usize, &[u8]) + Send + 'a;
 
 /// Callbacks that the driver invokes during a run.
 pub struct Hooks<'a, C> {
     /// Called at least every 100 ms, and once at the end of the run. Use it to flush the journal,
     /// show progress or interrupt the core. Returning an error aborts the run.
-    pub tick: &'a mut dyn FnMut(&mut C, Time) -> io::Result<()>,
+    pub tick: &'a mut (dyn FnMut(&mut C, Time) -> io::Result<()> + Send),
     /// Called for each line that a node writes to stderr, without the newline.
     pub stderr: Option<&'a mut StderrHook<'a>>,
 }

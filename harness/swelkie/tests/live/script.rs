@@ -218,7 +218,7 @@ pub(super) fn scripted_without_lines<F: FnMut(&mut Engine, Time, &Input)>(rule: 
 }
 
 /// Runs `core` with the live driver, after applying `configure` to the default settings.
-pub(super) fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
+pub(super) fn run_core<F: FnMut(&mut Engine, Time, &Input) + Send>(
     mut core: Scripted<F>,
     commands: Vec<NodeCommand>,
     configure: impl FnOnce(&mut ProgramSettings),
@@ -246,7 +246,7 @@ pub(super) fn run_core<F: FnMut(&mut Engine, Time, &Input)>(
 
 pub(super) fn run(
     commands: Vec<NodeCommand>,
-    rule: impl FnMut(&mut Engine, Time, &Input),
+    rule: impl FnMut(&mut Engine, Time, &Input) + Send,
 ) -> Outcome {
     run_core(scripted(rule), commands, |_| {})
 }
