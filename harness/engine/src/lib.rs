@@ -63,6 +63,7 @@
 //! | module | responsibility |
 //! |---|---|
 //! | `clients` | invokes operations, records the history, performs final reads |
+//! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `nemesis` | executes the fault schedule and evaluates its triggers |
 //! | `lifecycle` | starts, initializes, pauses and kills nodes |
 //! | `logs` | passes the assertions in the nodes' logs to their checker |
@@ -74,6 +75,7 @@
 
 mod clients;
 mod config;
+mod diagnostics;
 mod io;
 mod journal;
 mod lifecycle;
@@ -132,6 +134,18 @@ enum Stage {
     Recovering,
     /// The run has ended.
     Finished,
+}
+
+impl Stage {
+    fn name(self) -> &'static str {
+        match self {
+            Stage::Starting => "starting",
+            Stage::Operating => "running",
+            Stage::Draining => "draining",
+            Stage::Recovering => "recovering",
+            Stage::Finished => "done",
+        }
+    }
 }
 
 /// The state machine of one run. See the [crate documentation](crate) for how to drive it.
@@ -248,6 +262,7 @@ impl Engine {
         if self.stage == Stage::Finished {
             return;
         }
+        self.log_process_event(now, &input);
         if let Some(slot) = self.program_slot(&input) {
             return self.handle_program_event(now, slot, input);
         }
@@ -408,6 +423,11 @@ impl Engine {
         self.update_stage(now);
     }
 
+    fn enter_stage(&mut self, now: Time, stage: Stage) {
+        tracing::info!(at = %now, phase = stage.name(), "phase started");
+        self.stage = stage;
+    }
+
     /// Moves to the next stage if the current one is complete.
     fn update_stage(&mut self, now: Time) {
         match self.stage {
@@ -458,7 +478,7 @@ impl Engine {
         self.monitors
             .retain(|_, monitor| monitor.is_responsive(now, timeout));
         self.history.responsive_to_peers = self.monitors.keys().copied().collect();
-        self.stage = Stage::Finished;
+        self.enter_stage(now, Stage::Finished);
         self.milestones.end = now;
         self.end_reason = Some(reason);
         self.outputs.push_back(Output::Finished);

@@ -180,7 +180,7 @@ impl Engine {
         if !all_up || !self.programs.is_initialized() {
             return;
         }
-        self.stage = Stage::Operating;
+        self.enter_stage(now, Stage::Operating);
         self.milestones.zero = Some(now);
         self.milestones.limit = now + self.config.time_limit;
         self.next_operation = match self.config.rate {
@@ -195,13 +195,7 @@ impl Engine {
     pub fn progress(&self, now: Time) -> Progress {
         let zero = self.milestones.zero.unwrap_or(Time::ZERO);
         Progress {
-            stage: match self.stage {
-                Stage::Starting => "starting",
-                Stage::Operating => "running",
-                Stage::Draining => "draining",
-                Stage::Recovering => "recovering",
-                Stage::Finished => "done",
-            },
+            stage: self.stage.name(),
             elapsed: Time(now.nanos().saturating_sub(zero.nanos())),
             operations: self.completed,
             messages: self.traffic.clients.messages + self.traffic.servers.messages,

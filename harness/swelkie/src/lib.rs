@@ -20,6 +20,9 @@
 //! and built-in nodes re-execute the current binary, where a hook takes over before `main`. A test
 //! therefore needs no separate `swelkie` binary.
 //!
+//! A run blocks the calling thread, and works in both `#[test]` and `#[tokio::test]`. It emits
+//! [`tracing`] events to the caller's subscriber.
+//!
 //! # Simulation
 //!
 //! Built-in nodes can also run in-process in virtual time. A one-minute run then takes

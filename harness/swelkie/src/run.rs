@@ -35,12 +35,15 @@ use swelkie_store::check::{self, JournalAnalysis, StormStats, check_run};
 use swelkie_store::propagation::{Propagation, Query, Selection};
 use swelkie_store::report::{MergedTrace, Report, RunInfo, VirtualTime};
 use swelkie_store::store::{RunPath, Store};
+use tracing::{info, info_span};
 
 use crate::netlog::NetLog;
 use crate::options::{DEFAULT_DISK_LATENCY, Keep, Options, Target, UsageError};
 use crate::plan::{Nodes, Plan};
 
 /// An observer of a run, called at least every 100 ms while the run is in progress.
+///
+/// If a live run is started inside a tokio runtime, the calls come from another thread.
 pub trait Watcher: Send {
     /// Receives the current progress of the run.
     fn progress(&mut self, progress: &Progress) {
@@ -83,7 +86,7 @@ impl From<io::Error> for RunError {
 }
 
 impl Options {
-    /// Plans and executes a run.
+    /// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
     ///
     /// # Errors
     /// Returns an error if the options are invalid or the harness fails. Anomalies are not errors:
@@ -105,6 +108,12 @@ impl Plan {
     pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
         let (start_time, start) = (SystemTime::now(), Instant::now());
         let options = self.options;
+        let _span = info_span!("run", seed = options.seed.0).entered();
+        info!(
+            workload = options.workload,
+            sim = options.sim,
+            "run started"
+        );
         // A checker needs a run directory even if the run is not stored.
         let scratch = (options.no_store && self.checker.is_some())
             .then(|| tempfile::Builder::new().prefix("swelkie-").tempdir())
@@ -172,12 +181,20 @@ impl Plan {
         let checker = (self
             .checker
             .filter(|_| outcome.end_reason == EndReason::Complete))
-        .map(|checker| run_checker(&checker, &outcome, &store, &faults, watcher));
+        .map(|checker| {
+            timed("checker program", || {
+                run_checker(&checker, &outcome, &store, &faults, watcher)
+            })
+        });
         let analyze = |verdict: &Verdict| JournalAnalysis {
             panics: driver_report.panics,
-            ..analyze_journal(&outcome, verdict, &options, &store)
+            ..timed("journal analysis", || {
+                analyze_journal(&outcome, verdict, &options, &store)
+            })
         };
-        let mut checked = check_run(&outcome, &self.requirements, checker.as_ref(), analyze);
+        let mut checked = timed("check", || {
+            check_run(&outcome, &self.requirements, checker.as_ref(), analyze)
+        });
         for anomaly in &mut checked.verdict.anomalies {
             if anomaly.kind == check::SIMULATOR_LIMIT
                 && let Some(command) = live_command(&initial.run.command)
@@ -241,7 +258,8 @@ impl Plan {
         // The HTML report needs the run's records.
         if let Some(directory) = store.directory().filter(|_| kept) {
             let archive = Archive::new(directory.to_owned(), report.clone());
-            report.run.render_errors = render::after_run(&archive, options.report);
+            report.run.render_errors =
+                timed("rendering", || render::after_run(&archive, options.report));
             if !report.run.render_errors.is_empty() {
                 report.run.report = report.run.report.filter(|path| path.is_file());
                 if let Err(error) = store.write_results(&report) {
@@ -249,8 +267,18 @@ impl Plan {
                 }
             }
         }
+        info!(validity = ?report.validity, "run finished");
         Ok(report)
     }
+}
+
+/// Calls `work`, and logs the wall time that this step took.
+#[expect(clippy::disallowed_methods, reason = "the time is only logged")]
+pub(crate) fn timed<T>(step: &str, work: impl FnOnce() -> T) -> T {
+    let start = Instant::now();
+    let result = work();
+    info!(elapsed = ?start.elapsed(), "{step} finished");
+    result
 }
 
 /// Completes the run directory with the recorded `faults`, and runs the user's checker on it.

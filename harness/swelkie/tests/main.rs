@@ -29,6 +29,7 @@ mod lab;
 mod limits;
 mod live;
 mod live_runs;
+mod logging;
 mod node_assertions;
 mod perfetto_command;
 mod process_faults;

@@ -126,7 +126,7 @@ impl<'a, C: Core> Driver<'a, C> {
                 self.input(now, Input::Deadline)?;
             }
             self.flush();
-            if next_tick <= now || self.core.wants_tick() {
+            if next_tick <= now {
                 let mut files = self.nodes.iter().map(|node| &node.files.antithesis);
                 next_tick = match files.any(|file| file.is_used()) {
                     true => now + ANTITHESIS_INTERVAL,
@@ -139,6 +139,8 @@ impl<'a, C: Core> Driver<'a, C> {
                 }
                 (0..self.nodes.len())
                     .try_for_each(|node| self.read_antithesis(node, now, false))?;
+                self.tick(now)?;
+            } else if self.core.wants_tick() {
                 self.tick(now)?;
             }
         }

@@ -73,7 +73,7 @@ impl Engine {
     /// Starts the recovery phase. Requires that no operation is in flight and all restarts are
     /// done.
     pub(crate) fn start_recovery(&mut self, now: Time) {
-        self.stage = Stage::Recovering;
+        self.enter_stage(now, Stage::Recovering);
         self.milestones.settled = Some(now);
         self.traffic.at_settled = self.traffic.servers;
         if self.programs.is_enabled() {

@@ -32,6 +32,7 @@ use swelkie_network::faults::{Action, Fault, Participants, ProcessFault, Schedul
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
+use tracing::info;
 
 use crate::{Engine, Network, Stage};
 use targets::Senders;
@@ -453,7 +454,7 @@ impl Engine {
 
     /// Ends the main phase and heals all faults, except for permanent kills.
     pub(super) fn heal(&mut self, now: Time) {
-        self.stage = Stage::Draining;
+        self.enter_stage(now, Stage::Draining);
         self.milestones.healed = Some(now);
         for activation in 0..self.nemesis.activations.len() {
             self.end_fault(now, now, activation);
@@ -497,6 +498,7 @@ impl Engine {
         let fault = &nemesis.schedule.faults[record.index];
         record.start = Some(now);
         (self.journal).record_fault(now, "begin", &record.name, &record.summary);
+        info!(at = %now, fault = record.name, summary = record.summary, "fault started");
         if let Some(duration) = fault.duration {
             nemesis.steps.insert((due + duration, Step::End(index)));
         }
@@ -565,6 +567,7 @@ impl Engine {
         }
         let record = &self.nemesis.activations[index].record;
         (self.journal).record_fault(now, "end", &record.name, &record.summary);
+        info!(at = %now, fault = record.name, "fault ended");
         self.nemesis.note_ended(due, index);
     }
 }

@@ -121,9 +121,11 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
                 .map_err(usage_error)?,
         ),
     };
-    let verdict = histories::check_from(&mut *input, &*workload, initial)
-        .with_context(|| name.clone())
-        .map_err(usage_error)?;
+    let verdict = crate::run::timed("check", || {
+        histories::check_from(&mut *input, &*workload, initial)
+    })
+    .with_context(|| name.clone())
+    .map_err(usage_error)?;
     let text = match arguments.json {
         true => serde_json::to_string_pretty(&verdict)? + "\n",
         false => {

@@ -12,6 +12,7 @@ mod generate;
 mod hunt;
 mod lab;
 mod lists;
+mod logging;
 mod maelstrom;
 mod node;
 mod plan;
@@ -41,7 +42,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{ArgAction, Parser, Subcommand, ValueEnum};
 
 use arguments::TestArguments;
 use check::CheckArguments;
@@ -84,6 +85,9 @@ pub struct Cli {
         hide_possible_values = true
     )]
     color: Color,
+    /// Log what the harness does to stderr; -vv logs more (see also RUST_LOG)
+    #[arg(short, long, global = true, action = ArgAction::Count)]
+    verbose: u8,
     #[command(subcommand)]
     command: Command,
 }
@@ -162,6 +166,10 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
         }
     };
     terminal::set_color(cli.color);
+    // A built-in node installs its own subscriber, to record a profile.
+    if !matches!(cli.command, Command::Node { .. }) {
+        logging::init(cli.verbose);
+    }
     match dispatch(cli.command, &arguments) {
         Ok(status) => ExitCode::from(status),
         Err(error) => {

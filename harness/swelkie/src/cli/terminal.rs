@@ -31,11 +31,11 @@ pub(crate) fn color_on_stdout() -> bool {
     AutoStream::choice(&std::io::stdout()) != ColorChoice::Never
 }
 
-/// Returns `true` if stderr is a terminal and the process is not running in CI.
+/// Returns `true` if stderr is a terminal that shows no log, and the process is not in CI.
 pub(crate) fn is_stderr_interactive() -> bool {
     use std::io::IsTerminal as _;
     let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty() && value != "false");
-    std::io::stderr().is_terminal() && !in_ci
+    std::io::stderr().is_terminal() && !in_ci && !super::logging::is_enabled()
 }
 
 /// Prints an error to stderr, in the style of clap.

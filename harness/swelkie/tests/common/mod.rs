@@ -126,6 +126,7 @@ pub(crate) fn program() -> Command {
         "GITLAB_CI",
         "LC_ALL",
         "LC_CTYPE",
+        "RUST_LOG",
     ] {
         program.env_remove(variable);
     }

@@ -121,6 +121,20 @@ sys.stdin.buffer.read()
 }
 
 #[test]
+fn throttled_node_may_pause_within_a_line() {
+    let script = r"printf 'a\nhal'; sleep 0.3; echo f";
+    let rule = |engine: &mut Engine, now: Time, input: &Input| {
+        assert!(!matches!(input, Input::PartialLine { .. }));
+        engine.in_flight = 2 * MIB;
+        until_exit(engine, now, input);
+    };
+    let outcome = run_core(scripted(rule), vec![sh(script)], |settings| {
+        settings.backlog_limit = MIB
+    });
+    assert_eq!(outcome.events()[1..], ["a", "half", "n0/0 exited 0"]);
+}
+
+#[test]
 fn in_flight_bytes_count_toward_limits() {
     let mut read = 0;
     let rule = |engine: &mut Engine, now: Time, input: &Input| match input {

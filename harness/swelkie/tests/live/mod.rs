@@ -7,5 +7,6 @@ mod backlog;
 mod cleanup;
 mod lifecycle;
 mod output;
+mod runtime;
 mod scale;
 mod script;

@@ -1,5 +1,7 @@
 //! Tests of the standard streams and environment of nodes.
 
+use std::time::Duration;
+
 use swelkie_drivers::live;
 use swelkie_drivers::programs::{self, Hooks, NodeCommand};
 use swelkie_engine::{Input, Output};
@@ -76,6 +78,23 @@ fn long_line_below_limit_is_intact() {
         until_exit(engine, now, input);
     });
     assert_eq!(length, 20_000_000);
+}
+
+#[test]
+fn stalled_line_is_reported_once() {
+    let (mut lengths, mut reply_at) = (Vec::new(), None);
+    let node = sh("printf hal; read line; echo f");
+    let outcome = run(vec![node], |engine, now, input| {
+        if let Input::PartialLine { len, .. } = input {
+            lengths.push(*len);
+            engine.set_deadline(*reply_at.insert(now + Duration::from_millis(300)));
+        } else if reply_at.take_if(|time| *time <= now).is_some() {
+            engine.deliver(0, "c1", "{}");
+        }
+        until_exit(engine, now, input);
+    });
+    assert_eq!(lengths, [3]);
+    assert_eq!(outcome.events(), ["n0/0 started", "half", "n0/0 exited 0"]);
 }
 
 #[test]

@@ -23,7 +23,7 @@ pub(super) struct Engine {
     deadline: Option<Time>,
     pub in_flight: u64,
     delivered: u64,
-    /// All inputs so far, except deadlines and harness stalls.
+    /// All inputs so far, except deadlines and stalls.
     pub log: Vec<(Time, Input)>,
 }
 
@@ -99,8 +99,11 @@ impl<F: FnMut(&mut Engine, Time, &Input)> Core for Scripted<F> {
         }
         (self.rule)(&mut self.engine, now, &input);
         let is_line = matches!(input, Input::Line { .. });
-        // A busy machine can stall the harness at any time, so stalls are not logged.
-        let is_timing = matches!(input, Input::Deadline | Input::Suspended { .. });
+        // A busy machine can stall the harness or a node at any time, so stalls are not logged.
+        let is_timing = matches!(
+            input,
+            Input::Deadline | Input::Suspended { .. } | Input::PartialLine { .. }
+        );
         if !is_timing && (self.keep_lines || !is_line) {
             self.engine.log.push((now, input));
         }
