@@ -1,5 +1,4 @@
-//! Safe wrappers for the system calls that the tracer uses. All `unsafe` blocks of this crate are
-//! here.
+//! Safe wrappers for the system calls that the tracer uses.
 //!
 //! A [`Tid`] identifies a tracee of the calling thread. A tracee can be killed by SIGKILL at any
 //! time. Reads then fail, writes have no effect, and [`wait`] reports the exit.
@@ -210,9 +209,12 @@ fn waitpid(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
 }
 
 /// Makes a ptrace request that nix does not cover. Returns `true` on success.
-fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) -> bool {
-    // SAFETY: every caller passes integers, or a pointer to a buffer of the size that `request`
-    // needs.
+///
+/// # Safety
+/// If `request` treats `address` or `data` as a pointer into this process, it must point to a
+/// buffer of the size that `request` needs.
+unsafe fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) -> bool {
+    // SAFETY: the caller guarantees that any pointer is valid.
     unsafe { libc::ptrace(request, tid, address, data) != -1 }
 }
 
@@ -247,7 +249,8 @@ pub(crate) fn resume(tid: Tid, until: Until, signal: i32) -> bool {
         Until::SyscallExit => libc::PTRACE_SYSCALL,
         Until::Step => libc::PTRACE_SINGLESTEP,
     };
-    request(kind, tid, 0, signal as usize)
+    // SAFETY: these requests take no pointers.
+    unsafe { request(kind, tid, 0, signal as usize) }
 }
 
 /// Sets a hardware breakpoint in a stopped thread, which raises SIGTRAP. Address 0 clears it.
@@ -281,13 +284,15 @@ pub(crate) fn event_tid(tid: Tid) -> Tid {
 
 /// Returns the signal mask of a thread.
 pub(crate) fn signal_mask(tid: Tid) -> u64 {
-    let mut mask = 0;
-    request(libc::PTRACE_GETSIGMASK, tid, 8, (&raw mut mask) as usize);
+    let mut mask = 0_u64;
+    // SAFETY: the request writes 8 bytes to `mask`.
+    unsafe { request(libc::PTRACE_GETSIGMASK, tid, 8, (&raw mut mask) as usize) };
     mask
 }
 
 pub(crate) fn set_signal_mask(tid: Tid, mask: u64) {
-    request(libc::PTRACE_SETSIGMASK, tid, 8, (&raw const mask) as usize);
+    // SAFETY: the request reads 8 bytes from `mask`.
+    unsafe { request(libc::PTRACE_SETSIGMASK, tid, 8, (&raw const mask) as usize) };
 }
 
 pub(crate) fn fp_registers(tid: Tid) -> FpRegisters {
@@ -603,12 +608,6 @@ pub(crate) fn vdso() -> &'static [u8] {
             std::slice::from_raw_parts(address, SharedPage::SIZE)
         }
     }
-}
-
-/// Returns this program's machine code between two addresses.
-pub(crate) fn machine_code(start: usize, end: usize) -> &'static [u8] {
-    // SAFETY: the only caller passes the start and end labels of one `global_asm!` block.
-    unsafe { std::slice::from_raw_parts(start as *const u8, end - start) }
 }
 
 /// Registers `action` to run in the child of `command`, between `fork` and `execve`.

@@ -138,7 +138,8 @@ type Function = extern "C" fn();
 pub(crate) fn code() -> &'static [u8] {
     let [start, end] =
         [swelkie_clock_begin, swelkie_clock_end].map(|function: Function| function as usize);
-    crate::system::sys::machine_code(start, end)
+    // SAFETY: the labels enclose one `global_asm!` block, which is readable and never changes.
+    unsafe { std::slice::from_raw_parts(start as *const u8, end - start) }
 }
 
 /// Returns the jumps that redirect the vDSO functions to their replacements, as `(offset, code)`.
