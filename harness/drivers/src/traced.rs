@@ -168,7 +168,9 @@ impl Driver<'_> {
             while let Some(output) = self.engine.poll_output() {
                 self.execute(output)?;
             }
-            self.tick()?;
+            if self.tracer.poll_tick() || self.engine.journal().should_flush() {
+                self.tick()?;
+            }
             if self.engine.is_finished() {
                 return Ok(());
             }

@@ -33,6 +33,9 @@ impl Tracer {
     pub fn attach(&mut self, _: Tracee) -> io::Result<usize> {
         match self.0 {}
     }
+    pub fn poll_tick(&mut self) -> bool {
+        match self.0 {}
+    }
     pub fn write_stdin(&mut self, _: usize, _: &[u8]) {
         match self.0 {}
     }

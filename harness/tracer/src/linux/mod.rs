@@ -7,6 +7,7 @@ mod cpuid;
 mod disk;
 mod events;
 mod explore;
+mod faulting;
 mod filter;
 mod futexes;
 mod job_control;
@@ -31,6 +32,7 @@ use std::rc::Rc;
 
 use affinity::PinnedCpu;
 use disk::Disk;
+use faulting::Faulting;
 use futexes::Futexes;
 use node::VirtualHost;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -78,7 +80,8 @@ pub struct Tracer {
     pidfd_getfd_denied: bool,
     emulates_cpuid: bool,
     cpu: PinnedCpu,
-    _watchdog: Watchdog,
+    faulting: Faulting,
+    watchdog: Watchdog,
 }
 
 impl Tracer {
@@ -104,7 +107,8 @@ impl Tracer {
             pidfd_getfd_denied: false,
             emulates_cpuid: cpuid::is_supported(),
             cpu: PinnedCpu::acquire(),
-            _watchdog: Watchdog::new()?,
+            faulting: Faulting::new(),
+            watchdog: Watchdog::new()?,
         })
     }
 
@@ -165,6 +169,17 @@ impl Tracer {
         thread.state =
             ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), start_deadline);
         Ok(index)
+    }
+
+    /// Returns `true` once every 10 ms of real time. The caller should then do its periodic work,
+    /// because reading the clock between two calls of [`Tracer::run`] is slow. Until the next such
+    /// call, the thread may also spawn processes.
+    pub fn poll_tick(&mut self) -> bool {
+        let has_ticked = self.watchdog.take_tick();
+        if has_ticked {
+            self.faulting.set(false);
+        }
+        has_ticked
     }
 
     /// Queues `bytes` for a node's stdin.

@@ -219,7 +219,6 @@ impl VirtualHost {
         read_available(&self.stderr, &mut self.stderr_buffer, &mut self.read_buffer);
         if let Some(Watch { stderr_text, .. }) = self.watch {
             let new = &self.stderr_buffer[searched.saturating_sub(stderr_text.len())..];
-            // Not `memchr`, which detects CPU features with `cpuid`. That faults while a node runs.
             self.has_watched_text |= String::from_utf8_lossy(new).contains(stderr_text);
         }
         self.undrained_bytes = 0;

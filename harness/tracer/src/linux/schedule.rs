@@ -13,7 +13,7 @@ use crate::system::clock::{Clock, NEVER};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::proc;
 use crate::system::spin_loop::{SpinLoop, makes_system_calls};
-use crate::system::sys::{self, FaultingGuard, StopReason, Tid, Until, WaitStatus};
+use crate::system::sys::{self, StopReason, Tid, Until, WaitStatus};
 use crate::system::thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 use crate::system::vdso;
 use crate::{Exit, Halt};
@@ -105,7 +105,7 @@ impl Tracer {
         until: u64,
         keep_running: &mut dyn FnMut() -> bool,
     ) -> (Halt, u64) {
-        let _faulting = FaultingGuard::new();
+        self.faulting.set(true);
         let was_blocked = self.nodes[node].ready.is_empty();
         self.nodes[node].clock.catch_up(now, was_blocked);
         let mut preempted = !was_blocked;
@@ -285,7 +285,10 @@ impl Tracer {
         let cpu_time = proc::cpu_time(tid);
         let is_stagnating = self.sample_stagnation(id, cpu_time);
         let thread = &self.threads[&id];
-        if !FaultingGuard::suspend(&mut *keep_running) {
+        self.faulting.set(false);
+        let should_stop = !keep_running();
+        self.faulting.set(true);
+        if should_stop {
             watchdog.reason = Some(Interruption::Caller);
         } else if asleep {
             let is_blocked =

@@ -29,7 +29,7 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
         sys::write(tid, address, &bytes);
     }
     let mut injector = Injector::new(tid, registers);
-    let page = map_clock(&mut injector)?;
+    // This comes first, because each stop is slow until the setting matches the tracer's.
     injector.syscall(
         libc::SYS_prctl,
         [
@@ -53,6 +53,7 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
             }
         }
     }
+    let page = map_clock(&mut injector)?;
     drop(injector);
     sys::patch(tid, vdso::CODE_ADDRESS, vdso::code());
     if let Some(vdso_base) = find(libc::AT_SYSINFO_EHDR) {

@@ -15,7 +15,7 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use libc::{c_int, c_long, pid_t};
 use nix::errno::Errno;
@@ -448,23 +448,30 @@ pub(crate) fn allowed_cpus() -> Vec<usize> {
         .collect()
 }
 
+thread_local! {
+    /// `true` if the watchdog has signaled this thread since the last [`Watchdog::take_tick`].
+    static HAS_TICKED: AtomicBool = const { AtomicBool::new(false) };
+}
+
 /// A POSIX timer that interrupts [`wait`] every 10 ms, by signaling the thread that created it.
 pub(crate) struct Watchdog(libc::timer_t);
 
 impl Watchdog {
     pub(crate) fn new() -> io::Result<Watchdog> {
-        extern "C" fn noop_handler(_signal: c_int) {}
+        extern "C" fn record_tick(_signal: c_int) {
+            HAS_TICKED.with(|flag| flag.store(true, Ordering::Relaxed));
+        }
         const PERIOD: libc::timespec = libc::timespec {
             tv_sec: 0,
             tv_nsec: 10_000_000,
         };
         // SAFETY: all-zero bytes are valid for `sigaction` and `sigevent`, and every pointer is
-        // null where permitted or refers to a live local. The empty handler is async-signal-safe,
+        // null where permitted or refers to a live local. The handler only sets an atomic flag,
         // and no other code uses `SIGRTMAX`.
         unsafe {
             let signal = libc::SIGRTMAX();
             let mut action: libc::sigaction = std::mem::zeroed();
-            action.sa_sigaction = noop_handler as extern "C" fn(c_int) as usize;
+            action.sa_sigaction = record_tick as extern "C" fn(c_int) as usize;
             libc::sigaction(signal, &raw const action, std::ptr::null_mut());
             let mut event: libc::sigevent = std::mem::zeroed();
             event.sigev_notify = libc::SIGEV_THREAD_ID;
@@ -483,6 +490,11 @@ impl Watchdog {
             Ok(Watchdog(timer))
         }
     }
+
+    /// Returns `true` if the timer has expired since the previous call.
+    pub(crate) fn take_tick(&self) -> bool {
+        HAS_TICKED.with(|flag| flag.swap(false, Ordering::Relaxed))
+    }
 }
 
 impl Drop for Watchdog {
@@ -490,45 +502,6 @@ impl Drop for Watchdog {
         // SAFETY: `new` created the timer, and it is deleted only here.
         unsafe { libc::timer_delete(self.0) };
     }
-}
-
-/// A guard that makes `rdtsc` and, if supported, `cpuid` fault in the calling thread, as they do in
-/// the tracees. Otherwise, the kernel would reconfigure the CPU on every context switch between
-/// tracer and tracee, which doubles the cost of a ptrace stop.
-///
-/// The thread must not read the clock while the guard exists, because the vDSO uses `rdtsc`.
-pub(crate) struct FaultingGuard(());
-
-impl FaultingGuard {
-    pub(crate) fn new() -> FaultingGuard {
-        set_faulting(true);
-        FaultingGuard(())
-    }
-
-    /// Calls `action` with faulting disabled, so that it can read the clock.
-    pub(crate) fn suspend<T>(action: impl FnOnce() -> T) -> T {
-        set_faulting(false);
-        let result = action();
-        set_faulting(true);
-        result
-    }
-}
-
-impl Drop for FaultingGuard {
-    fn drop(&mut self) {
-        set_faulting(false);
-    }
-}
-
-fn set_faulting(enabled: bool) {
-    let setting = if enabled {
-        libc::PR_TSC_SIGSEGV
-    } else {
-        libc::PR_TSC_ENABLE
-    };
-    // SAFETY: `PR_SET_TSC` takes only an integer argument and does not access memory.
-    unsafe { libc::prctl(libc::PR_SET_TSC, setting) };
-    allow_cpuid(!enabled);
 }
 
 /// The `arch_prctl` operation that enables or disables `cpuid`.
