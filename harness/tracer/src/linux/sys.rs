@@ -373,13 +373,13 @@ pub(crate) fn pidfd(process: Tid) -> io::Result<OwnedFd> {
     Ok(rustix::process::pidfd_open(pid, PidfdFlags::empty())?)
 }
 
-/// Polls without blocking. Returns, for each file descriptor, `true` if it is ready.
-pub(crate) fn poll_ready<'a>(interests: impl Iterator<Item = (&'a OwnedFd, i16)>) -> Vec<bool> {
+/// Polls without blocking. Returns `revents` for each file descriptor, which is 0 if it is not ready.
+pub(crate) fn poll_ready<'a>(interests: impl Iterator<Item = (&'a OwnedFd, i16)>) -> Vec<u16> {
     let mut polled: Vec<_> = interests
         .map(|(fd, events)| PollFd::new(fd, PollFlags::from_bits_retain(events.cast_unsigned())))
         .collect();
     _ = poll(&mut polled, Some(&Timespec::default()));
-    polled.iter().map(|fd| !fd.revents().is_empty()).collect()
+    polled.iter().map(|fd| fd.revents().bits()).collect()
 }
 
 /// Returns `true` if a file descriptor has `O_NONBLOCK` set.

@@ -110,6 +110,9 @@ fn wait_until_ready(
     let deadline = timeout.map_or(NEVER, |timeout| {
         tracer.nodes[call.node].clock.after(timeout)
     });
+    if reports_remaining_time(call) && complete_single_poll(call, &files) {
+        return CallAction::Return(1);
+    }
     if tracer.is_ready(call.tid, &files) {
         return match reports_remaining_time(call) {
             true => CallAction::Then(Continuation::RemainingTime(deadline)),
@@ -117,6 +120,20 @@ fn wait_until_ready(
         };
     }
     CallAction::Wait(Wait::Files(files), deadline)
+}
+
+/// Stores the result of a `ppoll` on one file descriptor that is ready, and returns `true`. The
+/// kernel would overwrite the timeout, and restoring the timeout would take another ptrace stop.
+fn complete_single_poll(call: &Call, files: &PolledFiles) -> bool {
+    let (&ReadinessBuffers::Poll { address, count: 1 }, Some([(fd, events)])) =
+        (&files.results, files.duplicates.as_deref())
+    else {
+        return false;
+    };
+    let has_signal_mask = call.argument(3) != 0;
+    let revents = sys::poll_ready([(fd, *events)].into_iter())[0];
+    let address = address + std::mem::offset_of!(pollfd, revents) as u64;
+    revents != 0 && !has_signal_mask && sys::write(call.tid, address, &revents.to_le_bytes())
 }
 
 /// Runs a read natively if data is available or the file is nonblocking. Otherwise blocks the
@@ -347,7 +364,10 @@ impl Tracer {
     pub(crate) fn is_ready(&self, tid: Tid, files: &PolledFiles) -> bool {
         match &files.duplicates {
             Some(duplicates) => {
-                sys::poll_ready(duplicates.iter().map(|(fd, events)| (fd, *events))).contains(&true)
+                let interests = duplicates.iter().map(|(fd, events)| (fd, *events));
+                sys::poll_ready(interests)
+                    .iter()
+                    .any(|&revents| revents != 0)
             }
             None if self.pidfd_getfd_denied => inject_poll(tid, &files.interests),
             None => true,
