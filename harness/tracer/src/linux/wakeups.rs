@@ -135,6 +135,8 @@ impl Tracer {
 
     /// Wakes the threads whose file descriptors are ready. Returns `true` if there were any.
     pub(super) fn wake_ready_files(&mut self, node: usize) -> bool {
+        /// The resolution of a `timeval` in nanoseconds. A timeout of 0 would count as idling.
+        const MIN_TIMEOUT: u64 = 1_000;
         let waiting = self
             .threads
             .iter()
@@ -148,6 +150,14 @@ impl Tracer {
         let ready = waiting.filter(|(_, tid, files)| self.is_ready(*tid, files));
         let ready: Vec<ThreadId> = ready.map(|(id, ..)| id).collect();
         for &id in &ready {
+            // The call starts over, so its timeout must be the time that is left.
+            let thread = &self.threads[&id];
+            if let (ThreadState::Waiting(_, deadline), Some((call, _))) =
+                (&thread.state, &thread.call)
+            {
+                let remaining = self.nodes[node].clock.remaining(*deadline);
+                calls::write_remaining_time(call, remaining.max(MIN_TIMEOUT));
+            }
             self.make_ready(id, Resume::Event(StopReason::SyscallEntry));
         }
         !ready.is_empty()
