@@ -12,13 +12,18 @@ mod sleep;
 mod time;
 mod timer;
 
+use std::cell::OnceCell;
+use std::fs::{File, Metadata};
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+
 use libc::*;
 
 use crate::system::Tracer;
 use crate::system::clock::{Clock, Deadline, NEVER};
-use crate::system::machine;
 use crate::system::sys::{self, Registers, Tid};
 use crate::system::thread::{CallAction, Thread, ThreadId};
+use crate::system::{machine, proc};
 
 pub(crate) use disk::DiskEffect;
 pub(crate) use process::{clone_arguments, found_child, write_hostname};
@@ -32,6 +37,9 @@ pub(crate) struct Call {
     pub(crate) process: Tid,
     pub(crate) node: usize,
     pub(crate) registers: Registers,
+    pidfd: Rc<OwnedFd>,
+    /// The effect on the data directory, which is expensive to determine.
+    disk_call: OnceCell<Option<disk::DiskCall>>,
 }
 
 /// An entry of [`TABLE`].
@@ -171,6 +179,8 @@ impl Call {
             process: thread.process,
             node: thread.node,
             registers,
+            pidfd: Rc::clone(&thread.pidfd),
+            disk_call: OnceCell::new(),
         }
     }
 
@@ -196,6 +206,14 @@ impl Call {
             "open" => path(first, second),
             "openat" => path(second, third),
             _ => format!("{name}({first:#x}, {second:#x}, {third:#x})"),
+        }
+    }
+
+    /// Returns the metadata of an open file. Duplicating `fd` is faster than a lookup in procfs.
+    fn fd_metadata(&self, fd: i32) -> Option<Metadata> {
+        match sys::duplicate_fd(&self.pidfd, fd) {
+            Some(duplicate) => File::from(duplicate).metadata().ok(),
+            None => proc::fd_metadata(self.tid, fd),
         }
     }
 

@@ -10,11 +10,12 @@ use crate::system::futexes::{FutexKey, MATCH_ANY};
 use crate::system::proc;
 use crate::system::schedule::{ERESTARTSYS, RETRY_INTERVAL, SYSCALLS_PER_SLICE};
 use crate::system::space;
-use crate::system::sys::{self, Registers, StopReason, Tid, Until};
+use crate::system::sys::{self, StopReason, Tid, Until};
 use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, ThreadState, Wait};
 
 impl Tracer {
-    pub(super) fn handle_syscall_entry(&mut self, id: ThreadId, registers: Registers) -> bool {
+    pub(super) fn handle_syscall_entry(&mut self, call: Call) -> bool {
+        let (id, registers) = (call.thread, call.registers);
         let thread = self.threads.get_mut(&id).expect("the thread is traced");
         let node = &mut self.nodes[thread.node];
         thread.slice_syscalls += 1;
@@ -24,7 +25,6 @@ impl Tracer {
             return false;
         }
         let (tid, process, node) = (thread.tid, thread.process, thread.node);
-        let call = Call::new(id, thread, registers);
         if !call.is_output() {
             self.nodes[node].clock.charge_work(1);
         }

@@ -47,7 +47,7 @@ use crate::{ASLR_ENABLED, DiskSettings, Exit, HOST_PIDS, Tracee};
 
 /// A traced process.
 struct Process {
-    pidfd: OwnedFd,
+    pidfd: Rc<OwnedFd>,
     /// The POSIX timers by id, each as `(target thread, signal, clock)`.
     timers: FxHashMap<i32, (Option<Tid>, i32, i32)>,
     /// The `struct sigaction` for SIGSEGV, if the program has installed a handler.
@@ -354,7 +354,7 @@ impl Tracer {
     }
 
     fn add_process(&mut self, process: Tid) -> io::Result<()> {
-        let pidfd = sys::pidfd(process)?;
+        let pidfd = Rc::new(sys::pidfd(process)?);
         self.processes.insert(
             process,
             Process {
@@ -372,6 +372,7 @@ impl Tracer {
         let thread = Thread {
             tid,
             process,
+            pidfd: Rc::clone(&self.processes[&process].pidfd),
             node,
             space,
             state,

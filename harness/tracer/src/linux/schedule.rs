@@ -9,6 +9,7 @@
 use syscalls::Sysno;
 
 use crate::system::Tracer;
+use crate::system::calls::Call;
 use crate::system::clock::{Clock, NEVER};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::proc;
@@ -212,8 +213,8 @@ impl Tracer {
         while is_running {
             match sys::wait() {
                 WaitStatus::Event(stopped_tid, event) if stopped_tid == tid => {
-                    let entry = (event == StopReason::SyscallEntry).then(|| sys::registers(tid));
-                    if entry.is_some_and(|registers| self.ignores(id, registers)) {
+                    let entry = (event == StopReason::SyscallEntry).then(|| self.read_call(id));
+                    if entry.as_ref().is_some_and(|call| self.ignores(call)) {
                         // This stop has canceled the watchdog's interrupt.
                         if watchdog.reason.is_some() {
                             sys::interrupt(tid);
@@ -236,7 +237,7 @@ impl Tracer {
                         );
                     }
                     is_running = match entry {
-                        Some(registers) => self.handle_syscall_entry(id, registers),
+                        Some(call) => self.handle_syscall_entry(call),
                         None => self.handle_stop(id, event),
                     };
                 }
@@ -473,13 +474,17 @@ impl Tracer {
         *self.nondeterminism.entry(source.to_owned()).or_default() += 1;
     }
 
+    /// Returns the system call at whose entry a thread is stopped.
+    fn read_call(&self, id: ThreadId) -> Call {
+        let thread = &self.threads[&id];
+        Call::new(id, thread, sys::registers(thread.tid))
+    }
+
     /// Dispatches a ptrace stop of the running thread. Returns `true` if the thread is still
     /// running.
     fn handle_stop(&mut self, id: ThreadId, event: StopReason) -> bool {
         match event {
-            StopReason::SyscallEntry => {
-                self.handle_syscall_entry(id, sys::registers(self.threads[&id].tid))
-            }
+            StopReason::SyscallEntry => self.handle_syscall_entry(self.read_call(id)),
             StopReason::SyscallExit => self.handle_syscall_exit(id),
             StopReason::Clone | StopReason::Vfork => {
                 self.handle_clone(id, event == StopReason::Vfork)
@@ -627,7 +632,7 @@ impl Tracer {
         for _ in 0..stall.instructions {
             sys::resume(tid, Until::Step, 0);
             let mut event = sys::wait_for_thread(tid);
-            if event == StopReason::SyscallEntry && self.ignores(id, sys::registers(tid)) {
+            if event == StopReason::SyscallEntry && self.ignores(&self.read_call(id)) {
                 sys::resume(tid, Until::Step, 0);
                 event = sys::wait_for_thread(tid);
             }

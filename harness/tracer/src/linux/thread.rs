@@ -8,6 +8,7 @@
 //! ```
 
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use crate::system::calls::{Call, DiskEffect};
 use crate::system::clock::Deadline;
@@ -20,6 +21,8 @@ pub(crate) type ThreadId = u64;
 pub(crate) struct Thread {
     pub(crate) tid: Tid,
     pub(crate) process: Tid,
+    /// A pidfd for `process`.
+    pub(crate) pidfd: Rc<OwnedFd>,
     pub(crate) node: usize,
     /// The identifier of the thread's address space.
     pub(crate) space: u64,

@@ -17,11 +17,11 @@ use swelkie_protocol::CrashPoint;
 
 use super::*;
 use crate::system::disk::{self, DataDir, Disk};
-use crate::system::proc;
 use crate::system::thread::{Continuation, Resume, Wait};
 
 /// A call that affects the data directory.
-struct DiskCall {
+#[derive(Clone)]
+pub(super) struct DiskCall {
     kind: CrashPoint,
     /// The affected file, relative to the data directory.
     path: PathBuf,
@@ -29,7 +29,7 @@ struct DiskCall {
 }
 
 /// The effect of a call on the data directory. Paths lead to the tracee's files through procfs.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) enum DiskEffect {
     /// Creates, renames or removes a directory entry.
     Entries,
@@ -50,16 +50,17 @@ pub(super) fn delay(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 /// Handles `fsync` and `fdatasync`.
 pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let file = proc::fd_metadata(call.tid, call.int_argument(0));
+    if let Some(wait) = tracer.begin_disk_call(call) {
+        return wait;
+    }
+    let file = call.fd_metadata(call.int_argument(0));
     if !file.is_some_and(|file| file.is_file() || file.is_dir()) {
         // Let the kernel return the appropriate error.
         return CallAction::Native;
     }
-    tracer.begin_disk_call(call).unwrap_or_else(|| {
-        // The file may be on the same file system, like the parent of the data directory.
-        tracer.with_disk(call.node, |disk| disk.record_sync(None));
-        CallAction::Return(0)
-    })
+    // The file may be on the same file system, like the parent of the data directory.
+    tracer.with_disk(call.node, |disk| disk.record_sync(None));
+    CallAction::Return(0)
 }
 
 /// Handles `sync` and `syncfs`.
@@ -70,22 +71,26 @@ pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
 impl Tracer {
     /// Returns `true` if a call is intercepted only in case it affects the data directory, and does
     /// not. It must then run as if it had not been intercepted, without any effect on scheduling.
-    pub(crate) fn ignores(&mut self, id: ThreadId, registers: Registers) -> bool {
-        let call = Call::new(id, &self.threads[&id], registers);
-        let node = &mut self.nodes[call.node];
-        let is_disk_only = match registers.syscall_number() {
+    pub(crate) fn ignores(&mut self, call: &Call) -> bool {
+        let node = &self.nodes[call.node];
+        let is_disk_only = match call.registers.syscall_number() {
             SYS_write => {
                 let is_small = call.argument(2) as u32 <= SMALL_WRITE;
                 is_small && !call.is_output() && !node.schedules_all_writes
             }
             number => DISK_ONLY.contains(&number),
         };
-        is_disk_only && (node.data_dir.as_mut()).is_none_or(|dir| classify(dir, &call).is_none())
+        is_disk_only && self.disk_call(call).is_none()
+    }
+
+    fn disk_call<'a>(&mut self, call: &'a Call) -> Option<&'a DiskCall> {
+        let dir = self.nodes[call.node].data_dir.as_mut()?;
+        call.disk_call.get_or_init(|| classify(dir, call)).as_ref()
     }
 
     /// Makes the thread wait for the latency of a call that affects the data directory.
     fn begin_disk_call(&mut self, call: &Call) -> Option<CallAction> {
-        let disk_call = classify(self.nodes[call.node].data_dir.as_mut()?, call)?;
+        let disk_call = self.disk_call(call)?.clone();
         let (wait, deadline) = self.wait_for_disk(call.node, disk_call);
         Some(CallAction::Wait(wait, deadline))
     }
@@ -112,6 +117,10 @@ impl Tracer {
             }
             DiskEffect::SyncAll => self.with_disk(node, Disk::record_sync_all),
             effect => {
+                if let (DiskEffect::Entries, Some(dir)) = (&effect, &mut self.nodes[node].data_dir)
+                {
+                    dir.forget_paths();
+                }
                 let syncs = matches!(effect, DiskEffect::Write { syncs: true, .. });
                 if syncs || self.nodes[node].tracked_directory().is_some() {
                     *continuation = Some(Continuation::Disk(effect));
@@ -192,7 +201,7 @@ fn classify(dir: &mut DataDir, call: &Call) -> Option<DiskCall> {
         SYS_truncate => Some(resize(locate(dir, call, &path(0))?, path(0))),
         SYS_ftruncate | SYS_fallocate => {
             let file = proc::fd_path(call.tid, fd);
-            Some(resize(locate_fd(dir, call, fd)?, file))
+            Some(resize(locate_fd(dir, call, fd, |_| true)?, file))
         }
         SYS_mkdir => entries(dir, call, Create, [path(0)]),
         SYS_mkdirat => entries(dir, call, Create, [path_at(0)]),
@@ -227,9 +236,8 @@ fn write(dir: &mut DataDir, call: &Call, fd: i32, syncs: bool) -> Option<DiskCal
     if !dir.has_writers {
         return None;
     }
-    let path = locate_fd(dir, call, fd)?;
     // A FIFO may be in the directory too.
-    proc::fd_metadata(call.tid, fd).filter(|file| file.is_file())?;
+    let path = locate_fd(dir, call, fd, Metadata::is_file)?;
     // `O_SYNC` includes the bit of `O_DSYNC`.
     let syncs = syncs || (dir.has_sync_writers && proc::has_flag(call.tid, fd, O_DSYNC));
     Some(DiskCall {
@@ -291,7 +299,7 @@ fn entries<const N: usize>(
 fn sync_of_fd(dir: &mut DataDir, call: &Call, fd: i32) -> Option<DiskCall> {
     Some(DiskCall {
         kind: CrashPoint::Sync,
-        path: locate_fd(dir, call, fd)?,
+        path: locate_fd(dir, call, fd, |file| file.is_file() || file.is_dir())?,
         effect: DiskEffect::Sync(proc::fd_path(call.tid, fd)),
     })
 }
@@ -308,12 +316,21 @@ fn path_argument(call: &Call, dir_fd: i32, index: usize) -> PathBuf {
 
 /// Returns the path of `file` relative to the data directory. Only its parent has to exist.
 fn locate(dir: &mut DataDir, call: &Call, file: &Path) -> Option<PathBuf> {
-    let parent = proc::canonical_directory(file.parent()?)?;
-    dir.relative(call.tid, &parent.join(file.file_name()?))
+    let (parent, name) = (file.parent()?, file.file_name()?);
+    if dir.is_root(&parent.metadata().ok()?) {
+        return Some(name.into());
+    }
+    dir.relative(call.tid, &proc::canonical_directory(parent)?.join(name))
 }
 
-fn locate_fd(dir: &mut DataDir, call: &Call, fd: i32) -> Option<PathBuf> {
-    dir.relative(call.tid, &proc::fd_path(call.tid, fd).read_link().ok()?)
+/// Returns the path of an open file relative to the data directory, if it has an accepted type.
+fn locate_fd(
+    dir: &mut DataDir,
+    call: &Call,
+    fd: i32,
+    accepts: fn(&Metadata) -> bool,
+) -> Option<PathBuf> {
+    dir.locate_fd(call.tid, fd, &call.fd_metadata(fd).filter(accepts)?)
 }
 
 /// Returns the offset after the last of the `written` bytes that a call wrote to `fd`. `length` is

@@ -3,7 +3,6 @@
 use std::net::Ipv4Addr;
 
 use super::*;
-use crate::system::proc;
 use crate::system::schedule::Stagnation;
 use crate::system::sys::{StopReason, Until};
 use crate::system::thread::{Continuation, PolledFiles, ReadinessBuffers, Wait};
@@ -348,8 +347,7 @@ impl Tracer {
         interests: Vec<(i32, i16)>,
         results: ReadinessBuffers,
     ) -> PolledFiles {
-        let pidfd = &self.processes[&call.process].pidfd;
-        let duplicate = |&(fd, events)| Some((sys::duplicate_fd(pidfd, fd)?, events));
+        let duplicate = |&(fd, events)| Some((sys::duplicate_fd(&call.pidfd, fd)?, events));
         let duplicates = interests.iter().map(duplicate).collect::<Option<Vec<_>>>();
         let duplicates = duplicates.filter(|_| !self.pidfd_getfd_denied);
         PolledFiles {

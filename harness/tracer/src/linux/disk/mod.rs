@@ -18,17 +18,29 @@ use rand::RngExt as _;
 use swelkie_protocol::{CrashPoint, Rng};
 
 use crate::DiskSettings;
+use crate::system::proc;
 use crate::system::sys::{self, Tid};
 use contents::Contents;
 use model::{Change, Entries, Entry, FileId, MAX_BUFFERED_BYTES, Model};
 
 pub(crate) use model::display;
 
+/// The device and inode numbers of a file.
+type Inode = (u64, u64);
+
+fn inode(file: &Metadata) -> Inode {
+    (file.dev(), file.ino())
+}
+
 /// The data directory as one incarnation of a node uses it.
 pub(crate) struct DataDir {
     pub(crate) settings: DiskSettings,
     /// The directory's path in the node's mount namespace, once it is known.
     mounted_at: Option<PathBuf>,
+    /// The directory's inode, and a handle that prevents its reuse if the node removes it.
+    root: Option<(Inode, File)>,
+    /// The relative paths of the files that the node has used since its last directory operation.
+    paths: BTreeMap<Inode, PathBuf>,
     /// `true` if the node has opened a file in the directory for writing.
     pub(crate) has_writers: bool,
     /// `true` if the node has opened a file with `O_SYNC` or `O_DSYNC`.
@@ -37,7 +49,10 @@ pub(crate) struct DataDir {
 
 impl DataDir {
     pub(crate) fn new(settings: DiskSettings) -> DataDir {
+        let root = File::open(&settings.directory).ok();
         DataDir {
+            root: root.and_then(|root| Some((inode(&root.metadata().ok()?), root))),
+            paths: BTreeMap::new(),
             settings,
             mounted_at: None,
             has_writers: false,
@@ -50,16 +65,43 @@ impl DataDir {
     pub(crate) fn relative(&mut self, tid: Tid, path: &Path) -> Option<PathBuf> {
         if self.mounted_at.is_none() {
             let directory = &self.settings.directory;
-            let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+            let identity = |path: &Path| path.metadata().ok().as_ref().map(inode);
             let is_directory = |ancestor: &&Path| {
                 ancestor.file_name() == directory.file_name()
-                    && identity(&super::proc::rooted(tid, ancestor))
+                    && identity(&proc::rooted(tid, ancestor))
                         .is_some_and(|found| Some(found) == identity(directory))
             };
             self.mounted_at = path.ancestors().find(is_directory).map(Path::to_owned);
         }
         let relative = path.strip_prefix(self.mounted_at.as_ref()?);
         relative.ok().map(Path::to_owned)
+    }
+
+    /// Returns `true` if `file` is the data directory itself.
+    pub(crate) fn is_root(&self, file: &Metadata) -> bool {
+        matches!(self.root, Some((root, _)) if root == inode(file))
+    }
+
+    /// Like [`DataDir::relative`], but for the `file` that thread `tid` has open as `fd`.
+    pub(crate) fn locate_fd(&mut self, tid: Tid, fd: i32, file: &Metadata) -> Option<PathBuf> {
+        if self.is_root(file) {
+            return Some(PathBuf::new());
+        }
+        // The inode of a removed file may be reused, and that of a linked file has several paths.
+        let is_cacheable = file.nlink() == 1;
+        if is_cacheable && let Some(path) = self.paths.get(&inode(file)) {
+            return Some(path.clone());
+        }
+        let path = self.relative(tid, &proc::fd_path(tid, fd).read_link().ok()?)?;
+        if is_cacheable {
+            self.paths.insert(inode(file), path.clone());
+        }
+        Some(path)
+    }
+
+    /// Discards the cached paths before a directory operation takes effect.
+    pub(crate) fn forget_paths(&mut self) {
+        self.paths.clear();
     }
 
     /// Draws the duration of a call in nanoseconds. Only a sync has to wait for the device.
