@@ -4,13 +4,14 @@
 //! stopped, the guard sends it SIGCONT. If the reaper is killed, its descendants are reparented to
 //! the guard, which is the next subreaper, and the guard kills them.
 
+use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::retry_on_intr;
-use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
+use rustix::process::{Pid, Signal, WaitOptions, fchdir, kill_process, waitpid};
 
 use super::channel::{Channel, Received};
 use super::message::{ProcessEvent, SupervisorRequest};
@@ -36,6 +37,11 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
         return Ok(0);
     };
     let has_namespaces = traced_run_dir.is_some() && platform::unshare_namespaces().is_ok();
+    // The sandbox's mounts may hide the path of the temporary directory.
+    let temp_dir = temp_dir.and_then(|path| {
+        let parent = File::open(path.parent()?).ok()?;
+        Some((parent, PathBuf::from(path.file_name()?)))
+    });
     let Some(reaper) = platform::fork()? else {
         let sandbox = traced_run_dir.map(|run_dir| Sandbox::new(run_dir, has_namespaces));
         return Reaper::new(channel, sandbox)?.run().map(|()| 0);
@@ -46,9 +52,11 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     if status > SIGNAL_EXIT_BASE {
         tree::kill_and_reap_all(&platform::signal_stream(signal_hook::consts::SIGCHLD)?)?;
     }
-    if let Some(temp_dir) = temp_dir {
+    if let Some((parent, name)) = temp_dir
+        && fchdir(parent).is_ok()
+    {
         // A node may have made files undeletable. That should not fail the run.
-        let _ = swelkie_store::store::remove_tree(&temp_dir);
+        let _ = swelkie_store::store::remove_tree(&name);
     }
     Ok(status)
 }

@@ -161,7 +161,7 @@ impl Reaper {
 
     fn spawn(&mut self, mut spawn: Spawn, fds: Vec<OwnedFd>) -> io::Result<i32> {
         if let Some(sandbox) = &self.sandbox {
-            sandbox.translate_paths(&mut spawn);
+            sandbox.translate_paths(&mut spawn)?;
         }
         let Ok([stdin, stdout, stderr]) = <[OwnedFd; 3]>::try_from(fds) else {
             return Err(io::Error::other("the open file limit is too low"));

@@ -7,7 +7,7 @@
 use std::ffi::OsStr;
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::fd::{BorrowedFd, OwnedFd};
+use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -38,11 +38,19 @@ impl Sandbox {
     }
 
     /// Rewrites the paths in `spawn` that point into the run directory to their paths in the
-    /// sandbox.
-    pub(super) fn translate_paths(&self, spawn: &mut Spawn) {
+    /// sandbox. Returns an error if the sandbox hides the program or its working directory.
+    pub(super) fn translate_paths(&self, spawn: &mut Spawn) -> io::Result<()> {
         let Some(run_dir) = &self.mounted_run_dir else {
-            return;
+            return Ok(());
         };
+        for path in [Path::new(&spawn.program), &spawn.cwd] {
+            if path.starts_with(MOUNT_POINT) && !path.starts_with(run_dir) {
+                return Err(io::Error::other(format!(
+                    "simulated nodes have their own {MOUNT_POINT}; move {} to another directory",
+                    path.display()
+                )));
+            }
+        }
         let translated = |path: &Path| {
             let relative = path.strip_prefix(run_dir).ok()?;
             Some(Path::new(MOUNT_POINT).join(relative))
@@ -56,6 +64,7 @@ impl Sandbox {
             }
         }
         spawn.env.insert(0, ("TMPDIR".into(), TEMP_DIR.into()));
+        Ok(())
     }
 
     /// Makes the child report itself on `socket`, and then wait for the tracer before `execve`.
@@ -82,6 +91,9 @@ impl Sandbox {
 }
 
 fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
+    // The run directory may be below the mount point, which hides its path.
+    let handle = fs::File::open(run_dir)?;
+    let run_dir = format!("/proc/self/fd/{}", handle.as_raw_fd());
     platform::mount(OsStr::new("tmpfs"), Path::new(MOUNT_POINT))?;
     fs::create_dir(TEMP_DIR)?;
     for entry in fs::read_dir(run_dir)? {
