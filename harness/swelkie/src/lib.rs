@@ -80,6 +80,7 @@ pub mod options;
 pub mod plan;
 pub mod replay;
 pub mod run;
+mod scratch;
 pub mod shrink;
 pub mod suite;
 #[cfg(test)]

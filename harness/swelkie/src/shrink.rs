@@ -327,7 +327,11 @@ pub(crate) fn run_trial(
     schedule: Option<&str>,
     watcher: &mut dyn Watcher,
 ) -> Result<Report, RunError> {
-    let scratch = tempfile::tempdir()?;
+    let scratch = if options.sim {
+        crate::scratch::create()?
+    } else {
+        tempfile::tempdir()?
+    };
     options.store = scratch.path().to_owned();
     (options.keep, options.report) = (Keep::None, false);
     if let Some(schedule) = schedule {
