@@ -625,11 +625,13 @@ impl Tracer {
         true
     }
 
-    /// Single-steps a thread for the explorer, and then suspends it.
+    /// Single-steps a thread for the explorer if it can race, and then suspends it.
     fn stall(&mut self, id: ThreadId, stall: Stall) {
         let (tid, node) = (self.threads[&id].tid, self.threads[&id].node);
         let mut resume = Resume::Run;
-        for _ in 0..stall.instructions {
+        // Stepping is slow, and without concurrency, nothing in the node can tell where it stalls.
+        let can_race = self.has_concurrency(node);
+        for _ in 0..if can_race { stall.instructions } else { 0 } {
             sys::resume(tid, Until::Step, 0);
             let mut event = sys::wait_for_thread(tid);
             if event == StopReason::SyscallEntry && self.ignores(&self.read_call(id)) {
