@@ -169,8 +169,10 @@ pub(crate) fn libstdcxx_patches(library: &[u8]) -> Vec<(u64, Vec<u8>)> {
 
 fn redirect(library: &[u8], replacements: &[(&str, Function)]) -> Vec<(u64, Vec<u8>)> {
     let start = swelkie_clock_begin as Function as usize;
-    let patch = |(name, offset): (String, u64)| {
-        let (_, function) = replacements.iter().find(|(symbol, _)| *symbol == name)?;
+    let patch = |(name, offset): (&[u8], u64)| {
+        let (_, function) = replacements
+            .iter()
+            .find(|(symbol, _)| symbol.as_bytes() == name)?;
         let target = CODE_ADDRESS + (*function as usize - start) as u64;
         let mut jump = vec![0x48, 0xb8]; // movabs rax, target
         jump.extend(target.to_le_bytes());
@@ -185,7 +187,7 @@ fn redirect(library: &[u8], replacements: &[(&str, Function)]) -> Vec<(u64, Vec<
 
 /// Returns the names and offsets of the dynamic symbols that an ELF library defines. Assumes that
 /// file offsets equal load offsets.
-fn dynamic_symbols(elf: &[u8]) -> Vec<(String, u64)> {
+fn dynamic_symbols(elf: &[u8]) -> Vec<(&[u8], u64)> {
     let read_int = |offset: usize, bytes: usize| {
         let mut word = [0; 8];
         word[..bytes].copy_from_slice(&elf[offset..offset + bytes]);
@@ -219,10 +221,7 @@ fn dynamic_symbols(elf: &[u8]) -> Vec<(String, u64)> {
     let symbol = |offset| {
         let name = &elf[string_table + read_int(offset, 4)..];
         let name = name.split(|&byte| byte == 0).next().unwrap_or_default();
-        (
-            String::from_utf8_lossy(name).into_owned(),
-            (read_int(offset + 8, 8) - load) as u64,
-        )
+        (name, (read_int(offset + 8, 8) - load) as u64)
     };
     let defined = |offset: &usize| read_int(offset + 6, 2) != 0;
     (symbol_table..string_table)
@@ -240,7 +239,7 @@ mod tests {
     fn finds_and_patches_host_vdso() {
         let names: Vec<String> = dynamic_symbols(vdso())
             .into_iter()
-            .map(|(name, _)| name)
+            .map(|(name, _)| String::from_utf8_lossy(name).into_owned())
             .collect();
         for name in ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"] {
             assert!(
