@@ -331,7 +331,7 @@ impl Driver<'_> {
         create_data_dir(data_dir, wipe).map_err(|error| {
             Error::with_path("failed to create the data directory", data_dir, error)
         })?;
-        let input = match self.spawn(incarnation_id) {
+        let input = match self.spawn(incarnation_id, wipe) {
             Ok(tracer_index) => {
                 self.nodes[node].process = Some(TracedProcess {
                     incarnation,
@@ -361,7 +361,7 @@ impl Driver<'_> {
     }
 
     /// Spawns a process and attaches the tracer to it. Returns the tracer's index for the process.
-    fn spawn(&mut self, incarnation_id: IncarnationId) -> io::Result<usize> {
+    fn spawn(&mut self, incarnation_id: IncarnationId, is_wiped: bool) -> io::Result<usize> {
         const PIPE_SIZE: usize = 1 << 20;
         let files = &self.nodes[incarnation_id.node].files;
         let paths = NodePaths {
@@ -388,6 +388,7 @@ impl Driver<'_> {
             sync_latency_ns: (Time::ZERO + self.settings.disk_latency).0,
             rng: seed.fork("disk"),
             tracks_unsynced: self.engine.needs_unsynced_changes(),
+            is_wiped,
         };
         let (child_stdin, stdin) = platform::pipe()?;
         let (stdout, child_stdout) = platform::pipe()?;

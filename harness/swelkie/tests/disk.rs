@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
@@ -155,6 +156,33 @@ fn changes_stay_unsynced_after_a_kill() {
                 && report.validity == Validity::Invalid
         };
         assert!((1..=20).any(undoes_creation), "{downtime}");
+    }
+}
+
+#[test]
+fn only_a_wipe_makes_an_empty_directory_durable() {
+    // The first incarnation syncs a file, and then removes it.
+    let script =
+        r#"[ $SWELKIE_INCARNATION != 0 ] || { touch x; sync; rm x; }; exec "$0" node echo"#;
+    let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1s'\nfor = '100ms'\n\
+                    [[fault]]\nkind = 'power'\ntargets = 'n0'\nat = '1200ms'\nfor = '100ms'\n";
+    for wipe in [false, true] {
+        let undoes_removal = |seed| {
+            let run = simulated("echo", "", &[])
+                .schedule(schedule)
+                .with(|options| {
+                    options.target = Target::Binary(Binary {
+                        program: "sh".into(),
+                        args: ["-c", script, env!("CARGO_BIN_EXE_swelkie")]
+                            .map(Into::into)
+                            .into(),
+                        ..Binary::default()
+                    });
+                    (options.seed, options.engine.wipe) = (Seed(seed), wipe);
+                });
+            run.report().faults[1].notes == ["on n0, removal of x was undone"]
+        };
+        assert_eq!((1..=5).any(undoes_removal), !wipe);
     }
 }
 

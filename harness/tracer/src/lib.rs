@@ -104,6 +104,8 @@ pub struct DiskSettings {
     /// `true` to track unsynced changes, for [`Tracer::lose_power`] and [`Tracer::has_unsynced`].
     /// Must be the same for all incarnations of a node.
     pub tracks_unsynced: bool,
+    /// `true` if the caller has emptied the directory for this incarnation.
+    pub is_wiped: bool,
 }
 
 /// The reason why [`Tracer::run`] returned.

@@ -122,10 +122,12 @@ impl Tracer {
         let process = proc::pid_from_pidfd(&tracee.pidfd)?;
         sys::seize(process)?;
         self.cpu.pin_process(process);
-        // The directory is empty after a wipe, which the disk does not know about.
-        if let Some(DiskSettings { directory, .. }) =
-            tracee.disk.as_ref().filter(|disk| disk.tracks_unsynced)
-            && (!self.disks.contains_key(directory) || directory.read_dir()?.next().is_none())
+        if let Some(DiskSettings {
+            directory,
+            is_wiped,
+            ..
+        }) = tracee.disk.as_ref().filter(|disk| disk.tracks_unsynced)
+            && (*is_wiped || !self.disks.contains_key(directory))
         {
             self.disks
                 .insert(directory.clone(), Disk::new(directory.clone())?);
