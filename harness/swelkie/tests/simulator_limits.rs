@@ -89,6 +89,11 @@ fn unmodeled_call_is_unknown() {
 }
 
 #[test]
+fn wakeup_reduces_the_timeout() {
+    assert_verdict("remaining", Validity::Valid, &[]);
+}
+
+#[test]
 fn sigstop_lasts_until_sigcont() {
     assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
     assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);

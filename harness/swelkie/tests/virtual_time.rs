@@ -85,6 +85,20 @@ fn all_runtimes_are_deterministic_over_ten_runs() {
 }
 
 #[test]
+fn run_directory_may_be_in_shared_memory() {
+    let directory = tempfile::tempdir().unwrap();
+    let shared = tempfile::tempdir_in("/dev/shm").unwrap();
+    let line = "test -w echo --sim --node-count 1 --time-limit 1 --no-store --bin";
+    let mut command = program();
+    command.current_dir(&directory).env("TMPDIR", shared.path());
+    command.args(line.split(' '));
+    command.args([env!("CARGO_BIN_EXE_swelkie"), "node", "echo"]);
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(shared.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
 fn programs_see_a_fixed_machine() {
     let directory = tempfile::tempdir().unwrap();
     prepare("host_info.c", directory.path()).expect("a C compiler");

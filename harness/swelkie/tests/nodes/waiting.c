@@ -1,6 +1,7 @@
 // An echo node that waits in an unusual way before its second reply. The argument selects the way.
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -8,7 +9,9 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/resource.h>
+#include <sys/select.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <x86intrin.h>
@@ -57,6 +60,22 @@ static void wait_unusually(void) {
             for (volatile long spins = 0; spins < 100000000; spins++) {}
     }
     if MODE("ioctl") for (int unread = 0; !unread;) ioctl(STDIN_FILENO, FIONREAD, &unread);
+    if MODE("remaining") {
+        // Each wait ends after about 5 ms, and Linux subtracts that time from the timeout.
+        pthread_t thread;
+        pipe(channel);
+        pthread_create(&thread, 0, write_after_delay, 0);
+        struct pollfd entry = {channel[0], POLLIN, 0};
+        struct timespec spec = {0, 100000000};
+        if (syscall(SYS_ppoll, &entry, 1, &spec, 0, 8) != 1 || entry.revents != POLLIN) _exit(1);
+        if (spec.tv_nsec / 1000000 != 94) _exit(2);
+        pipe(channel);
+        pthread_create(&thread, 0, write_after_delay, 0);
+        fd_set set = {0};
+        FD_SET(channel[0], &set);
+        struct timeval value = {0, 100000};
+        if (select(channel[0] + 1, &set, 0, 0, &value) != 1 || value.tv_usec / 1000 != 94) _exit(3);
+    }
     if MODE("fifo") {
         mkfifo("fifo", 0600);
         open("fifo", O_RDONLY);
