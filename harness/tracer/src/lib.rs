@@ -13,7 +13,7 @@
 //!   child processes. When the thread exits for any reason, the kernel kills all tracees.
 //! - That thread must not spawn processes after [`Tracer::run`], unless [`Tracer::poll_tick`] has
 //!   returned `true` since. They would inherit a setting that makes reading the clock fault.
-//! - The first tracer installs a SIGSEGV handler, which passes other faults to the previous handler.
+//! - The first tracer installs a SIGSEGV handler, which passes real faults to its predecessor.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data
 //!   directory take a small amount.
 //! - [`Tracer::nondeterminism`] lists the events that may make the run irreproducible.

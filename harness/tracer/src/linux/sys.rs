@@ -373,7 +373,7 @@ pub(crate) fn pidfd(process: Tid) -> io::Result<OwnedFd> {
     Ok(rustix::process::pidfd_open(pid, PidfdFlags::empty())?)
 }
 
-/// Polls without blocking. Returns `revents` for each file descriptor, which is 0 if it is not ready.
+/// Polls without blocking. Returns `revents` for each file descriptor, or 0 if it is not ready.
 pub(crate) fn poll_ready<'a>(interests: impl Iterator<Item = (&'a OwnedFd, i16)>) -> Vec<u16> {
     let mut polled: Vec<_> = interests
         .map(|(fd, events)| PollFd::new(fd, PollFlags::from_bits_retain(events.cast_unsigned())))
