@@ -10,7 +10,7 @@ use crate::value_table::{ValueId, ValueTable};
 use crate::verdict::Findings;
 
 /// The errors that reveal something about a register's value: codes 20 and 22.
-const KEY_DOES_NOT_EXIST: &str = "key-does-not-exist";
+pub(super) const KEY_DOES_NOT_EXIST: &str = "key-does-not-exist";
 const PRECONDITION_FAILED: &str = "precondition-failed";
 
 /// The key, as JSON, that is used for a history of a single register without keys.

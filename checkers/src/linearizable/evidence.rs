@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use swelkie_protocol::text::{alternatives, counted, short};
 use swelkie_protocol::units::timestamp;
 
-use super::accesses::{Accesses, KeyAccess, NO_KEY};
+use super::accesses::{Accesses, KEY_DOES_NOT_EXIST, KeyAccess, NO_KEY};
 use super::blame::Key;
 use super::chains::{Guarantee, INITIAL};
 use super::keys::{Rejections, Violation};
@@ -216,6 +216,8 @@ impl<'a> Explainer<'a> {
             NO_KEY => "the register".to_owned(),
             key => format!("key {}", short(key)),
         };
+        let error = operation.cause.as_ref();
+        let is_missing_key = error.is_some_and(|error| error.kind == KEY_DOES_NOT_EXIST);
         let action = match entry.call.operation {
             Access::Read(_) if entry.rejected => format!("reported that {key} does not exist"),
             Access::Read(value) => {
@@ -225,6 +227,10 @@ impl<'a> Explainer<'a> {
             Access::Cas(from, to) => {
                 let (from, to) = (self.value(from), self.value(to));
                 format!("set {key} from {from} to {to}")
+            }
+            Access::FailedCas(from) if is_missing_key => {
+                let from = self.value(from);
+                format!("rejected a cas from {from} because {key} does not exist")
             }
             Access::FailedCas(from) => {
                 format!(

@@ -279,3 +279,17 @@ fn transactions_get_no_counter_advice() {
     let advice = cause.and_then(|cause| cause.advice()).unwrap();
     assert!(!advice.contains("per node"), "{advice}");
 }
+
+#[test]
+fn restart_at_the_instant_of_a_reply_is_blamed() {
+    for reply in ["broadcast_ok", "read_ok"] {
+        let faults = format!(
+            "{{ kind = 'restart', targets = 'sender', on = {{ sent.type = '{reply}', times = 5 }} }}"
+        );
+        let run = Run::sim("broadcast", "broken-forgets-on-kill").nodes(1);
+        let run = run.schedule(&format!("fault = [{faults}]"));
+        let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(1)), 1, "");
+        let keys = Vec::from_iter(report.causes.iter().map(|cause| &*cause.key));
+        assert_eq!(keys, ["lost/lost-on-restart"], "{reply}");
+    }
+}

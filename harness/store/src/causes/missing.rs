@@ -16,7 +16,7 @@ use swelkie_protocol::units::timestamp;
 
 use super::{ProvedCause, Records};
 use crate::propagation::{Arrival, Path, Propagation, format_faults, is_responsible};
-use classify::{Classifier, Evidence, LossCause, Outage, incarnation_start, outages};
+use classify::{Classifier, Evidence, LossCause, Outage, outages, outages_after};
 
 /// The maximum number of nodes or faults to list by name.
 const MAX_NAMES: usize = 5;
@@ -398,8 +398,7 @@ impl<'a> Group<'a> {
     }
 
     fn outage_after(&self, arrival: &Arrival) -> Option<Outage> {
-        let since = incarnation_start(self.propagation, arrival);
-        outages(self.propagation, self.records, arrival.endpoint, since).next()
+        outages_after(self.propagation, self.records, arrival).next()
     }
 
     /// Returns the last restart of the node that delivered the value, before the delivery.

@@ -103,17 +103,37 @@ pub(super) fn outages<'a>(
     node: usize,
     since: Nanos,
 ) -> impl Iterator<Item = Outage> + 'a {
+    let all = all_outages(propagation, records, node);
+    all.filter(move |outage| outage.restart.is_none_or(|time| since < time))
+}
+
+/// Returns the outages of the recipient after `arrival`. This compares incarnations, because an
+/// arrival and a restart can have the same time.
+pub(super) fn outages_after<'a>(
+    propagation: &'a Propagation,
+    records: &'a Records<'a>,
+    arrival: &Arrival,
+) -> impl Iterator<Item = Outage> + use<'a> {
+    all_outages(propagation, records, arrival.endpoint).skip(arrival.incarnation.saturating_sub(1))
+}
+
+fn all_outages<'a>(
+    propagation: &'a Propagation,
+    records: &'a Records<'a>,
+    node: usize,
+) -> impl Iterator<Item = Outage> + 'a {
     let (starts, name) = (
         propagation.incarnations(node),
         &propagation.endpoints()[node],
     );
     let ends = starts.iter().skip(1).copied().map(Some);
     let ends = ends.chain(stayed_down(records, node).then_some(None));
-    let outages = starts.iter().zip(ends);
-    let outages = outages.filter(move |(_, restart)| restart.is_none_or(|time| since < time));
-    outages.map(move |(&start, restart)| {
+    let outages = starts.iter().zip(ends).enumerate();
+    outages.map(move |(index, (&start, restart))| {
         // Without latency, a fault has the same time as the restart that follows it.
-        let during = |time: Nanos| start < time && restart.is_none_or(|restart| time <= restart);
+        let during = |time: Nanos| {
+            (index == 0 || start < time) && restart.is_none_or(|restart| time <= restart)
+        };
         let took_down = |&index: &usize| {
             let time = records.faults[index].took_down(name.as_str());
             time.is_some_and(|time| during(time.nanos()))
@@ -128,23 +148,17 @@ pub(super) fn outages<'a>(
     })
 }
 
-/// Returns the start of the incarnation that `arrival` reached. Unlike the time of the arrival, it
-/// is always earlier than the next restart.
-pub(super) fn incarnation_start(propagation: &Propagation, arrival: &Arrival) -> Nanos {
-    let starts = &propagation.incarnations(arrival.endpoint)[..arrival.incarnation];
-    starts.last().copied().unwrap_or(0)
-}
-
 /// Returns `true` if the endpoint is a node that crashed or was killed permanently.
 fn stayed_down(records: &Records, endpoint: usize) -> bool {
     (records.history.nodes.get(endpoint)).is_some_and(|node| !node.checked)
 }
 
-/// The invocation and completion times of a successful read.
+/// A successful read.
 #[derive(Clone, Copy)]
 struct Read {
     invoked: Nanos,
     completed: Nanos,
+    incarnation: u32,
 }
 
 pub(super) struct Classifier<'a> {
@@ -177,7 +191,11 @@ impl<'a> Classifier<'a> {
             for &value in diff.removed.iter().filter(|value| missing.contains(value)) {
                 last_returned.insert((value, node), reads[node].len() - 1);
             }
-            reads[node].push(Read { invoked, completed });
+            reads[node].push(Read {
+                invoked,
+                completed,
+                incarnation: read.incarnation,
+            });
             if read.phase == Phase::Final {
                 final_reads[node] = invoked;
             }
@@ -231,11 +249,14 @@ impl<'a> Classifier<'a> {
         let reads = &self.reads[node];
         let returned = self.last_returned.get(&(path.value_id, node)).copied();
         let last_returned = returned.map(|index| reads[index].invoked);
-        let since = incarnation_start(self.propagation, received).max(last_returned.unwrap_or(0));
+        let since = last_returned.unwrap_or(0);
         let mut later = reads[returned.map_or(0, |index| index + 1)..].iter();
         let absent = later.find(|read| read.invoked > since.max(received.at_ns));
         let until = absent.map_or(Nanos::MAX, |read| read.completed);
-        let outages: Vec<Outage> = (self.outages(node, since))
+        let same_incarnation = (returned.zip(absent))
+            .is_some_and(|(index, absent)| reads[index].incarnation == absent.incarnation);
+        let outages: Vec<Outage> = outages_after(self.propagation, self.records, received)
+            .filter(|outage| !same_incarnation && outage.restart.is_none_or(|time| since <= time))
             .take_while(|outage| outage.restart.is_some_and(|time| time <= until))
             .collect();
         let cause = match outages.is_empty() {
@@ -349,8 +370,7 @@ impl<'a> Classifier<'a> {
             // A restart is to blame only if every possible sender had one.
             let senders = border.iter().filter(|&&peer| !is_down(peer)).map(|&peer| {
                 let received = &path.arrivals[path.first_arrival(peer)?];
-                let since = incarnation_start(self.propagation, received);
-                self.outages(peer, since).next()
+                outages_after(self.propagation, self.records, received).next()
             });
             let restarts: Option<Vec<Outage>> = senders.collect();
             let first = restarts.and_then(|restarts| restarts.into_iter().next());
