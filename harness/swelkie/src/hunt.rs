@@ -304,8 +304,9 @@ impl Hunt {
         }
     }
 
-    /// Merges each finding that has no proved cause into a finding with which it shared a run. For
-    /// example, one lost update shows as many different cycles of transactions.
+    /// Merges each finding that has no proved cause into a finding with which it shared a run, or
+    /// that explains the same anomaly. For example, one lost update shows as many different cycles
+    /// of transactions.
     fn merge_symptoms(&mut self) {
         let findings = &mut self.findings;
         findings.sort_by_key(|finding| {
@@ -360,6 +361,7 @@ impl Finding {
         }
         !self.is_explained()
             && self.hazard == other.hazard
-            && !self.companions.is_disjoint(&other.companions)
+            && (!self.companions.is_disjoint(&other.companions)
+                || other.reason.split('/').next() == Some(&*self.reason))
     }
 }

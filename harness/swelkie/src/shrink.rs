@@ -367,3 +367,8 @@ fn expected_operations(options: &Options) -> f64 {
         Rate::Max => f64::INFINITY,
     }
 }
+
+/// Rounds a positive number to two significant digits, so that it prints without noise.
+pub(crate) fn two_digits(number: f64) -> f64 {
+    format!("{number:.1e}").parse().expect("a number")
+}

@@ -31,7 +31,11 @@ fn reproduce(directory: &Path, finding: &Value, node: &str) -> Option<i32> {
 #[test]
 fn correct_nodes_have_no_findings() {
     let directory = tempfile::tempdir().unwrap();
-    for node in ["lin-kv --builtin raft", "broadcast --builtin flood-retry"] {
+    for node in [
+        "lin-kv --builtin raft",
+        "broadcast --builtin flood-retry",
+        "broadcast --builtin flood-retry:retry=40s",
+    ] {
         let results = hunt(directory.path(), &format!("--stress-count 15 -w {node}"));
         assert_eq!(results["exit_status"], 0, "{:#}", results["findings"]);
         let coverage = &results["coverage"];
@@ -55,6 +59,13 @@ fn reproducer_is_a_regression_test() {
 fn lost_update_is_one_finding() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w txn-list-append --builtin broken-lost-update --stress-count 10";
+    only_finding(&hunt(directory.path(), flags));
+}
+
+#[test]
+fn explained_and_unexplained_runs_are_one_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w g-counter --builtin broken-counter-loses-add --stress-count 25";
     only_finding(&hunt(directory.path(), flags));
 }
 

@@ -162,7 +162,11 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
             sizes: [&shrunk.original, &shrunk.minimized].map(FailingRun::to_string),
             shrink_command: unfinished
                 .map(|run| format!("{} shrink {}", quote(program), quote(run))),
-            notes: notes(finding, hazard.is_some(), given.nemesis.is_none()),
+            notes: notes(
+                finding,
+                hazard.is_some(),
+                given.nemesis.is_none() && given.faults.is_none(),
+            ),
             report,
         });
     }

@@ -1,4 +1,4 @@
-//! The profile of a node: its timers, message types and disk use in a fault-free run.
+//! The profile of a node: its timers, message types, disk use and speed of recovery.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -6,14 +6,19 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 use std::time::Duration;
 
+use swelkie_engine::Recovery;
 use swelkie_protocol::Header;
 use swelkie_store::journal::{Event, InFlight, Lines};
+use swelkie_workloads::registry as workloads;
 
 use crate::options::{Keep, Options, Target};
 use crate::run::{RunError, Watcher};
+use crate::shrink::run_trial;
 
 /// The maximum number of message types in a profile.
 const MAX_TYPES: usize = 64;
+/// The longest recovery that a profile waits for, in time scales.
+const MAX_RECOVERY_SCALES: u32 = 600;
 /// The nanoseconds after a delivery within which a send counts as a reaction to the delivery.
 const REACTION_TIME: u64 = 2_000_000;
 
@@ -22,6 +27,9 @@ const REACTION_TIME: u64 = 2_000_000;
 pub struct Profile {
     /// The period of the node's timers, such as an election timeout or a gossip interval.
     pub time_scale: Duration,
+    /// The time that the nodes took to agree after a partition, or zero if they did not. This
+    /// reveals retry timers, which a fault-free run does not.
+    pub recovery_time: Duration,
     /// The number of messages of each type that nodes sent to other nodes or services.
     pub peer_messages: BTreeMap<String, u64>,
     /// The number of messages of each type that nodes sent to clients, except during startup.
@@ -37,6 +45,7 @@ impl Default for Profile {
     fn default() -> Profile {
         Profile {
             time_scale: Profile::DEFAULT_TIME_SCALE,
+            recovery_time: Duration::ZERO,
             peer_messages: BTreeMap::new(),
             replies: BTreeMap::new(),
             has_peer_traffic: false,
@@ -52,7 +61,7 @@ impl Profile {
     /// Simulates a run with `options`, but without faults, and returns the profile of its nodes.
     ///
     /// If the run is undecided, for example because no leader was elected in time, it is repeated
-    /// once with a longer time limit.
+    /// once with a longer time limit. In simulation, a further run measures the recovery time.
     ///
     /// # Errors
     /// Returns an error if the run cannot be started or its journal cannot be read.
@@ -78,6 +87,9 @@ impl Profile {
         };
         let has_data = |node| has_entries(&directory.join("nodes").join(node).join("data"));
         profile.is_diskless = is_program && !options.nodes.iter().any(has_data);
+        if options.sim && profile.has_peer_traffic && report.exit_status == 0 {
+            profile.recovery_time = measure_recovery(options, profile.time_scale, watcher)?;
+        }
         Ok(profile)
     }
 
@@ -141,6 +153,29 @@ impl Profile {
         }
         Ok(profile)
     }
+}
+
+/// Isolates one node during all operations, and returns the time until the final reads agree.
+fn measure_recovery(
+    mut options: Options,
+    time_scale: Duration,
+    watcher: &mut dyn Watcher,
+) -> Result<Duration, RunError> {
+    let workload = workloads::build(&options.workload, &workloads::Options::default());
+    if !workload.is_ok_and(|workload| workload.final_invocation(0, 0).is_some()) {
+        return Ok(Duration::ZERO);
+    }
+    options.time_limit /= 4;
+    options.recovery = Recovery {
+        timeout: time_scale * MAX_RECOVERY_SCALES,
+        fixed: false,
+    };
+    let schedule = r#"fault = [{ kind = "partition", targets = "one" }]"#;
+    let milestones = run_trial(options, Some(schedule), watcher)?.milestones;
+    let times = milestones.recovered.zip(milestones.healed);
+    Ok(times.map_or(Duration::ZERO, |(recovered, healed)| {
+        recovered.since(healed)
+    }))
 }
 
 fn is_client(name: &str) -> bool {

@@ -10,7 +10,7 @@ use swelkie_network::Latency;
 use swelkie_network::faults::{Fault, Participants, Reactive, Schedule};
 use swelkie_store::report::Report;
 
-use super::{FailingRun, Setup, expected_operations};
+use super::{FailingRun, Setup, expected_operations, two_digits};
 use crate::options::Options;
 
 type Reduction = fn(&FailingRun) -> Vec<Setup>;
@@ -197,7 +197,7 @@ fn lower_rate(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
     };
     let slower = [16.0, 8.0, 4.0, 2.0].map(|divisor| {
         let mut slower = setup.clone();
-        slower.options.rate = Rate::PerSecond(round_to_two_digits(rate / divisor));
+        slower.options.rate = Rate::PerSecond(two_digits(rate / divisor));
         slower
     });
     let has_operations = |setup: &Setup| expected_operations(&setup.options) >= 1.0;
@@ -281,12 +281,6 @@ fn subsets<T: Clone>(all: &[T]) -> Vec<Vec<T>> {
 fn round_up(time: Duration) -> Duration {
     let units = time.as_nanos().div_ceil(10_000_000);
     Duration::from_millis(10).saturating_mul(u32::try_from(units).unwrap_or(u32::MAX))
-}
-
-/// Rounds to two significant digits.
-fn round_to_two_digits(rate: f64) -> f64 {
-    let digit = 10f64.powf(rate.log10().floor() - 1.0);
-    (rate / digit).round() * digit
 }
 
 #[cfg(test)]

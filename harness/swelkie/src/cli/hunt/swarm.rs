@@ -36,6 +36,7 @@ use crate::cli::test_options::{Setting, Syntax, TestOptions, value, values};
 use crate::hunt::Profile;
 use crate::input::InputFile;
 use crate::options::Options;
+use crate::shrink::two_digits;
 
 /// The kinds of fault that a hunt injects only if `--nemesis` names them.
 const OPT_IN_KINDS: [FaultKind; 3] = [Stop, Latency, Bandwidth];
@@ -113,8 +114,7 @@ pub(super) fn draw(
 ) -> Configuration {
     let rng = &mut Seed(seed).fork("swarm");
     let is_swarm = stage == Stage::Swarm;
-    let latency = value(&given.latency).unwrap_or_default();
-    let scale = profile.time_scale.max(latency * 4).as_secs_f64();
+    let scale = time_scale(profile, given);
     // Files and per-node programs may fit only one number of nodes.
     let names_nodes = given.faults.is_some()
         || given.topology.is_some()
@@ -140,7 +140,7 @@ pub(super) fn draw(
     let gap = value(&given.nemesis_interval).map(|interval| interval.as_secs_f64());
     let drawn = TestOptions {
         node_count: setting(nodes.len()),
-        ..draw_flags(stage, &load, &mix, scale, given, rng)
+        ..draw_flags(stage, &load, &mix, profile, given, rng)
     };
     let mut options = given.or(&drawn);
     options.nemesis_interval = None;
@@ -180,6 +180,12 @@ fn nodes(given: &TestOptions, default_count: usize) -> Vec<String> {
         true => node_names(value(&given.node_count).unwrap_or(default_count)),
         false => names,
     }
+}
+
+/// Returns the node's time scale in seconds, which a high `--latency` stretches.
+fn time_scale(profile: &Profile, given: &TestOptions) -> f64 {
+    let latency = value(&given.latency).unwrap_or_default();
+    profile.time_scale.max(latency * 4).as_secs_f64()
 }
 
 /// Returns the kinds of fault that can be injected.
@@ -227,16 +233,19 @@ fn draw_flags(
     stage: Stage,
     load: &Load,
     mix: &Mix,
-    scale: f64,
+    profile: &Profile,
     given: &TestOptions,
     rng: &mut Rng,
 ) -> TestOptions {
+    let scale = time_scale(profile, given);
     let rate = match value(&given.rate) {
         Some(Rate::PerSecond(rate)) => rate,
         _ => two_digits(load.operations / load.time_limit.max(scale)),
     };
     // Retries with exponential backoff can pause for about as long as the faults have lasted.
     let mut recovery = (50.0 * scale).max(10.0) + 2.0 * load.time_limit;
+    // Under other faults, a value may need several retries, or one on each of several hops.
+    recovery += 5.0 * profile.recovery_time.as_secs_f64();
     if mix.conditions.contains(&Clock) {
         // A retry that is due at a time of day is late if the clock has stepped back.
         recovery += MAX_CLOCK_STEP * scale;
@@ -288,11 +297,6 @@ fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
 fn pick_weighted<T: Clone>(rng: &mut Rng, choices: &[(T, f64)]) -> T {
     let chosen = choices.choose_weighted(rng, |(_, weight)| *weight);
     chosen.expect("a weight is positive").0.clone()
-}
-
-/// Rounds a positive number to two significant digits.
-fn two_digits(number: f64) -> f64 {
-    format!("{number:.1e}").parse().expect("a number")
 }
 
 /// Formats `seconds` in whole milliseconds or, below 10 ms, with two significant digits.

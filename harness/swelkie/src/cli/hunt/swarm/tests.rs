@@ -22,7 +22,7 @@ fn profile(millis: u64) -> Profile {
         peer_messages: [("vote".into(), 2), ("append".into(), 400)].into(),
         replies: [("write_ok".into(), 30)].into(),
         has_peer_traffic: true,
-        is_diskless: false,
+        ..Profile::default()
     }
 }
 
