@@ -2,13 +2,16 @@
 //!
 //! A [`Latency`] is the user-facing form, such as `100ms exponential`. A [`Sampler`] precomputes
 //! the distribution's parameters, so that drawing a sample takes a few nanoseconds.
+//!
+//! Samples are computed with the `libm` crate. The system's `exp` and `pow`, which `rand_distr` uses
+//! for lognormal and Pareto samples, round differently on each platform.
 
 use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
-use rand::distr::Uniform;
-use rand_distr::{Distribution, Exp, LogNormal, Normal, Pareto};
+use rand::distr::{OpenClosed01, Uniform};
+use rand_distr::{Distribution, Exp, Normal};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use swelkie_protocol::Rng;
@@ -234,17 +237,20 @@ impl Latency {
             LatencyShape::LogNormal { sd } => {
                 // sd² = (e^σ² − 1)·mean² and mean = e^(μ + σ²/2).
                 let ratio = sd.as_nanos() as f64 / mean;
-                let variance = (ratio * ratio).ln_1p();
-                let mu = mean.ln() - variance / 2.0;
+                let variance = libm::log1p(ratio * ratio);
+                let mu = libm::log(mean) - variance / 2.0;
                 Sampler::LogNormal(
-                    LogNormal::new(mu, variance.sqrt()).expect("the parameters are finite"),
+                    Normal::new(mu, variance.sqrt()).expect("the parameters are finite"),
                 )
             }
             LatencyShape::Pareto { alpha } => {
                 assert!(alpha > 1.0, "Pareto alpha must be above 1, found {alpha}");
                 // mean = scale·α/(α − 1).
                 let scale = mean * (alpha - 1.0) / alpha;
-                Sampler::Pareto(Pareto::new(scale, alpha).expect("the scale is positive"))
+                Sampler::Pareto {
+                    scale,
+                    exponent: -1.0 / alpha,
+                }
             }
         }
     }
@@ -309,9 +315,14 @@ pub enum Sampler {
     /// Normal. Negative samples are clamped to 0.
     Normal(Normal<f64>),
     /// Lognormal, parameterized by the mean and standard deviation of the logarithm.
-    LogNormal(LogNormal<f64>),
-    /// Pareto, parameterized by its scale and tail index.
-    Pareto(Pareto<f64>),
+    LogNormal(Normal<f64>),
+    /// Pareto.
+    Pareto {
+        /// The smallest sample.
+        scale: f64,
+        /// The negative reciprocal of the tail index.
+        exponent: f64,
+    },
 }
 
 impl Sampler {
@@ -323,8 +334,10 @@ impl Sampler {
             Sampler::Uniform(uniform) => uniform.sample(rng),
             Sampler::Exponential(exponential) => exponential.sample(rng) as u64,
             Sampler::Normal(normal) => normal.sample(rng) as u64,
-            Sampler::LogNormal(lognormal) => lognormal.sample(rng) as u64,
-            Sampler::Pareto(pareto) => pareto.sample(rng) as u64,
+            Sampler::LogNormal(logarithm) => libm::exp(logarithm.sample(rng)) as u64,
+            Sampler::Pareto { scale, exponent } => {
+                (scale * libm::pow(OpenClosed01.sample(rng), *exponent)) as u64
+            }
         }
     }
 }
