@@ -9,14 +9,17 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rustix::event::{PollFd, PollFlags};
 use swelkie_store::check::external::{CheckerEnd, CheckerOutput};
 
-use crate::platform::{self, Poller};
+use crate::platform;
 use crate::programs::StderrLog;
 use crate::supervisor::{IncarnationId, ProcessEvent, Spawn, Supervisor};
 
 /// The number of bytes of stdout that are kept.
 const MAX_STDOUT_LEN: usize = 64 << 10;
+/// The number of reads that empty a pipe of the maximum capacity, 1 MiB.
+const MAX_FINAL_READS: usize = 16;
 /// The maximum time between checks for an interruption.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -49,10 +52,8 @@ impl Checker {
         stop: &mut dyn FnMut() -> Option<i32>,
     ) -> io::Result<CheckerOutput> {
         let mut supervisor = Supervisor::start(None, None)?;
-        let mut poller = Poller::new()?;
-        poller.add_reader(supervisor.fd(), 0)?;
-        let (mut stdout_pipe, child_stdout) = OutputPipe::open(&poller)?;
-        let (mut stderr_pipe, child_stderr) = OutputPipe::open(&poller)?;
+        let (stdout_pipe, child_stdout) = OutputPipe::open()?;
+        let (stderr_pipe, child_stderr) = OutputPipe::open()?;
         let spawn = Spawn {
             incarnation_id: IncarnationId {
                 node: 0,
@@ -67,15 +68,17 @@ impl Checker {
         let stdin = File::open("/dev/null")?.into();
         supervisor.spawn(spawn, [stdin, child_stdout, child_stderr])?;
 
+        let mut pipes = [stdout_pipe, stderr_pipe];
         let mut stdout = Vec::new();
         let mut stderr = StderrLog::create(PathBuf::new(), false)?;
         // Reads one chunk from each pipe. Returns `true` if there was any output.
-        let mut read_output = |poller: &Poller| -> io::Result<bool> {
-            let (out, err) = (stdout_pipe.read(poller)?, stderr_pipe.read(poller)?);
-            stdout.extend(out.iter().take(MAX_STDOUT_LEN - stdout.len()));
-            stderr.write(err)?;
-            Ok(!out.is_empty() || !err.is_empty())
-        };
+        let mut read_output =
+            |[stdout_pipe, stderr_pipe]: &mut [OutputPipe; 2]| -> io::Result<bool> {
+                let (out, err) = (stdout_pipe.read()?, stderr_pipe.read()?);
+                stdout.extend(out.iter().take(MAX_STDOUT_LEN - stdout.len()));
+                stderr.write(err)?;
+                Ok(!out.is_empty() || !err.is_empty())
+            };
         let start = platform::uptime();
         let end = loop {
             match supervisor.poll_event()? {
@@ -89,12 +92,18 @@ impl Checker {
             if platform::uptime() - start >= self.timeout {
                 break CheckerEnd::TimedOut(self.timeout);
             }
-            poller.wait(POLL_INTERVAL)?;
-            read_output(&poller)?;
+            let open_pipes = pipes.iter().filter_map(|pipe| pipe.fd.as_ref());
+            let fds = open_pipes.map(|fd| PollFd::new(fd, PollFlags::IN));
+            supervisor.wait(fds.collect(), Some(POLL_INTERVAL))?;
+            read_output(&mut pipes)?;
         };
-        // No writer remains after this, so the rest of the output is finite.
         supervisor.shut_down()?;
-        while read_output(&poller)? {}
+        // Outside Linux, a descendant may have escaped and may keep writing.
+        for _ in 0..MAX_FINAL_READS {
+            if !read_output(&mut pipes)? {
+                break;
+            }
+        }
         Ok(CheckerOutput {
             name: self.name.clone(),
             end,
@@ -111,11 +120,10 @@ struct OutputPipe {
 }
 
 impl OutputPipe {
-    /// Creates a pipe that wakes `poller`. Also returns the write end.
-    fn open(poller: &Poller) -> io::Result<(OutputPipe, OwnedFd)> {
+    /// Creates a nonblocking pipe. Also returns the write end.
+    fn open() -> io::Result<(OutputPipe, OwnedFd)> {
         let (reader, writer) = platform::pipe()?;
         platform::set_nonblocking(&reader)?;
-        poller.add_reader(&reader, 0)?;
         let pipe = OutputPipe {
             fd: Some(reader),
             buffer: vec![0; 1 << 16],
@@ -124,11 +132,10 @@ impl OutputPipe {
     }
 
     /// Returns the next chunk without blocking. The chunk is empty if no data is available.
-    fn read(&mut self, poller: &Poller) -> io::Result<&[u8]> {
+    fn read(&mut self) -> io::Result<&[u8]> {
         let Some(fd) = &self.fd else { return Ok(&[]) };
         let len = platform::read(fd, &mut self.buffer)?;
         if len == Some(0) {
-            poller.remove(fd)?;
             self.fd = None;
         }
         Ok(&self.buffer[..len.unwrap_or(0)])

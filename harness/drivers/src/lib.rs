@@ -32,6 +32,7 @@
 
 pub mod builtin;
 pub mod checker;
+mod linux;
 pub mod live;
 pub(crate) mod platform;
 pub mod programs;

@@ -20,7 +20,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rand::Rng as _;
-use rustix::event::{PollFd, PollFlags, poll};
 use swelkie_engine::{ASSERTION_MARKER, Engine, Exit, Input, Output};
 use swelkie_protocol::text::{counted, list};
 use swelkie_protocol::{CrashPoint, Rng, Time};
@@ -114,6 +113,14 @@ struct Driver<'a> {
     /// Nodes that the tracer throttled because they never became idle.
     throttled: BTreeSet<usize>,
     log_error: Option<String>,
+}
+
+/// Returns `true` if this platform can simulate programs, which only x86-64 Linux can.
+///
+/// A system's security policy may still deny `ptrace`, in which case [`run`] returns an error.
+#[must_use]
+pub fn is_available() -> bool {
+    swelkie_tracer::IS_SUPPORTED && crate::linux::is_enabled()
 }
 
 /// Runs `engine` against traced processes until it finishes. No process of the run remains when
@@ -427,13 +434,7 @@ impl Driver<'_> {
                 }
                 // The exit of an earlier incarnation, which the tracer has already reported.
                 Some(_) => {}
-                None => {
-                    let mut fds = [PollFd::from_borrowed_fd(
-                        self.supervisor.fd(),
-                        PollFlags::IN,
-                    )];
-                    rustix::io::retry_on_intr(|| poll(&mut fds, None))?;
-                }
+                None => self.supervisor.wait(Vec::new(), None)?,
             }
         }
     }

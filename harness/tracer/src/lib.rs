@@ -53,6 +53,9 @@ use swelkie_protocol::Rng;
 
 pub use system::{Tracer, wait_for_tracer};
 
+/// `true` on the platform that the tracer supports, x86-64 Linux.
+pub const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+
 /// A random number generator that fills a buffer with bytes.
 pub type RandomSource = Box<dyn FnMut(&mut [u8])>;
 
@@ -144,6 +147,7 @@ pub enum Exit {
 /// namespace.
 pub const HOST_PIDS: &str = "programs see the host's PIDs";
 /// The source of nondeterminism for systems on which ASLR cannot be disabled.
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 const ASLR_ENABLED: &str = "address space layout randomization cannot be disabled";
 
 /// The number of CPUs that programs see on every host. Runtimes size their thread pools by it.

@@ -1,5 +1,6 @@
 //! Checks that a program that uses every kind of blocking call behaves the same traced and
 //! natively.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 use std::io::{Read, Write};
 use std::os::fd::{AsFd, OwnedFd};

@@ -140,10 +140,12 @@ impl<C: Core> Driver<'_, C> {
         input: Input,
         now: Time,
     ) -> Result<(), Error> {
-        let process = self.process(id).filter(|process| process.exit.is_none());
+        let process = self
+            .process(id)
+            .filter(|process| process.exit.is_none() && !process.signaled);
         // The process may have exited even though the supervisor has not reported that yet.
-        let entry = process.and_then(|process| platform::process(process.pid?));
-        match entry.is_some_and(|entry| entry.is_alive()) {
+        let pid = process.and_then(|process| process.pid);
+        match pid.is_some_and(platform::is_alive) {
             true => self.input(now, input),
             false => Ok(()),
         }

@@ -9,7 +9,6 @@ use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FallocateFlags, fallocate};
 use swelkie_engine::Input;
 
 use super::NodeCommand;
@@ -121,9 +120,8 @@ impl AntithesisFile {
         let skipped = unread.saturating_sub(MAX_BYTES);
         self.offset += read as u64 + skipped;
         if self.offset - self.released > MAX_BYTES {
-            // Truncating would race with the writer. Few file systems cannot punch holes.
-            let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            let _ = fallocate(&file, flags, 0, self.offset);
+            // Truncating would race with the writer.
+            crate::linux::punch_hole(&file, self.offset);
             self.released = self.offset;
         }
         Ok(skipped)
@@ -175,7 +173,8 @@ mod tests {
             file.write_all(&line).unwrap();
             assert_eq!(read(&mut reader, false), [""; 0]);
         }
-        assert!(file.metadata().unwrap().blocks() * 512 < MAX_BYTES);
+        let is_released = file.metadata().unwrap().blocks() * 512 < MAX_BYTES;
+        assert!(is_released || !crate::linux::is_enabled());
         file.write_all(&line.repeat(17)).unwrap();
         assert_eq!(read(&mut reader, false), ["lost"]);
         file.write_all(b"assert\n").unwrap();

@@ -146,16 +146,16 @@ pub enum ProgramError {
     /// The file is empty.
     #[error("{0} is an empty file, expected a program")]
     EmptyFile(PathBuf),
-    /// The file has neither an ELF header nor a shebang line.
+    /// The file is not in the executable format of this system, and has no shebang line.
     #[error(
-        "{0} is neither an ELF executable nor a script; a script must start with a shebang \
-         line such as #!/usr/bin/env python3"
+        "{0} is neither an executable for this operating system nor a script; a script must start \
+         with a shebang line such as #!/usr/bin/env python3"
     )]
     UnknownFormat(PathBuf),
     /// The shebang line ends with a carriage return.
     #[error(
         "{0} has Windows line endings (CRLF), so its shebang line names an interpreter that \
-         does not exist; run `sed -i 's/\\r$//' {0}`"
+         does not exist; run `perl -pi -e 's/\\r$//' {0}`"
     )]
     CrlfShebang(PathBuf),
     /// The interpreter named by the shebang line does not exist.
@@ -278,7 +278,7 @@ fn check_format(file: &Path) -> Result<(), ProgramError> {
         return Err(ProgramError::EmptyFile(file.to_owned()));
     }
     let Some(rest) = header.strip_prefix(b"#!") else {
-        if header.starts_with(b"\x7fELF") || has_binfmt_misc_formats() {
+        if is_native_executable(&header) || has_binfmt_misc_formats() {
             return Ok(());
         }
         return Err(ProgramError::UnknownFormat(file.to_owned()));
@@ -297,6 +297,20 @@ fn check_format(file: &Path) -> Result<(), ProgramError> {
         });
     }
     Ok(())
+}
+
+/// Returns `true` if `header` starts with the magic number of this system's executables.
+fn is_native_executable(header: &[u8]) -> bool {
+    let magic_numbers: &[&[u8]] = match cfg!(target_vendor = "apple") {
+        // 64-bit Mach-O, and universal binaries with 32-bit or 64-bit offsets.
+        true => &[
+            b"\xcf\xfa\xed\xfe",
+            b"\xca\xfe\xba\xbe",
+            b"\xca\xfe\xba\xbf",
+        ],
+        false => &[b"\x7fELF"],
+    };
+    magic_numbers.iter().any(|magic| header.starts_with(magic))
 }
 
 /// Returns `true` if `binfmt_misc` has any executable formats registered, such as Java or Wine.
@@ -349,6 +363,11 @@ mod tests {
         assert_eq!(resolve("far").unwrap(), "bin/far");
         assert_eq!(resolve("folder").unwrap(), "bin/folder");
         assert!(resolve("./far").is_err());
+    }
+
+    #[test]
+    fn accepts_native_executables() {
+        check_format(&std::env::current_exe().unwrap()).unwrap();
     }
 
     #[test]

@@ -1,73 +1,84 @@
-//! A channel of JSON messages and file descriptors (`SCM_RIGHTS`) over a `SOCK_SEQPACKET` socket.
+//! A channel of JSON messages and file descriptors (`SCM_RIGHTS`) over a Unix stream socket.
 //!
-//! Sending never blocks: a packet that does not fit is queued until the socket is writable. If both
-//! sides could block in `sendmsg`, they could deadlock.
+//! A frame is the length of a JSON value, followed by the value. File descriptors are sent with the
+//! first byte of a frame. The receiver never reads past the end of a frame, so descriptors cannot
+//! be attributed to the wrong message, and the socket is readable while a message is pending.
+//!
+//! Sending never blocks: data that does not fit is queued until the socket is writable. If both
+//! sides could block in `sendmsg`, they could deadlock. The socket holds only 8 KiB on macOS.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixStream;
 
-use rustix::io::Errno;
+use rustix::event::{PollFd, PollFlags};
+use rustix::io::{Errno, FdFlags, fcntl_setfd};
 use rustix::net::{
-    AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, ReturnFlags,
-    SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags, SocketType, recvmsg,
-    sendmsg, socketpair, sockopt,
+    RecvAncillaryBuffer, RecvAncillaryMessage, ReturnFlags, SendAncillaryBuffer,
+    SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::platform;
+use crate::{linux, platform};
 
-/// The maximum number of file descriptors per packet: stdin, stdout and stderr.
+/// The maximum number of file descriptors per message: stdin, stdout and stderr.
 const MAX_FDS: usize = 3;
-/// The maximum packet size in bytes. The kernel's limit may be lower or higher.
-const MAX_PACKET_SIZE: usize = 512 * 1024;
+/// The size of a frame's length prefix in bytes. Both ends run the same executable.
+const HEADER_LEN: usize = size_of::<usize>();
 
 /// One end of a channel, which sends messages of type `S` and receives messages of type `R`.
 pub(super) struct Channel<S, R> {
     socket: OwnedFd,
-    unsent: VecDeque<Packet>,
-    buffer: Vec<u8>,
+    unsent: VecDeque<Frame>,
+    /// The received part of the next frame.
+    incoming: Frame,
+    /// `true` if the kernel has discarded descriptors of `incoming`.
+    lost_fds: bool,
     types: PhantomData<(S, R)>,
 }
 
-struct Packet {
-    payload: Vec<u8>,
+#[derive(Default)]
+struct Frame {
+    bytes: Vec<u8>,
     fds: Vec<OwnedFd>,
+}
+
+impl Frame {
+    /// Returns the number of bytes that are missing from the header or, after that, the payload.
+    fn missing_len(&self) -> usize {
+        let header = self.bytes.first_chunk().copied();
+        HEADER_LEN + header.map_or(0, usize::from_ne_bytes) - self.bytes.len()
+    }
 }
 
 /// The result of a nonblocking receive.
 pub(super) enum Received<R> {
-    /// A message and its file descriptors.
-    Message(R, Vec<OwnedFd>),
-    /// No message is available yet.
+    /// A message and its file descriptors, or `EMFILE` if they exceeded the open file limit.
+    Message(R, io::Result<Vec<OwnedFd>>),
+    /// No complete message is available yet.
     Empty,
     /// The peer has closed the socket.
     Closed,
 }
 
-/// Creates a socket pair with `SOCK_CLOEXEC`.
+/// Creates a socket pair with `FD_CLOEXEC`.
 pub(super) fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
-    let (local, remote) = socketpair(
-        AddressFamily::UNIX,
-        SocketType::SEQPACKET,
-        SocketFlags::CLOEXEC,
-        None,
-    )?;
-    Ok((local, remote))
+    let (local, remote) = platform::with_spawn_lock(UnixStream::pair)?;
+    Ok((local.into(), remote.into()))
 }
 
 impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
     pub(super) fn new(socket: OwnedFd) -> io::Result<Channel<S, R>> {
         platform::set_nonblocking(&socket)?;
-        // Allow long command lines. The kernel caps the size at `net.core.wmem_max`.
-        sockopt::set_socket_send_buffer_size(&socket, MAX_PACKET_SIZE)?;
         Ok(Channel {
             socket,
             unsent: VecDeque::new(),
-            buffer: vec![0; MAX_PACKET_SIZE],
+            incoming: Frame::default(),
+            lost_fds: false,
             types: PhantomData,
         })
     }
@@ -76,98 +87,175 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
         self.socket.as_fd()
     }
 
-    /// Sends a message, or queues it if the socket buffer is full.
-    ///
-    /// # Errors
-    /// Returns `EMSGSIZE` if the message does not fit in a packet, in which case the channel
-    /// remains usable. Also returns an error if the peer has closed the socket.
-    pub(super) fn send(&mut self, message: &S, fds: Vec<OwnedFd>) -> io::Result<()> {
-        let payload = serde_json::to_vec(message)?;
-        if payload.len() > MAX_PACKET_SIZE {
-            return Err(Errno::MSGSIZE.into());
-        }
-        let packet = Packet { payload, fds };
-        if !self.unsent.is_empty() || !self.try_send(&packet)? {
-            self.unsent.push_back(packet);
-        }
-        Ok(())
+    /// Returns a poll entry that is ready when `receive` or `flush` can make progress.
+    pub(super) fn poll_fd(&self) -> PollFd<'_> {
+        let mut events = PollFlags::IN;
+        events.set(PollFlags::OUT, self.has_unsent());
+        PollFd::new(&self.socket, events)
     }
 
-    /// Returns `true` if packets are queued until the socket is writable.
+    /// Sends a message, and queues the part that does not fit in the socket buffer.
+    ///
+    /// # Errors
+    /// Returns `BrokenPipe` if the peer has closed the socket.
+    pub(super) fn send(&mut self, message: &S, fds: Vec<OwnedFd>) -> io::Result<()> {
+        let payload = serde_json::to_vec(message)?;
+        let bytes = [&payload.len().to_ne_bytes(), &payload[..]].concat();
+        self.unsent.push_back(Frame { bytes, fds });
+        self.flush()
+    }
+
+    /// Returns `true` if data is queued until the socket is writable.
     pub(super) fn has_unsent(&self) -> bool {
         !self.unsent.is_empty()
     }
 
-    /// Sends queued packets until the socket buffer is full.
+    /// Sends queued data until the socket buffer is full.
+    ///
+    /// # Errors
+    /// Returns `BrokenPipe` if the peer has closed the socket. Any error discards the queue.
     pub(super) fn flush(&mut self) -> io::Result<()> {
-        while let Some(packet) = self.unsent.pop_front() {
-            if !self.try_send(&packet)? {
-                self.unsent.push_front(packet);
-                break;
+        while let Some(frame) = self.unsent.front_mut() {
+            match send_part(self.socket.as_fd(), frame) {
+                Ok(len) if len == frame.bytes.len() => drop(self.unsent.pop_front()),
+                Ok(len) => {
+                    frame.bytes.drain(..len);
+                    frame.fds.clear();
+                }
+                // Linux returns `ETOOMANYREFS` if too many descriptors are in flight. macOS returns
+                // `EMSGSIZE` if the buffer has no room for them. Retry after the peer has read.
+                Err(Errno::AGAIN | Errno::TOOMANYREFS | Errno::MSGSIZE) => break,
+                Err(error) => {
+                    self.unsent.clear();
+                    let is_closed = matches!(error, Errno::CONNRESET | Errno::NOTCONN);
+                    return Err(if is_closed { Errno::PIPE } else { error }.into());
+                }
             }
         }
         Ok(())
-    }
-
-    /// Tries to send a packet. Returns `false` if the call would block.
-    fn try_send(&self, packet: &Packet) -> io::Result<bool> {
-        let fds: Vec<BorrowedFd> = packet.fds.iter().map(AsFd::as_fd).collect();
-        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_FDS))];
-        let mut ancillary = SendAncillaryBuffer::new(&mut space);
-        if !fds.is_empty() {
-            let fits = ancillary.push(SendAncillaryMessage::ScmRights(&fds));
-            assert!(fits, "a packet carries at most {MAX_FDS} file descriptors");
-        }
-        let sent = rustix::io::retry_on_intr(|| {
-            sendmsg(
-                &self.socket,
-                &[IoSlice::new(&packet.payload)],
-                &mut ancillary,
-                SendFlags::NOSIGNAL,
-            )
-        });
-        match sent {
-            // Too many file descriptors are in flight. Retry after the peer has received some.
-            Err(Errno::TOOMANYREFS) => Ok(false),
-            sent => Ok(platform::would_block(sent)?.is_some()),
-        }
     }
 
     /// Receives the next message without blocking.
     ///
     /// # Errors
-    /// Returns an error if `recvmsg` fails or the packet cannot be deserialized, which is a bug.
+    /// Returns an error if `recvmsg` fails or the frame cannot be deserialized, which is a bug.
     pub(super) fn receive(&mut self) -> io::Result<Received<R>> {
+        while self.incoming.missing_len() > 0 {
+            match self.receive_part() {
+                // `ECONNRESET` means that the peer exited with unread messages in its queue.
+                Ok(0) | Err(Errno::CONNRESET) => return Ok(Received::Closed),
+                Ok(_) => {}
+                Err(Errno::AGAIN) => return Ok(Received::Empty),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let frame = std::mem::take(&mut self.incoming);
+        let fds = match std::mem::take(&mut self.lost_fds) {
+            true => Err(Errno::MFILE.into()),
+            false => Ok(frame.fds),
+        };
+        let message = serde_json::from_slice(&frame.bytes[HEADER_LEN..])?;
+        Ok(Received::Message(message, fds))
+    }
+
+    /// Reads once into the incoming frame. Returns the number of bytes.
+    fn receive_part(&mut self) -> rustix::io::Result<usize> {
+        let mut buffer = [0; 4096];
+        let len = self.incoming.missing_len().min(buffer.len());
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_FDS))];
         let mut ancillary = RecvAncillaryBuffer::new(&mut space);
         let received = rustix::io::retry_on_intr(|| {
-            recvmsg(
-                &self.socket,
-                &mut [IoSliceMut::new(&mut self.buffer)],
-                &mut ancillary,
-                RecvFlags::CMSG_CLOEXEC,
-            )
-        });
-        let message = match received {
-            // The peer exited with unread messages in its queue.
-            Err(Errno::CONNRESET) => return Ok(Received::Closed),
-            received => match platform::would_block(received)? {
-                None => return Ok(Received::Empty),
-                Some(message) if message.bytes == 0 => return Ok(Received::Closed),
-                Some(message) => message,
-            },
-        };
-        assert!(
-            !message.flags.contains(ReturnFlags::TRUNC),
-            "a packet is shorter than {MAX_PACKET_SIZE} bytes"
-        );
-        let mut fds = Vec::new();
+            let slices = &mut [IoSliceMut::new(&mut buffer[..len])];
+            recvmsg(&self.socket, slices, &mut ancillary, linux::recv_flags())
+        })?;
+        self.incoming.bytes.extend(&buffer[..received.bytes]);
+        self.lost_fds |= received.flags.contains(ReturnFlags::CTRUNC);
         for control_message in ancillary.drain() {
-            if let RecvAncillaryMessage::ScmRights(rights) = control_message {
-                fds.extend(rights);
+            if let RecvAncillaryMessage::ScmRights(fds) = control_message {
+                for fd in fds {
+                    fcntl_setfd(&fd, FdFlags::CLOEXEC)?;
+                    self.incoming.fds.push(fd);
+                }
             }
         }
-        let value = serde_json::from_slice(&self.buffer[..message.bytes])?;
-        Ok(Received::Message(value, fds))
+        Ok(received.bytes)
+    }
+}
+
+/// Sends a prefix of `frame` with all of its descriptors. Returns the number of bytes.
+///
+/// This relies on the process to ignore SIGPIPE, as Rust programs and the supervisor do.
+fn send_part(socket: BorrowedFd, frame: &Frame) -> rustix::io::Result<usize> {
+    let fds: Vec<BorrowedFd> = frame.fds.iter().map(AsFd::as_fd).collect();
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_FDS))];
+    let mut ancillary = SendAncillaryBuffer::new(&mut space);
+    if !fds.is_empty() {
+        let fits = ancillary.push(SendAncillaryMessage::ScmRights(&fds));
+        assert!(fits, "a message carries at most {MAX_FDS} file descriptors");
+    }
+    let slices = [IoSlice::new(&frame.bytes)];
+    rustix::io::retry_on_intr(|| sendmsg(socket, &slices, &mut ancillary, SendFlags::empty()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+
+    use super::*;
+
+    fn channels() -> [Channel<String, String>; 2] {
+        <[OwnedFd; 2]>::from(pair().unwrap()).map(|socket| Channel::new(socket).unwrap())
+    }
+
+    fn open_fds(count: usize) -> Vec<OwnedFd> {
+        let open = |_| File::open("/dev/null").unwrap().into();
+        (0..count).map(open).collect()
+    }
+
+    #[test]
+    fn descriptors_stay_with_their_message() {
+        let [mut sender, mut receiver] = channels();
+        let sent = [(1, 0), (1, 3), (1 << 20, 2), (0, 0), (5000, 1), (1, 0)];
+        for (len, fds) in sent {
+            sender.send(&"x".repeat(len), open_fds(fds)).unwrap();
+        }
+        assert!(sender.has_unsent());
+        let mut received = Vec::new();
+        while received.len() < sent.len() {
+            sender.flush().unwrap();
+            if let Received::Message(text, fds) = receiver.receive().unwrap() {
+                let fds = fds.unwrap();
+                for fd in &fds {
+                    assert_eq!(rustix::io::fcntl_getfd(fd), Ok(FdFlags::CLOEXEC));
+                }
+                received.push((text.len(), fds.len()));
+            }
+        }
+        assert_eq!(received, sent);
+    }
+
+    #[test]
+    fn reports_close_within_a_frame() {
+        let [mut sender, mut receiver] = channels();
+        sender.send(&"x".repeat(1 << 20), Vec::new()).unwrap();
+        assert!(matches!(receiver.receive().unwrap(), Received::Empty));
+        rustix::net::shutdown(sender.fd(), rustix::net::Shutdown::Write).unwrap();
+        assert!(matches!(receiver.receive().unwrap(), Received::Closed));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn reports_discarded_descriptors() {
+        let [sender, mut receiver] = channels();
+        // More descriptors than the receiver has room for have the same effect as the file limit.
+        let fds = [sender.fd(); 32];
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(32))];
+        let mut ancillary = SendAncillaryBuffer::new(&mut space);
+        assert!(ancillary.push(SendAncillaryMessage::ScmRights(&fds)));
+        let header = 2_usize.to_ne_bytes();
+        let frame = [IoSlice::new(&header), IoSlice::new(b"\"\"")];
+        sendmsg(sender.fd(), &frame, &mut ancillary, SendFlags::empty()).unwrap();
+        let received = receiver.receive().unwrap();
+        assert!(matches!(received, Received::Message(_, Err(_))));
     }
 }

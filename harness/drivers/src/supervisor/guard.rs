@@ -1,15 +1,14 @@
 //! The guard process, which protects against nodes that kill or stop their parent.
 //!
 //! The guard is the parent of the [reaper](super::reaper), and only waits for it. If the reaper is
-//! stopped, the guard sends it SIGCONT. If the reaper is killed, its descendants are reparented to
-//! the guard, which is the next subreaper, and the guard kills them.
+//! stopped, the guard sends it SIGCONT. If the reaper is killed on Linux, its descendants are
+//! reparented to the guard, which is the next subreaper, and the guard kills them.
 
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
-use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::retry_on_intr;
 use rustix::process::{Pid, Signal, WaitOptions, fchdir, kill_process, waitpid};
 
@@ -18,7 +17,7 @@ use super::message::{ProcessEvent, SupervisorRequest};
 use super::reaper::Reaper;
 use super::sandbox::Sandbox;
 use super::tree;
-use crate::platform;
+use crate::{linux, platform};
 
 /// The guard exits with this value plus the signal number if a signal killed the reaper.
 pub(super) const SIGNAL_EXIT_BASE: i32 = 128;
@@ -36,13 +35,17 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     let Some((temp_dir, traced_run_dir)) = receive_init(&mut channel)? else {
         return Ok(0);
     };
-    let has_namespaces = traced_run_dir.is_some() && platform::unshare_namespaces().is_ok();
+    let has_namespaces = traced_run_dir.is_some() && linux::namespaces::unshare().is_ok();
     // The sandbox's mounts may hide the path of the temporary directory.
     let temp_dir = temp_dir.and_then(|path| {
         let parent = File::open(path.parent()?).ok()?;
         Some((parent, PathBuf::from(path.file_name()?)))
     });
-    let Some(reaper) = platform::fork()? else {
+    if linux::is_multithreaded()? {
+        return Err(io::Error::other("cannot fork a multithreaded process"));
+    }
+    // SAFETY: this runs before `main`, so only another constructor could have started a thread.
+    let Some(reaper) = (unsafe { platform::fork() })? else {
         let sandbox = traced_run_dir.map(|run_dir| Sandbox::new(run_dir, has_namespaces));
         return Reaper::new(channel, sandbox)?.run().map(|()| 0);
     };
@@ -50,7 +53,8 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     drop(channel);
     let status = wait_for_reaper(reaper)?;
     if status > SIGNAL_EXIT_BASE {
-        tree::kill_and_reap_all(&platform::signal_stream(signal_hook::consts::SIGCHLD)?)?;
+        let sigchld = platform::signal_stream(signal_hook::consts::SIGCHLD)?;
+        tree::kill_and_reap_all(&sigchld, Vec::new())?;
     }
     if let Some((parent, name)) = temp_dir
         && fchdir(parent).is_ok()
@@ -81,10 +85,7 @@ fn receive_init(
             }
             Received::Message(..) => return Err(io::Error::other("expected an `Init` request")),
             Received::Closed => return Ok(None),
-            Received::Empty => {
-                let mut fds = [PollFd::from_borrowed_fd(channel.fd(), PollFlags::IN)];
-                retry_on_intr(|| poll(&mut fds, None))?;
-            }
+            Received::Empty => platform::poll(&mut [channel.poll_fd()], None)?,
         }
     }
 }

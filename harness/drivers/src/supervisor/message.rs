@@ -1,4 +1,4 @@
-//! The messages between the harness and the supervisor. Each packet contains one JSON value.
+//! The messages between the harness and the supervisor. Each message is one JSON value.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -36,7 +36,7 @@ pub struct Spawn {
     pub cwd: PathBuf,
 }
 
-/// A signal for the processes of a node.
+/// A signal for the processes of a node. Outside Linux, a node's process tree is its process group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Signal {
     /// SIGKILL to the whole process tree, repeated until no process remains.
@@ -61,7 +61,7 @@ pub(super) enum SupervisorRequest {
         /// The run directory, if the nodes are traced. It is mounted at the same path in every run.
         traced_run_dir: Option<PathBuf>,
     },
-    /// Starts a node. The packet carries the child's ends of stdin, stdout and stderr.
+    /// Starts a node. The message carries the child's ends of stdin, stdout and stderr.
     Spawn(Spawn),
     Signal(IncarnationId, Signal),
 }

@@ -1,10 +1,12 @@
 //! The supervisor, which spawns the nodes and ensures that no process outlives the run.
 //!
-//! `PR_SET_PDEATHSIG` does not reach grandchildren, and a harness that receives SIGKILL cannot
-//! clean up. The harness therefore re-executes its own binary as a subreaper, which spawns the
-//! nodes. When its socket to the harness closes for any reason, the supervisor kills and reaps
-//! every descendant, including those in other sessions, and exits. The supervisor consists of two
-//! processes, the guard and the reaper, because a node may kill or stop its parent.
+//! A harness that receives SIGKILL cannot clean up. The harness therefore re-executes its own
+//! binary as a supervisor, which spawns each node in its own process group. When its socket to the
+//! harness closes for any reason, the supervisor kills these groups and exits. The supervisor
+//! consists of two processes, the guard and the reaper, because a node may kill or stop its parent.
+//!
+//! On Linux, both are also subreapers, and find the descendants that have left their process group
+//! in `/proc`. On other systems, such descendants are neither signaled nor cleaned up.
 //!
 //! ```text
 //!              ┌──────(socket)──────┐
@@ -24,20 +26,19 @@ mod sandbox;
 mod tree;
 
 use std::fs::File;
-use std::io::{
-    self,
-    ErrorKind::{BrokenPipe, ConnectionReset},
-};
+use std::io::{self, ErrorKind::BrokenPipe};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use rustix::event::PollFd;
 use rustix::process::{Pid, kill_process};
 use swelkie_engine::Exit;
 
-use crate::platform;
+use crate::{linux, platform};
 use channel::{Channel, Received};
 use guard::SIGNAL_EXIT_BASE;
 use message::SupervisorRequest;
@@ -129,11 +130,13 @@ impl Supervisor {
         }
         let file_limit = platform::raise_file_limit();
         let (local, remote) = channel::pair()?;
-        let child = Command::new("/proc/self/exe")
-            .env(ENVIRONMENT, "0")
-            .stdin(Stdio::from(remote))
-            .stdout(Stdio::null())
-            .spawn()?;
+        let child = platform::with_spawn_lock(|| {
+            Command::new(linux::current_exe()?)
+                .env(ENVIRONMENT, "0")
+                .stdin(Stdio::from(remote))
+                .stdout(Stdio::null())
+                .spawn()
+        })?;
         let mut channel = Channel::new(local)?;
         let temp_dir = temp_dir.map(Path::to_owned);
         let traced_run_dir = traced_run_dir.map(Path::to_owned);
@@ -151,17 +154,9 @@ impl Supervisor {
     /// reported as [`ProcessEvent::Spawned`] or [`ProcessEvent::SpawnFailed`].
     ///
     /// # Errors
-    /// Returns an error if the arguments and environment do not fit in a packet.
+    /// Returns an error if the request cannot be sent.
     pub(crate) fn spawn(&mut self, spawn: Spawn, stdio: [OwnedFd; 3]) -> io::Result<()> {
-        let sent = self
-            .send_request(|channel| channel.send(&SupervisorRequest::Spawn(spawn), stdio.into()));
-        sent.map_err(|error| match error.raw_os_error() {
-            Some(code) if code == rustix::io::Errno::MSGSIZE.raw_os_error() => {
-                let message = "arguments and environment are too long (the limit is about 200 kB)";
-                io::Error::new(io::ErrorKind::InvalidInput, message)
-            }
-            _ => error,
-        })
+        self.send_request(|channel| channel.send(&SupervisorRequest::Spawn(spawn), stdio.into()))
     }
 
     /// Sends a signal to the processes of a node. After [`Signal::Kill`], the supervisor forgets
@@ -194,12 +189,13 @@ impl Supervisor {
     /// [`ProcessEvent::Spawned`] of a traced program.
     ///
     /// # Errors
-    /// Returns `BrokenPipe` if the supervisor has exited.
+    /// Returns `BrokenPipe` if the supervisor has exited, and `EMFILE` if the pidfd exceeds the
+    /// open file limit.
     pub(crate) fn poll_event_with_pidfd(
         &mut self,
     ) -> io::Result<Option<(ProcessEvent, Option<OwnedFd>)>> {
         match self.channel.as_mut().map(Channel::receive).transpose()? {
-            Some(Received::Message(event, fds)) => Ok(Some((event, fds.into_iter().next()))),
+            Some(Received::Message(event, fds)) => Ok(Some((event, fds?.pop()))),
             Some(Received::Empty) => Ok(None),
             Some(Received::Closed) | None => Err(BrokenPipe.into()),
         }
@@ -215,6 +211,22 @@ impl Supervisor {
             .as_ref()
             .expect("the supervisor has not been shut down")
             .fd()
+    }
+
+    /// Blocks until an event may be available, one of `others` is ready, or `timeout` has elapsed.
+    /// Also sends queued requests.
+    ///
+    /// # Errors
+    /// Returns an error if polling fails or a request cannot be sent.
+    pub(crate) fn wait(
+        &mut self,
+        others: Vec<PollFd>,
+        timeout: Option<Duration>,
+    ) -> io::Result<()> {
+        let mut fds = others;
+        fds.extend(self.channel.as_ref().map(Channel::poll_fd));
+        platform::poll(&mut fds, timeout)?;
+        self.flush()
     }
 
     /// Returns `true` if requests are queued until the socket is writable.
@@ -254,7 +266,7 @@ impl Supervisor {
         send: impl FnOnce(&mut Channel<SupervisorRequest, ProcessEvent>) -> io::Result<()>,
     ) -> io::Result<()> {
         match self.channel.as_mut().map_or(Ok(()), send) {
-            Err(error) if matches!(error.kind(), BrokenPipe | ConnectionReset) => Ok(()),
+            Err(error) if error.kind() == BrokenPipe => Ok(()),
             sent => sent,
         }
     }
@@ -283,7 +295,7 @@ impl Supervisor {
                 let _ = tree::kill_descendants(self.child.id().cast_signed());
             }
             self.resume_guard();
-            platform::wait_for_exit(&self.child, tree::SWEEP_INTERVAL);
+            linux::wait_for_exit(&self.child, tree::SWEEP_INTERVAL);
         };
         match (status.code(), status.signal()) {
             (Some(FAILURE), _) => Err(io::Error::other("the node supervisor failed")),

@@ -7,9 +7,9 @@
 //!           ──┤ (socket closes) └──────────┘── SIGKILL until wait() returns ECHILD, then exit
 //! ```
 //!
-//! A signal for a node is first sent to its process group. It is then sent to the descendants that
-//! have left the group, which are found in `/proc`. SIGKILL is repeated until no descendant is
-//! alive, so that a concurrent `fork` cannot escape it.
+//! A signal for a node is first sent to its process group. On Linux, it is then sent to the
+//! descendants that have left the group, which are found in `/proc`. SIGKILL is repeated until no
+//! descendant is alive, so that a concurrent `fork` cannot escape it.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -18,9 +18,10 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
 use rustc_hash::FxHashMap;
-use rustix::event::{PollFd, PollFlags, poll};
-use rustix::io::Errno;
-use rustix::process::{Pid, WaitOptions, kill_process, kill_process_group, wait};
+use rustix::event::{PollFd, PollFlags};
+use rustix::process::{
+    Pid, WaitOptions, kill_process, kill_process_group, test_kill_process_group, wait,
+};
 use swelkie_engine::Exit;
 
 use super::channel::{Channel, Received};
@@ -28,7 +29,7 @@ use super::message::{IncarnationId, ProcessEvent, Signal, Spawn, SupervisorReque
 use super::sandbox::Sandbox;
 use super::tree::{Descendant, SWEEP_INTERVAL, become_subreaper, descendants, kill_and_reap_all};
 use super::{ENVIRONMENT, INCARNATION, NODE};
-use crate::platform;
+use crate::{linux, platform};
 
 /// The maximum number of scans for newly forked processes when a tree is stopped.
 const MAX_STOP_SCANS: usize = 5;
@@ -44,6 +45,9 @@ pub(super) struct Reaper {
     main_processes: FxHashMap<i32, IncarnationId>,
     /// Main processes that have not been reaped, so their PIDs cannot have been reused.
     running: Vec<i32>,
+    /// Process groups that have outlived their main process. They are probed in every sweep, and
+    /// removed once they are empty, because their IDs can then be reused.
+    leaderless: Vec<i32>,
     names: Vec<(IncarnationId, String)>,
     /// Incarnations whose process trees are being killed.
     being_killed: Vec<IncarnationId>,
@@ -63,6 +67,7 @@ impl Reaper {
             sigchld: platform::signal_stream(signal_hook::consts::SIGCHLD)?,
             main_processes: FxHashMap::default(),
             running: Vec::new(),
+            leaderless: Vec::new(),
             names: Vec::new(),
             being_killed: Vec::new(),
             pending_signals: Vec::new(),
@@ -98,29 +103,26 @@ impl Reaper {
     }
 
     fn wait_for_events(&self) -> io::Result<()> {
-        let mut events = PollFlags::IN;
-        events.set(PollFlags::OUT, self.channel.has_unsent());
-        let fd = self.channel.fd();
         let mut fds = [
-            PollFd::from_borrowed_fd(fd, events),
+            self.channel.poll_fd(),
             PollFd::new(&self.sigchld, PollFlags::IN),
         ];
-        let sweep_interval = platform::timespec(SWEEP_INTERVAL);
-        let timeout = (!self.being_killed.is_empty()).then_some(&sweep_interval);
-        match poll(&mut fds, timeout) {
-            Ok(_) | Err(Errno::INTR) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        let must_sweep = !self.being_killed.is_empty() || !self.leaderless.is_empty();
+        platform::poll(&mut fds, must_sweep.then_some(SWEEP_INTERVAL))
     }
 
-    fn handle_request(&mut self, request: SupervisorRequest, fds: Vec<OwnedFd>) -> io::Result<()> {
+    fn handle_request(
+        &mut self,
+        request: SupervisorRequest,
+        fds: io::Result<Vec<OwnedFd>>,
+    ) -> io::Result<()> {
         match request {
             SupervisorRequest::Init { .. } => unreachable!("the guard consumes the `Init` request"),
             SupervisorRequest::Spawn(spawn) => {
                 // Kill the descendants of the previous incarnation before starting the next one.
                 self.signal_descendants()?;
                 let incarnation_id = spawn.incarnation_id;
-                let event = match self.spawn(spawn, fds) {
+                let event = match fds.and_then(|fds| self.spawn(spawn, fds)) {
                     // A traced child sends `Spawned` itself, before `execve`.
                     Ok(_) if self.sandbox.is_some() => return Ok(()),
                     Ok(pid) => ProcessEvent::Spawned {
@@ -135,14 +137,7 @@ impl Reaper {
                 self.channel.send(&event, Vec::new())?;
             }
             SupervisorRequest::Signal(incarnation_id, signal) => {
-                let main = self
-                    .running
-                    .iter()
-                    .find(|pid| self.main_processes[*pid] == incarnation_id);
-                if let Some(group) = main.copied().and_then(Pid::from_raw) {
-                    // The process may have exited already, in which case its exit will be reported.
-                    let _ = kill_process_group(group, to_os_signal(signal));
-                }
+                self.signal_group(incarnation_id, signal);
                 match signal {
                     Signal::Kill => {
                         if !self.being_killed.contains(&incarnation_id) {
@@ -163,9 +158,7 @@ impl Reaper {
         if let Some(sandbox) = &self.sandbox {
             sandbox.translate_paths(&mut spawn)?;
         }
-        let Ok([stdin, stdout, stderr]) = <[OwnedFd; 3]>::try_from(fds) else {
-            return Err(io::Error::other("the open file limit is too low"));
-        };
+        let [stdin, stdout, stderr] = fds.try_into().expect("a node has three standard streams");
         let mut command = Command::new(&spawn.program);
         command
             .args(&spawn.args)
@@ -197,6 +190,7 @@ impl Reaper {
                 continue;
             };
             self.running.remove(index);
+            self.leaderless.push(pid);
             let exit = match (status.exit_status(), status.terminating_signal()) {
                 (Some(code), _) => Exit::Code(code),
                 (None, signal) => Exit::Signal(signal.unwrap_or(0)),
@@ -210,7 +204,24 @@ impl Reaper {
                 Vec::new(),
             )?;
         }
+        let exists = |group| test_kill_process_group(group).is_ok();
+        self.leaderless
+            .retain(|&pid| Pid::from_raw(pid).is_some_and(exists));
         Ok(())
+    }
+
+    /// Returns the ID of an incarnation's process group, unless the group is known to be empty.
+    fn group(&self, incarnation_id: IncarnationId) -> Option<Pid> {
+        let mut groups = self.running.iter().chain(&self.leaderless);
+        let group = groups.find(|pid| self.main_processes.get(pid) == Some(&incarnation_id));
+        Pid::from_raw(*group?)
+    }
+
+    fn signal_group(&self, incarnation_id: IncarnationId, signal: Signal) {
+        if let Some(group) = self.group(incarnation_id) {
+            // The process may have exited already, in which case its exit will be reported.
+            let _ = kill_process_group(group, to_os_signal(signal));
+        }
     }
 
     /// Sends the pending signals to descendants, which may have left their node's process group.
@@ -238,18 +249,13 @@ impl Reaper {
         }
         for incarnation_id in self.being_killed.clone() {
             let mut alive = live_members(&tree, incarnation_id).peekable();
-            if alive.peek().is_none() && !self.is_running(incarnation_id) {
+            if alive.peek().is_none() && self.group(incarnation_id).is_none() {
                 self.forget(incarnation_id);
             }
+            self.signal_group(incarnation_id, Signal::Kill);
             alive.for_each(|process| send_signal(process, Signal::Kill));
         }
         Ok(())
-    }
-
-    fn is_running(&self, incarnation_id: IncarnationId) -> bool {
-        self.running
-            .iter()
-            .any(|pid| self.main_processes[pid] == incarnation_id)
     }
 
     fn forget(&mut self, incarnation_id: IncarnationId) {
@@ -263,8 +269,8 @@ impl Reaper {
 
     fn scan_descendants(&self) -> io::Result<Vec<Descendant>> {
         let owner_from_environment = |pid| {
-            let name = platform::environment_variable(pid, NODE)?;
-            let incarnation: u32 = platform::environment_variable(pid, INCARNATION)?
+            let name = linux::environment_variable(pid, NODE)?;
+            let incarnation: u32 = linux::environment_variable(pid, INCARNATION)?
                 .parse()
                 .ok()?;
             let mut names = self.names.iter();
@@ -274,7 +280,7 @@ impl Reaper {
         };
         let reaper_pid = std::process::id().cast_signed();
         Ok(descendants(
-            &platform::processes()?,
+            &linux::processes()?,
             reaper_pid,
             &self.main_processes,
             owner_from_environment,
@@ -283,12 +289,11 @@ impl Reaper {
 
     /// Kills and reaps all descendants.
     fn kill_all(&mut self) -> io::Result<()> {
-        for &pid in &self.running {
-            if let Some(group) = Pid::from_raw(pid) {
-                let _ = kill_process_group(group, to_os_signal(Signal::Kill));
-            }
-        }
-        kill_and_reap_all(&self.sigchld)
+        let groups = self.running.iter().chain(&self.leaderless);
+        kill_and_reap_all(
+            &self.sigchld,
+            groups.filter_map(|&pid| Pid::from_raw(pid)).collect(),
+        )
     }
 }
 

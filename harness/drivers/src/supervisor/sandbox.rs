@@ -12,8 +12,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rustix::event::{PollFd, PollFlags};
+
 use super::channel::Channel;
 use super::message::{IncarnationId, ProcessEvent, Spawn, SupervisorRequest};
+use crate::linux::namespaces;
 use crate::platform;
 
 /// The path at which programs see the run directory. Mounting over `/dev/shm` also hides shared
@@ -31,7 +34,7 @@ impl Sandbox {
     /// Sets up the mounts, provided that this process is in its own namespaces.
     pub(super) fn new(run_dir: PathBuf, has_namespaces: bool) -> Sandbox {
         let mounted =
-            has_namespaces && platform::mount_proc().is_ok() && mount_run_dir(&run_dir).is_ok();
+            has_namespaces && namespaces::mount_proc().is_ok() && mount_run_dir(&run_dir).is_ok();
         Sandbox {
             mounted_run_dir: mounted.then_some(run_dir),
         }
@@ -84,7 +87,17 @@ impl Sandbox {
                     pid,
                 },
                 vec![pidfd],
-            )
+            )?;
+            // The reaper is blocked in `spawn`, and Linux does not split its short frames, so the
+            // two processes cannot interleave their data.
+            while channel.has_unsent() {
+                platform::poll(
+                    &mut [PollFd::from_borrowed_fd(channel.fd(), PollFlags::OUT)],
+                    None,
+                )?;
+                channel.flush()?;
+            }
+            Ok(())
         });
         Ok(())
     }
@@ -94,14 +107,14 @@ fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
     // The run directory may be below the mount point, which hides its path.
     let handle = fs::File::open(run_dir)?;
     let run_dir = format!("/proc/self/fd/{}", handle.as_raw_fd());
-    platform::mount(OsStr::new("tmpfs"), Path::new(MOUNT_POINT))?;
+    namespaces::mount(OsStr::new("tmpfs"), Path::new(MOUNT_POINT))?;
     fs::create_dir(TEMP_DIR)?;
     for entry in fs::read_dir(run_dir)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             let target = Path::new(MOUNT_POINT).join(entry.file_name());
             fs::create_dir(&target)?;
-            platform::bind_mount(&entry.path(), &target)?;
+            namespaces::bind_mount(&entry.path(), &target)?;
         }
     }
     // Best effort: without this, programs still run, but can observe other runs.
@@ -119,5 +132,5 @@ fn isolate_jvm_perf_data() -> io::Result<()> {
     let user = platform::user_name().ok_or(io::ErrorKind::NotFound)?;
     let target = Path::new("/tmp").join(format!("hsperfdata_{user}"));
     fs::create_dir_all(&target)?;
-    platform::bind_mount(&private_dir, &target)
+    namespaces::bind_mount(&private_dir, &target)
 }

@@ -6,18 +6,20 @@
 //!               └─ n1 (zombie)
 //! ```
 //!
-//! The supervisor is a subreaper, so orphans are reparented to it. Every process that a node starts
-//! therefore remains a descendant of the supervisor.
+//! On Linux, the supervisor is a subreaper, so orphans are reparented to it. Every process that a
+//! node starts therefore remains a descendant of the supervisor. On other systems, the process table
+//! is empty, and only process groups can be signaled.
 
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
-use rustix::event::{PollFd, PollFlags, poll};
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
+use rustix::event::{PollFd, PollFlags};
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, wait};
 
-use crate::platform::{self, ProcessEntry};
+use crate::linux::{self, ProcessEntry};
+use crate::platform;
 use crate::supervisor::message::IncarnationId;
 
 /// The interval at which SIGKILL is repeated while any process survives.
@@ -25,6 +27,9 @@ pub(super) const SWEEP_INTERVAL: Duration = Duration::from_millis(5);
 /// The number of sweeps (about 10 s) after which the remaining processes are considered unkillable.
 /// They may belong to another user, or be in uninterruptible sleep.
 const MAX_SWEEPS: usize = 2_000;
+/// The number of sweeps (about 1 s) after which a process group is assumed to hold only zombies.
+/// Without a subreaper, the init process reaps orphans, and may never do so in a container.
+const MAX_GROUP_SWEEPS: usize = 200;
 
 /// A descendant of the supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,15 +71,15 @@ pub(super) fn descendants(
     found
 }
 
-/// Makes this process a session leader and a subreaper, so that no descendant can escape it.
+/// Makes this process a session leader and, on Linux, a subreaper.
 pub(super) fn become_subreaper() -> io::Result<()> {
     // `setsid` fails if this process is already a leader, which is harmless.
     let _ = rustix::process::setsid();
-    Ok(rustix::process::set_child_subreaper(Some(getpid()))?)
+    linux::become_subreaper()
 }
 
 fn current_descendants(root: i32) -> io::Result<Vec<Descendant>> {
-    let table = platform::processes()?;
+    let table = linux::processes()?;
     Ok(descendants(&table, root, &FxHashMap::default(), |_| None))
 }
 
@@ -91,30 +96,34 @@ pub(super) fn kill_descendants(root: i32) -> io::Result<()> {
     Ok(())
 }
 
-/// Kills and reaps the descendants of this process until none remain. `sigchld` must become
-/// readable whenever a child exits.
-pub(super) fn kill_and_reap_all(sigchld: &UnixStream) -> io::Result<()> {
+/// Kills the process `groups`, and kills and reaps the descendants of this process, until none
+/// remain. `sigchld` must become readable whenever a child exits.
+pub(super) fn kill_and_reap_all(sigchld: &UnixStream, mut groups: Vec<Pid>) -> io::Result<()> {
     let own_pid = getpid().as_raw_nonzero().get();
-    for _ in 0..MAX_SWEEPS {
-        kill_descendants(own_pid)?;
-        loop {
+    for sweep in 0..MAX_SWEEPS {
+        let has_children = loop {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some(_)) => {}
-                Ok(None) => break,
-                Err(_no_child_left) => return Ok(()),
+                Ok(None) => break true,
+                Err(_no_child_left) => break false,
             }
+        };
+        // The error is `ESRCH` for an empty group. macOS returns `EPERM` for a group of zombies.
+        groups.retain(|&group| kill_process_group(group, Signal::KILL).is_ok());
+        if !has_children && (groups.is_empty() || sweep >= MAX_GROUP_SWEEPS) {
+            return Ok(());
         }
+        kill_descendants(own_pid)?;
         let mut fds = [PollFd::new(sigchld, PollFlags::IN)];
-        let _ = poll(&mut fds, Some(&platform::timespec(SWEEP_INTERVAL)));
+        let _ = platform::poll(&mut fds, Some(SWEEP_INTERVAL));
         while platform::read(sigchld, &mut [0; 256])?.is_some() {}
     }
-    let survivors: Vec<String> = current_descendants(own_pid)?
+    let survivors: String = current_descendants(own_pid)?
         .iter()
-        .map(|process| process.entry.pid.to_string())
+        .map(|process| format!(" {}", process.entry.pid))
         .collect();
-    let survivors = survivors.join(", ");
     Err(io::Error::other(format!(
-        "processes are still running after SIGKILL: {survivors}"
+        "processes{survivors} are still running after SIGKILL"
     )))
 }
 

@@ -1,0 +1,265 @@
+//! Linux hardening of the portable POSIX path: a subreaper, pidfds, procfs and namespaces.
+//!
+//! Every function can be called on any system. Where the hardening is not [enabled](is_enabled),
+//! the function does nothing or falls back to POSIX, as its documentation states.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsFd;
+use std::path::PathBuf;
+use std::process::Child;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use rustix::net::RecvFlags;
+use rustix::time::ClockId;
+
+/// The environment variable that makes Linux behave like macOS if it is `1`: it disables this
+/// module and the tracer. It exists to test the portable path.
+const PORTABLE: &str = "SWELKIE_PORTABLE";
+
+/// The monotonic clock that includes time spent in suspend.
+#[cfg(target_os = "linux")]
+pub(crate) const UPTIME_CLOCK: ClockId = ClockId::Boottime;
+/// The monotonic clock, which includes time spent in suspend on macOS.
+#[cfg(not(target_os = "linux"))]
+pub(crate) const UPTIME_CLOCK: ClockId = ClockId::Monotonic;
+
+/// Returns `true` on Linux, unless [`PORTABLE`] is set.
+pub(crate) fn is_enabled() -> bool {
+    static IS_PORTABLE: LazyLock<bool> =
+        LazyLock::new(|| std::env::var_os(PORTABLE).is_some_and(|value| value == "1"));
+    cfg!(target_os = "linux") && !*IS_PORTABLE
+}
+
+/// Returns a path that executes the current binary. With the hardening, the path remains valid if
+/// the file is replaced or deleted.
+pub(crate) fn current_exe() -> io::Result<PathBuf> {
+    match is_enabled() {
+        true => Ok("/proc/self/exe".into()),
+        false => std::env::current_exe(),
+    }
+}
+
+/// Makes this process adopt its orphaned descendants. Does nothing without the hardening.
+pub(crate) fn become_subreaper() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if is_enabled() {
+        rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    }
+    Ok(())
+}
+
+/// Returns `true` if this process has several threads. Returns `false` without the hardening.
+pub(crate) fn is_multithreaded() -> io::Result<bool> {
+    Ok(is_enabled() && fs::read_dir("/proc/self/task")?.count() > 1)
+}
+
+/// Waits up to `timeout` for an unreaped child to exit, without reaping it. Sleeps for the whole
+/// timeout without the hardening.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+pub(crate) fn wait_for_exit(child: &Child, timeout: Duration) {
+    #[cfg(target_os = "linux")]
+    if is_enabled() {
+        use rustix::event::{PollFd, PollFlags};
+        use rustix::process::{Pid, PidfdFlags, pidfd_open};
+
+        if let Ok(fd) = pidfd_open(Pid::from_child(child), PidfdFlags::empty()) {
+            let _ = crate::platform::poll(&mut [PollFd::new(&fd, PollFlags::IN)], Some(timeout));
+            return;
+        }
+    }
+    std::thread::sleep(timeout);
+}
+
+/// Returns the `recvmsg` flags that set `FD_CLOEXEC` atomically, or no flags without the hardening.
+pub(crate) fn recv_flags() -> RecvFlags {
+    #[cfg(target_os = "linux")]
+    if is_enabled() {
+        return RecvFlags::CMSG_CLOEXEC;
+    }
+    RecvFlags::empty()
+}
+
+/// Tries to set the capacity of a pipe (`F_SETPIPE_SZ`). Does nothing without the hardening.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+pub(crate) fn grow_pipe(fd: impl AsFd, bytes: usize) {
+    #[cfg(target_os = "linux")]
+    if is_enabled() {
+        let _ = rustix::pipe::fcntl_setpipe_size(fd, bytes);
+    }
+}
+
+/// Tries to free the disk space of the first `len` bytes of a file. Does nothing without the
+/// hardening.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+pub(crate) fn punch_hole(file: &File, len: u64) {
+    #[cfg(target_os = "linux")]
+    if is_enabled() {
+        use rustix::fs::{FallocateFlags as Flags, fallocate};
+
+        let _ = fallocate(file, Flags::PUNCH_HOLE | Flags::KEEP_SIZE, 0, len);
+    }
+}
+
+/// The namespaces of traced programs.
+#[cfg(target_os = "linux")]
+pub(crate) mod namespaces {
+    use std::ffi::OsStr;
+    use std::path::Path;
+    use std::{fs, io};
+
+    use rustix::mount::{MountFlags, MountPropagationFlags};
+
+    /// Creates PID and mount namespaces. The next child becomes PID 1 of the PID namespace, and
+    /// when it exits, the kernel kills all other processes in the namespace.
+    ///
+    /// Without `CAP_SYS_ADMIN`, this also creates a user namespace that maps the current UID and
+    /// GID to themselves.
+    pub(crate) fn unshare() -> io::Result<()> {
+        let flags = libc::CLONE_NEWPID | libc::CLONE_NEWNS;
+        // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
+        if unsafe { libc::unshare(flags) } == 0 {
+            return Ok(());
+        }
+        let (uid, gid) = (rustix::process::getuid(), rustix::process::getgid());
+        // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
+        if unsafe { libc::unshare(flags | libc::CLONE_NEWUSER) } != 0 {
+            return Err(io::Error::last_os_error());
+        }
+        fs::write("/proc/self/setgroups", "deny")?;
+        fs::write("/proc/self/uid_map", format!("{0} {0} 1", uid.as_raw()))?;
+        fs::write("/proc/self/gid_map", format!("{0} {0} 1", gid.as_raw()))
+    }
+
+    /// Mounts a procfs for the new PID namespace. Requires [`unshare`].
+    pub(crate) fn mount_proc() -> io::Result<()> {
+        let flags = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
+        rustix::mount::mount_change("/", flags)?;
+        mount(OsStr::new("proc"), Path::new("/proc"))
+    }
+
+    /// Mounts a new filesystem of type `fs_type` on `target`. Requires [`unshare`].
+    pub(crate) fn mount(fs_type: &OsStr, target: &Path) -> io::Result<()> {
+        Ok(rustix::mount::mount(
+            fs_type,
+            target,
+            fs_type,
+            MountFlags::empty(),
+            None,
+        )?)
+    }
+
+    /// Bind-mounts `directory` on `target`. Requires [`unshare`].
+    pub(crate) fn bind_mount(directory: &Path, target: &Path) -> io::Result<()> {
+        Ok(rustix::mount::mount_bind(directory, target)?)
+    }
+}
+
+/// Other systems have no namespaces, so every function returns `Unsupported`.
+#[cfg(not(target_os = "linux"))]
+pub(crate) mod namespaces {
+    use std::ffi::OsStr;
+    use std::io::{ErrorKind::Unsupported, Result};
+    use std::path::Path;
+
+    pub(crate) fn unshare() -> Result<()> {
+        Err(Unsupported.into())
+    }
+
+    pub(crate) fn mount_proc() -> Result<()> {
+        Err(Unsupported.into())
+    }
+
+    pub(crate) fn mount(_: &OsStr, _: &Path) -> Result<()> {
+        Err(Unsupported.into())
+    }
+
+    pub(crate) fn bind_mount(_: &Path, _: &Path) -> Result<()> {
+        Err(Unsupported.into())
+    }
+}
+
+/// Selected fields of `/proc/<pid>/stat`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ProcessEntry {
+    pub(crate) pid: i32,
+    pub(crate) parent: i32,
+    pub(crate) group: i32,
+    /// The state code, as in `ps`: `R` running, `S` sleeping, `T` stopped, `Z` zombie, and so on.
+    pub(crate) state: char,
+}
+
+impl ProcessEntry {
+    /// Returns `true` unless the process is a zombie or dead.
+    pub(crate) fn is_alive(&self) -> bool {
+        !matches!(self.state, 'Z' | 'X')
+    }
+}
+
+/// Returns all processes, sorted by PID. Returns none without the hardening.
+pub(crate) fn processes() -> io::Result<Vec<ProcessEntry>> {
+    let mut table = Vec::new();
+    if !is_enabled() {
+        return Ok(table);
+    }
+    for entry in fs::read_dir("/proc")? {
+        let name = entry?.file_name();
+        let pid = name.to_str().and_then(|name| name.parse().ok());
+        // A process may exit between listing the directory and reading its entry.
+        table.extend(pid.and_then(process));
+    }
+    table.sort_by_key(|entry| entry.pid);
+    Ok(table)
+}
+
+/// Returns the entry of process `pid`, or `None` if it does not exist. Requires the hardening.
+pub(crate) fn process(pid: i32) -> Option<ProcessEntry> {
+    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+    parse_stat(&stat)
+}
+
+/// Parses `pid (comm) state ppid pgrp …`. `comm` may contain spaces and parentheses.
+fn parse_stat(stat: &[u8]) -> Option<ProcessEntry> {
+    let open = stat.iter().position(|&byte| byte == b'(')?;
+    let close = stat.iter().rposition(|&byte| byte == b')')?;
+    let pid = std::str::from_utf8(&stat[..open]).ok()?.trim();
+    let rest = std::str::from_utf8(stat.get(close + 1..)?).ok()?;
+    let mut fields = rest.split_ascii_whitespace();
+    Some(ProcessEntry {
+        pid: pid.parse().ok()?,
+        state: fields.next()?.chars().next()?,
+        parent: fields.next()?.parse().ok()?,
+        group: fields.next()?.parse().ok()?,
+    })
+}
+
+/// Returns the value of a variable in the initial environment of process `pid`. Requires the
+/// hardening.
+pub(crate) fn environment_variable(pid: i32, name: &str) -> Option<String> {
+    let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
+    environment.split(|&byte| byte == 0).find_map(|entry| {
+        let value = entry.strip_prefix(name.as_bytes())?.strip_prefix(b"=")?;
+        String::from_utf8(value.to_vec()).ok()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_comm_with_parentheses_and_spaces() {
+        let entry = parse_stat(b"42 (a) S (b) T 7 40 40 0 -1").unwrap();
+        assert_eq!((entry.pid, entry.parent, entry.group), (42, 7, 40));
+        assert_eq!(entry.state, 'T');
+    }
+
+    #[test]
+    fn lists_current_process() {
+        let pid = std::process::id() as i32;
+        let table = processes().unwrap();
+        let is_listed = (table.iter()).any(|entry| entry.pid == pid && entry.is_alive());
+        assert_eq!(is_listed, is_enabled());
+    }
+}
