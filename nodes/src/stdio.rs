@@ -148,10 +148,9 @@ fn readable(input: BorrowedFd, timeout: Option<Duration>) -> io::Result<bool> {
     let Some(timeout) = timeout else {
         return Ok(true); // the read itself will block
     };
-    let timespec = Timespec::try_from(timeout).unwrap_or(Timespec {
-        tv_sec: i64::MAX,
-        tv_nsec: 0,
-    });
+    // macOS rejects a timeout above 2^31 ms. The caller waits again if nothing is due.
+    let timeout = timeout.min(Duration::from_secs(86_400));
+    let timespec = Timespec::try_from(timeout).expect("a day fits in a timespec");
     let mut input = [PollFd::new(&input, PollFlags::IN)];
     match poll(&mut input, Some(&timespec)) {
         Ok(ready) => Ok(ready > 0),

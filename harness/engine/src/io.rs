@@ -238,10 +238,12 @@ impl fmt::Display for Exit {
         };
         let name = match signal {
             4 => " (SIGILL)",
+            5 => " (SIGTRAP)",
             6 => " (SIGABRT)",
-            7 => " (SIGBUS)",
+            7 if cfg!(target_os = "linux") => " (SIGBUS)",
             8 => " (SIGFPE)",
             9 => " (SIGKILL)",
+            10 if cfg!(target_os = "macos") => " (SIGBUS)",
             11 => " (SIGSEGV)",
             13 => " (SIGPIPE)",
             15 => " (SIGTERM)",

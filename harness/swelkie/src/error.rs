@@ -113,6 +113,19 @@ pub enum UsageError {
         latency: Latency,
     },
 
+    /// Programs cannot be simulated on this platform.
+    #[error(
+        "cannot simulate programs on this platform: --sim with --bin or --client requires x86-64 Linux\n\
+         help: {}",
+        .live_command.as_ref().map_or(
+            "run the test live, without --sim".to_owned(),
+            |command| format!("run the test live: {command}"),
+        )
+    )]
+    TracerUnavailable {
+        /// The command that runs the same test in real time, if the options have a command.
+        live_command: Option<String>,
+    },
     /// Random preemption was requested for something other than a simulated program.
     #[error("--explore requires --sim and --bin: it preempts the threads of simulated programs")]
     ExploreRequiresSimulatedProgram,

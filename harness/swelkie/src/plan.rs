@@ -13,6 +13,7 @@ use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::{
     NodeCommand, NodeSettings, ProgramError, resolve_argument, resolve_program, resolve_wrapped,
 };
+use swelkie_drivers::traced;
 use swelkie_engine::services::{self, Service};
 use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
 use swelkie_network::faults::{self, Participants};
@@ -27,6 +28,7 @@ use swelkie_workloads::{Workload, registry as workloads};
 
 use crate::labels;
 use crate::options::{Binary, Concurrency, Options, Target, TopologyChoice, UsageError};
+use crate::run::live_command;
 use crate::timeouts::Timeouts;
 
 /// The maximum number of clients. A larger number is almost certainly a typo.
@@ -96,6 +98,10 @@ impl Options {
         let assertions = self.parse_assertions(&*workload)?;
         let nodes = self.resolve_nodes(&names)?;
         let client = self.resolve_client()?;
+        if self.sim && matches!(nodes, Nodes::Processes(_)) && !traced::is_available() {
+            let live_command = live_command(&self.command);
+            return Err(UsageError::TracerUnavailable { live_command });
+        }
         let topology = if workload.uses_topology() {
             Some(self.topology(&names)?)
         } else {

@@ -303,7 +303,7 @@ fn run_checker(
 }
 
 /// Returns `command` without the flags and random faults that require simulation.
-fn live_command(command: &str) -> Option<String> {
+pub(crate) fn live_command(command: &str) -> Option<String> {
     let mut words = shlex::split(command)?.into_iter();
     let mut live = vec![words.next()?];
     while let Some(word) = words.next() {

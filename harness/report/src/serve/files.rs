@@ -159,7 +159,8 @@ mod tests {
         symlink(temp.path(), run.join("nodes/n0/data/up")).expect("linked");
         symlink("run", store.join("echo/latest")).expect("linked");
         let pipe = run.join("nodes/n0/data/pipe");
-        rustix::fs::mknodat(rustix::fs::CWD, &pipe, FileType::Fifo, Mode::RUSR, 0).expect("made");
+        let mkfifo = std::process::Command::new("mkfifo").arg(pipe).status();
+        assert!(mkfifo.expect("started").success());
 
         assert!(open(&store, &path(&["echo", "run", "results.json"])).is_ok());
         for rejected in [

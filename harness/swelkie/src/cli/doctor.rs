@@ -9,10 +9,11 @@ use clap::{Args, Subcommand};
 
 use crate::options::{Binary, Options, Target};
 use crate::run::RunError;
+use swelkie_drivers::traced;
 use swelkie_store::report::Determinism;
 
 use super::arguments::TestArguments;
-use super::{print, terminal};
+use super::{EXIT_INTERNAL, print, terminal};
 
 /// The text at the end of `swelkie doctor --help`.
 pub(crate) const NOTES: &str = "\
@@ -45,6 +46,11 @@ without --sim, still work.
       ptrace is disabled until the next reboot.
 ";
 
+const UNSUPPORTED: &str = "\
+Programs cannot be simulated on this platform, because that requires x86-64 Linux. Live runs, without
+--sim, and simulations of built-in nodes still work.
+";
+
 /// The arguments of `swelkie doctor`.
 #[derive(Args, Debug)]
 pub(crate) struct DoctorArguments {
@@ -61,6 +67,10 @@ enum DoctorCommand {
 
 /// Runs the requested check. Returns the exit status.
 pub(crate) fn run(arguments: &DoctorArguments) -> Result<u8> {
+    if !traced::is_available() {
+        print(UNSUPPORTED)?;
+        return Ok(EXIT_INTERNAL);
+    }
     match &arguments.command {
         None => check_machine(),
         Some(DoctorCommand::Audit(test)) => audit::run(test),

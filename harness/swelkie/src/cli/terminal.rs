@@ -71,12 +71,17 @@ pub(crate) fn display_name(text: &str) -> String {
 
 /// Opens a file in a browser, without waiting for the browser to exit.
 pub(crate) fn open_in_browser(file: &Path) -> Result<()> {
-    let mut browser = Command::new("xdg-open");
+    let opener = if cfg!(target_os = "macos") {
+        "open"
+    } else {
+        "xdg-open"
+    };
+    let mut browser = Command::new(opener);
     browser.arg(file).stdin(Stdio::null());
     browser.stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = browser
         .spawn()
-        .context("cannot open a browser with xdg-open")?;
+        .with_context(|| format!("cannot open a browser with {opener}"))?;
     thread::spawn(move || child.wait());
     Ok(())
 }

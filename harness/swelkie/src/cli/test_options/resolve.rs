@@ -125,12 +125,15 @@ impl TestOptions {
         seeds: Seeds,
         program: &OsStr,
     ) -> Result<(TestCase, Plan)> {
-        let mut options = self.resolve(seeds.get(0).unwrap_or_default())?;
+        let first_seed = seeds.get(0).unwrap_or_default();
+        let mut options = self.resolve(first_seed)?;
+        let reproduce = self.command_with_stored_inputs(program, &options);
+        options.command = reproduce(first_seed);
         options.keep = self.keep.map_or(Keep::Failed, Keep::from);
         let plan = options.plan()?;
         let test = TestCase {
             seeds,
-            reproduce: self.command_with_stored_inputs(program, &options),
+            reproduce,
             repeat: self.repeat.map_or(1, u32::from),
             expect: self
                 .expect

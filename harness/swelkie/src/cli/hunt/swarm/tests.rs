@@ -9,6 +9,15 @@ use crate::plan::Plan;
 
 const PROGRAM: &str = "-w lin-kv --bin /bin/cat";
 
+/// Ends the test on platforms that cannot plan the simulation of a program.
+macro_rules! require_tracer {
+    () => {
+        if !swelkie_drivers::traced::is_available() {
+            return;
+        }
+    };
+}
+
 fn flags(line: &str) -> TestOptions {
     match Cli::parse_from(format!("swelkie test {line}").split(' ')).command {
         Command::Test(test) => test.options,
@@ -43,6 +52,7 @@ fn kinds(plan: &Plan) -> BTreeSet<String> {
 
 #[test]
 fn seed_determines_the_run() {
+    require_tracer!();
     let schedules = || {
         plans(PROGRAM, 200, 20)
             .into_iter()
@@ -53,6 +63,7 @@ fn seed_determines_the_run() {
 
 #[test]
 fn runs_vary_and_cover_every_kind() {
+    require_tracer!();
     let plans = plans(PROGRAM, 200, 150);
     let subsets: BTreeSet<_> = plans.iter().map(kinds).collect();
     assert!(subsets.len() > 50, "{subsets:?}");
@@ -75,6 +86,7 @@ fn runs_vary_and_cover_every_kind() {
 
 #[test]
 fn runs_stay_within_what_nodes_may_assume() {
+    require_tracer!();
     for plan in plans(PROGRAM, 200, 150) {
         let (options, mut total_drift) = (&plan.options, 0.0);
         assert!(options.latency.mean <= Duration::from_millis(25));
@@ -95,6 +107,7 @@ fn runs_stay_within_what_nodes_may_assume() {
 
 #[test]
 fn times_follow_the_time_scale() {
+    require_tracer!();
     for (fast, slow) in plans(PROGRAM, 200, 20).iter().zip(plans(PROGRAM, 2000, 20)) {
         let ratio = (slow.options.time_limit).div_duration_f64(fast.options.time_limit);
         assert!((9.9..10.1).contains(&ratio), "{ratio}");
@@ -105,6 +118,7 @@ fn times_follow_the_time_scale() {
 
 #[test]
 fn given_flags_are_kept() {
+    require_tracer!();
     let line = format!("{PROGRAM} --nodes a,b,c,d --time-limit 7 --rate 3 --nemesis pause,hold");
     for plan in plans(&line, 200, 30) {
         let summary = &plan.summary;
@@ -117,6 +131,7 @@ fn given_flags_are_kept() {
 
 #[test]
 fn every_draw_can_be_planned() {
+    require_tracer!();
     let every_kind = FaultKind::ALL.map(FaultKind::name).join(",");
     for line in [
         "-w broadcast --builtin flood",
