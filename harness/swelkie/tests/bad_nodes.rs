@@ -6,9 +6,20 @@ use std::time::Duration;
 use insta::assert_snapshot;
 use regex_lite::Regex;
 use swelkie_checkers::Validity;
+use swelkie_drivers::traced;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, redact, report_json};
+use crate::common::{Run, redact, report_json, require_tracer};
+
+/// Compares the results of [`diagnose`] with a snapshot, if they come from simulations.
+macro_rules! assert_simulated {
+    ($text:expr) => {{
+        let text = $text;
+        if traced::is_available() {
+            assert_snapshot!(text);
+        }
+    }};
+}
 
 fn echo(mode: &str) -> Run {
     Run::script("echo", "bad.py", &[mode])
@@ -52,8 +63,9 @@ fn redact_timing(text: &str) -> String {
 /// Runs `bad.py MODE` both simulated and live, and returns the simulation's description of `kind`.
 ///
 /// Asserts that both runs have `validity` and that both descriptions contain `excerpts`.
+/// Without the tracer, runs only live and returns that description.
 fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> String {
-    let [simulated, _live] = [true, false].map(|sim| {
+    let run = |sim| {
         let report = echo(mode).with(|options| options.sim = sim).report();
         assert_eq!(
             report.validity,
@@ -74,14 +86,20 @@ fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> St
             );
         }
         text
-    });
-    format!("{mode}: {}\n", redact_timing(&simulated))
+    };
+    let live = run(false);
+    let text = if traced::is_available() {
+        run(true)
+    } else {
+        live
+    };
+    format!("{mode}: {}\n", redact_timing(&text))
 }
 
 #[test]
 fn immediate_exit_reports_status_and_stderr() {
     let excerpts = ["n0", "status 7", "no such option: --frobnicate"];
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         "exit-at-once",
         Validity::Invalid,
         "crashed",
@@ -98,12 +116,12 @@ fn crash_reason_survives_long_stack_trace() {
         "Traceback: boom\\u{1b}[2J",
         "goroutine 19999",
     ];
-    assert_snapshot!(diagnose("crash", Validity::Invalid, "crashed", &excerpts));
+    assert_simulated!(diagnose("crash", Validity::Invalid, "crashed", &excerpts));
 }
 
 #[test]
 fn early_successful_exit_is_a_crash() {
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         "exit-zero",
         Validity::Invalid,
         "crashed",
@@ -113,7 +131,7 @@ fn early_successful_exit_is_a_crash() {
 
 #[test]
 fn segfault_reports_signal_name() {
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         "segfault",
         Validity::Invalid,
         "crashed",
@@ -142,12 +160,12 @@ fn wrong_init_replies_are_quoted() {
     output += &rejected("unrelated-init", &["n0", "in_reply_to"]);
     let run = echo("dict-init").with(|options| options.init_timeout = Duration::from_secs(2));
     output += &format!("dict-init: {}", description(&run.report(), "init-timeout"));
-    assert_snapshot!(output);
+    assert_simulated!(output);
 }
 
 #[test]
 fn text_on_stdout_is_not_fatal() {
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         "text",
         Validity::Valid,
         "not-json",
@@ -168,14 +186,14 @@ fn text_on_stdout_fails_strict_runs() {
 
 #[test]
 fn blank_line_is_not_fatal() {
-    assert_snapshot!(diagnose("blank", Validity::Valid, "blank-line", &[]));
+    assert_simulated!(diagnose("blank", Validity::Valid, "blank-line", &[]));
 }
 
 #[test]
 fn incomplete_line_before_exit_is_quoted() {
     let diagnose =
         |kind, excerpts: &[&str]| diagnose("incomplete-line", Validity::Invalid, kind, excerpts);
-    assert_snapshot!(
+    assert_simulated!(
         diagnose("incomplete-line", &["\"src\": \"n0\", \"de"]) + &diagnose("crashed", &[])
     );
 }
@@ -201,7 +219,7 @@ fn missing_newline_explains_the_timeout() {
 
 #[test]
 fn several_objects_per_line_are_diagnosed() {
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         "two-objects",
         Validity::Valid,
         "several-objects-on-a-line",
@@ -211,7 +229,7 @@ fn several_objects_per_line_are_diagnosed() {
 
 #[test]
 fn invalid_utf8_and_nul_are_escaped() {
-    assert_snapshot!(
+    assert_simulated!(
         diagnose("invalid-utf8", Validity::Valid, "not-json", &["\u{fffd}"])
             + &diagnose("nul", Validity::Valid, "not-json", &["\\u{0}"])
     );
@@ -233,7 +251,7 @@ fn deeply_nested_json_is_a_malformed_reply() {
 #[test]
 fn unknown_destination_is_escaped() {
     let kind = "unknown-destination";
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         kind,
         Validity::Valid,
         kind,
@@ -253,7 +271,7 @@ fn forged_source_is_reported_but_delivered() {
 
 #[test]
 fn duplicate_and_misdirected_replies_are_reported() {
-    assert_snapshot!(
+    assert_simulated!(
         diagnose("twice", Validity::Valid, "late-reply", &[])
             + &diagnose(
                 "wrong-client",
@@ -274,7 +292,7 @@ fn bad_replies_state_what_was_expected() {
     ];
     let output =
         cases.map(|(mode, kind, excerpts)| diagnose(mode, Validity::Invalid, kind, excerpts));
-    assert_snapshot!(output.concat());
+    assert_simulated!(output.concat());
 }
 
 /// Creates a run in which many requests can time out after the second echo.
@@ -307,6 +325,7 @@ fn hang_or_closed_stdout_is_unresponsive() {
 /// A partition cannot affect nodes that talk only to a service, as most counters do.
 #[test]
 fn ineffective_partition_excuses_no_failure() {
+    require_tracer!();
     let partition = "[[fault]]\nkind = \"partition\"\ntargets = [\"n0\"]\nat = \"0s\"\n";
     let run = echo("wrong-type").nodes(2).schedule(partition);
     let report = run.with(|options| options.sim = true).report();
@@ -352,6 +371,7 @@ fn paused_node_is_probed_after_the_run() {
 
 #[test]
 fn late_reply_does_not_mask_a_hang() {
+    require_tracer!();
     // The pause ends at the fifth timeout, so the late reply coincides with the next request.
     let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
     let run = short_timeout("hang").schedule(pause).with(|options| {
@@ -363,7 +383,7 @@ fn late_reply_does_not_mask_a_hang() {
 
 #[test]
 fn inherited_pipe_does_not_block_shutdown() {
-    assert_snapshot!(diagnose(
+    assert_simulated!(diagnose(
         "child-holds-pipe",
         Validity::Invalid,
         "crashed",

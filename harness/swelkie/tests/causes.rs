@@ -7,7 +7,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json};
+use crate::common::{Run, report_json, require_tracer};
 
 /// Built-in nodes with one seeded bug each, as (workload, node, nemesis, expected cause key).
 const BUGGY_NODES: [(&str, &str, &str, &str); 5] = [
@@ -101,6 +101,7 @@ fn cause_keys_are_stable_across_seeds() {
 
 #[test]
 fn beginner_bugs_are_explained() {
+    require_tracer!();
     let mut output = String::new();
     for (workload, bug, nemesis, key) in BEGINNER_BUGS {
         let node = match workload {
@@ -126,6 +127,7 @@ fn beginner_bugs_are_explained() {
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn wrong_sum_cites_stale_seq_kv_read() {
+    require_tracer!();
     // Each node's last read randomly returns the latest value or a stale one.
     let mut reports = (1..10).map(|seed| {
         let run = Run::script("g-counter", "counter.js", &[]).nodes(3);
@@ -142,6 +144,7 @@ fn wrong_sum_cites_stale_seq_kv_read() {
 
 #[test]
 fn wrong_merge_is_distinguished_from_restart_loss() {
+    require_tracer!();
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
         let run = run.with(|options| options.time_limit = Duration::from_secs(9));
@@ -165,6 +168,7 @@ fn assert_valid_panics_with_the_cause() {
 
 #[test]
 fn headline_counts_unlisted_anomalies() {
+    require_tracer!();
     let restart = "[[fault]]\nkind = 'restart'\ntargets = 'all'\nat = '10s'";
     let mut run = Run::script("unique-ids", "buggy/ids.py", &["duplicate-id"])
         .nodes(1)
@@ -211,6 +215,7 @@ fn explanations(report: &Report) -> String {
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn outbox_bugs_are_explained() {
+    require_tracer!();
     let partition = "{ kind = 'partition', targets = ['n0'], at = '500ms', for = '2s' }";
     let restart = |node, at| format!("{{ kind = 'restart', targets = ['{node}'], at = '{at}' }}");
     let between_writes = "{ kind = 'kill', targets = 'sender', at = '1s', for = '100ms', \
@@ -261,6 +266,7 @@ fn permanent_kill_is_not_a_missing_retry() {
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn restart_that_kept_the_value_is_not_blamed() {
+    require_tracer!();
     let faults = "{ name = 'harmless', kind = 'restart', targets = ['n0'], at = '1s' }, \
                   { name = 'culprit', kind = 'kill', targets = 'sender', at = '2s', \
                     on = { disk = 'write' }, for = '100ms' }";
@@ -273,6 +279,7 @@ fn restart_that_kept_the_value_is_not_blamed() {
 
 #[test]
 fn transactions_get_no_counter_advice() {
+    require_tracer!();
     let run = Run::script("txn-list-append", "transactions.py", &["blind-write"]).nodes(3);
     let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(3)), 1, "");
     let cause = report.causes.iter().find(|it| it.key == "overwritten");

@@ -8,7 +8,7 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, require_tracer, swelkie, text};
 
 /// Creates a simulation in which one client runs the Python statements in `script` against a node
 /// that replies as each request tells it to. The checker accepts every history.
@@ -73,6 +73,7 @@ fn client_failure(report: &Report) -> &str {
 
 #[test]
 fn replies_decide_completions() {
+    require_tracer!();
     let run = scripted(
         r#"
 start()
@@ -112,6 +113,7 @@ rpc("get")
 
 #[test]
 fn killed_node_yields_errors() {
+    require_tracer!();
     let run = scripted("start(); rpc('a'); rpc('b', delay=9); rpc('c')")
         .with(|options| options.rpc_timeout = None)
         .schedule("[[fault]]\nkind = 'kill'\nat = '500ms'\nfor = '400ms'\ntargets = 'n0'");
@@ -124,6 +126,7 @@ fn killed_node_yields_errors() {
 
 #[test]
 fn final_replaces_the_reply_to_an_unsent_request() {
+    require_tracer!();
     // The first client's request is held when `final` is sent. The second client is asleep.
     for before in [
         "while rpc('early')['type'] != 'final': pass",
@@ -148,6 +151,7 @@ fn final_replaces_the_reply_to_an_unsent_request() {
 
 #[test]
 fn fixed_recovery_delays_final() {
+    require_tracer!();
     let run = scripted("start(); rpc('a'); receive(); start_final_phase(); rpc('b')")
         .with(|options| options.recovery.fixed = true);
     let report = run.report_unchecked();
@@ -158,6 +162,7 @@ fn fixed_recovery_delays_final() {
 
 #[test]
 fn rate_paces_clients() {
+    require_tracer!();
     let run = registers().with(|options| {
         options.concurrency = Some(Concurrency::Clients(4));
         options.engine.spawn_limit = 1;
@@ -171,6 +176,7 @@ fn rate_paces_clients() {
 
 #[test]
 fn simulation_is_deterministic() {
+    require_tracer!();
     let history = |seed| {
         let run = registers().with(|options| {
             options.seed.0 = seed;
@@ -199,6 +205,7 @@ fn live_run_completes() {
 
 #[test]
 fn run_that_tests_nothing_is_unknown() {
+    require_tracer!();
     for run in [
         scripted("start()"),
         scripted("start(); rpc('a', reply={'type': 'error', 'code': 10})"),
@@ -211,6 +218,7 @@ fn run_that_tests_nothing_is_unknown() {
 
 #[test]
 fn client_assertions_decide_the_verdict() {
+    require_tracer!();
     for (ok, validity) in [("True", Validity::Valid), ("False", Validity::Invalid)] {
         let assertion = format!("{{'assert': 'always', 'name': 'fresh', 'ok': {ok}}}");
         let script = format!("start(); rpc('a'); print(json.dumps({assertion}), file=sys.stderr)");
@@ -222,6 +230,7 @@ fn client_assertions_decide_the_verdict() {
 
 #[test]
 fn crash_is_unknown_with_stderr() {
+    require_tracer!();
     for sim in [true, false] {
         let run = scripted("start(); rpc('a'); raise KeyError('lease')").with(|options| {
             (options.sim, options.rpc_timeout) = (sim, None);
@@ -238,6 +247,7 @@ fn crash_is_unknown_with_stderr() {
 
 #[test]
 fn protocol_errors_are_explained() {
+    require_tracer!();
     let scripts = [
         "pass",
         "time.sleep(99)",

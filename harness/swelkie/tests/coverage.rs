@@ -6,10 +6,11 @@ use std::time::Duration;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, command, report_json, swelkie, text};
+use crate::common::{Run, command, report_json, require_tracer, swelkie, text};
 
 #[test]
 fn rejected_operations() {
+    require_tracer!();
     for (request, code, expected) in [
         ("none", "0", Validity::Valid),
         ("cas", "11", Validity::Unknown),

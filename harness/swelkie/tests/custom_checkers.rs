@@ -11,7 +11,9 @@ use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, command, eventually, swelkie, text};
+use crate::common::{
+    Run, command, eventually, has_exited, swelkie, text, with_sessions_if_hardened,
+};
 
 const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '100ms'";
 
@@ -40,10 +42,10 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// Returns `true` if the process whose PID is in `file` exists.
+/// Returns `true` if the process whose PID is in `file` is running.
 fn is_running(file: &Path) -> bool {
     let pid = fs::read_to_string(file).unwrap();
-    Path::new("/proc").join(pid.trim()).exists()
+    !has_exited(pid.trim().parse().unwrap())
 }
 
 #[test]
@@ -158,7 +160,8 @@ fn endless_checker_times_out() {
 
 #[test]
 fn descendants_are_killed() {
-    let run = checked_by(echo(), r#"setsid sleep 300 & echo $! > "$0.pid""#);
+    let script = with_sessions_if_hardened(r#"setsid sleep 300 & echo $! > "$0.pid""#);
+    let run = checked_by(echo(), &script);
     run.report().assert_valid();
     assert!(!is_running(&run.directory().join("check.pid")));
 }

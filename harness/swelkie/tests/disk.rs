@@ -9,7 +9,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, text};
+use crate::common::{Run, report_json, require_tracer, text};
 
 fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
     Run::script(workload, script, args)
@@ -59,6 +59,7 @@ fn assert_survives(mode: &str, seeds: Range<u64>) {
 
 #[test]
 fn only_data_directory_calls_take_time() {
+    require_tracer!();
     let run = simulated("echo", "disk_calls.py", &[])
         .with(|options| options.disk_latency = Some(Duration::from_millis(100)));
     assert_eq!(run.report().validity, Validity::Valid);
@@ -84,6 +85,7 @@ fn only_data_directory_calls_take_time() {
 
 #[test]
 fn correct_storage_survives() {
+    require_tracer!();
     for mode in ["sqlite", "replace", "mmap"] {
         assert_survives(mode, 0..2);
     }
@@ -92,17 +94,20 @@ fn correct_storage_survives() {
 #[test]
 #[ignore = "takes several minutes"]
 fn sqlite_survives_1000_seeds() {
+    require_tracer!();
     assert_survives("sqlite", 0..1000);
 }
 
 #[test]
 #[ignore = "takes several minutes"]
 fn atomic_replace_survives_1000_seeds() {
+    require_tracer!();
     assert_survives("replace", 0..1000);
 }
 
 #[test]
 fn kill_lands_before_the_named_call() {
+    require_tracer!();
     for (mode, point, validity, note) in [
         ("in-place", "truncate", Validity::Valid, "truncate state"),
         ("in-place", "write", Validity::Invalid, "write state"),
@@ -119,6 +124,7 @@ fn kill_lands_before_the_named_call() {
 
 #[test]
 fn power_failure_names_the_undone_rename() {
+    require_tracer!();
     let schedule = crash_at("power", "unsynced-send");
     let report = first_invalid(|seed| {
         let run = durable("no-dir-sync").schedule(&schedule);
@@ -140,6 +146,7 @@ fn power_failure_names_the_undone_rename() {
 
 #[test]
 fn changes_stay_unsynced_after_a_kill() {
+    require_tracer!();
     // The power fails while the node is down, or after it has restarted.
     for downtime in ["500ms", "100ms"] {
         let schedule = format!(
@@ -161,6 +168,7 @@ fn changes_stay_unsynced_after_a_kill() {
 
 #[test]
 fn only_a_wipe_makes_an_empty_directory_durable() {
+    require_tracer!();
     // The first incarnation syncs a file, and then removes it.
     let script =
         r#"[ $SWELKIE_INCARNATION != 0 ] || { touch x; sync; rm x; }; exec "$0" node echo"#;
@@ -188,6 +196,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
 
 #[test]
 fn random_kills_prefer_crash_points() {
+    require_tracer!();
     // At this latency, a kill at a random time would practically never land inside an update.
     let latency = Some(Duration::from_nanos(10));
     for mode in ["in-place", "ack-first"] {
@@ -198,6 +207,7 @@ fn random_kills_prefer_crash_points() {
 
 #[test]
 fn crash_points_replay_exactly() {
+    require_tracer!();
     let first = with_nemesis(durable("no-dir-sync"), &["power", "kill"], 1);
     let report = first.report();
     let mut notes = report.faults.iter().flat_map(|fault| &fault.notes);
@@ -211,6 +221,7 @@ fn crash_points_replay_exactly() {
 
 #[test]
 fn diskless_nodes_are_killed_on_time() {
+    require_tracer!();
     let node = || simulated("lin-kv", "store.py", &[]);
     let first = with_nemesis(node(), &["kill"], 1);
     first.report();
@@ -226,6 +237,7 @@ fn diskless_nodes_are_killed_on_time() {
 
 #[test]
 fn wait_for_a_crash_point_is_bounded() {
+    require_tracer!();
     let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1s'\nfor = '100ms'\n\
                     on = { disk = 'remove', within = '300ms' }\n";
     let report = durable("replace").schedule(schedule).report();
@@ -236,6 +248,7 @@ fn wait_for_a_crash_point_is_bounded() {
 
 #[test]
 fn misuse_is_rejected() {
+    require_tracer!();
     let error = |run: Run| run.options.plan().err().expect("an error").to_string();
     let builtin = || Run::sim("broadcast", "flood");
     let mut errors = vec![

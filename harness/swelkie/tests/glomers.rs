@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::common::{nodes_directory, swelkie, text};
+use crate::common::{nodes_directory, require_tracer, swelkie, text};
 
 /// The challenges, as (test name prefix, suitable built-in node, official command line without the
 /// node program).
@@ -116,6 +116,7 @@ fn unknown_suite_lists_alternatives() {
 
 #[test]
 fn passing_runs_report_maelstrom_incompatibilities() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("bad.py");
     let node = node.to_str().unwrap();
@@ -130,6 +131,7 @@ fn passing_runs_report_maelstrom_incompatibilities() {
 
 #[test]
 fn simulation_explores_thread_races() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     // The node fails immediately, and its reproduce command shows the flags that were used.
     for (mode, explored) in [("--sim", true), ("--quiet", false)] {

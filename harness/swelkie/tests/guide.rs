@@ -70,6 +70,11 @@ impl Example {
     fn needs_jq(&self) -> bool {
         self.text.split_whitespace().any(|word| word == "jq")
     }
+
+    fn needs_tracer(&self) -> bool {
+        let has = |words: &[&str]| words.iter().any(|word| self.text.contains(word));
+        has(&["swelkie doctor"]) || has(&["--bin ", "--client "]) && has(&["--sim", "swelkie hunt"])
+    }
 }
 
 fn examples(page: &str) -> Vec<Example> {
@@ -156,6 +161,9 @@ fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
 
 /// Runs an example and describes the first mismatch.
 fn run(example: &Example) -> Result<(), String> {
+    if example.needs_tracer() && !swelkie_drivers::traced::is_available() {
+        return Ok(());
+    }
     static CPU_BOUND: Mutex<()> = Mutex::new(());
     let is_cpu_bound = example.text.contains("--bin ") && example.text.contains("--sim");
     let _guard = is_cpu_bound.then(|| CPU_BOUND.lock().unwrap());

@@ -5,10 +5,11 @@ use std::time::Duration;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, report_json};
+use crate::common::{Run, report_json, require_tracer};
 
 #[test]
 fn each_bug_yields_its_anomaly() {
+    require_tracer!();
     let cases = [
         ("none", None),
         // Slow polls and failing commits violate no property.
@@ -71,6 +72,7 @@ fn run(behavior: &str, strict: bool) -> Run {
 
 #[test]
 fn clients_continue_after_failed_assign() {
+    require_tracer!();
     for behavior in ["never-lists", "rarely-lists"] {
         let run = run(behavior, false);
         let report = run.report();
@@ -91,6 +93,7 @@ fn clients_continue_after_failed_assign() {
 
 #[test]
 fn allowed_replies_pass_strict() {
+    require_tracer!();
     for behavior in ["reports-zero", "null-lists", "commits-unacknowledged"] {
         let report = run(behavior, true).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -99,6 +102,7 @@ fn allowed_replies_pass_strict() {
 
 #[test]
 fn uncommitted_offset_is_a_protocol_violation() {
+    require_tracer!();
     for behavior in ["reports-seven", "reports-next"] {
         let report = run(behavior, false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -111,6 +115,7 @@ fn uncommitted_offset_is_a_protocol_violation() {
 
 #[test]
 fn warns_if_no_commit_succeeds() {
+    require_tracer!();
     for (behavior, warnings) in [("none", 0), ("never-commits", 1), ("misnames-commit", 1)] {
         let report = run(behavior, false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -122,6 +127,7 @@ fn warns_if_no_commit_succeeds() {
 
 #[test]
 fn malformed_commit_reply_fails_strict() {
+    require_tracer!();
     let report = run("misnames-commit", true).report();
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(report.anomalies[0].kind, "malformed-reply");

@@ -10,17 +10,17 @@ use swelkie_engine::{Progress, Rate};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json};
+use crate::common::{Run, report_json, with_timeout};
 
 /// `ulimit` arguments that cap files at 100 or 200 kB, depending on the shell's block size.
 const SMALL_DISK: &str = "-f 200";
 
-/// Runs `swelkie test` under `ulimit {limit}`. The exit status is 124 if the run hangs.
+/// Runs `swelkie test` under `ulimit {limit}`.
 fn run_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
     let script =
         format!("ulimit {limit}; trap '' XFSZ; exec \"$0\" test -w broadcast --no-report $*");
-    let mut command = Command::new("timeout");
-    command.args(["100", "sh", "-c", &script, env!("CARGO_BIN_EXE_swelkie")]);
+    let mut command = with_timeout(Command::new("sh"));
+    command.args(["-c", &script, env!("CARGO_BIN_EXE_swelkie")]);
     command.args(line.split(' ')).current_dir(directory);
     command.env("TMPDIR", directory);
     command.output().expect("spawn swelkie")

@@ -13,7 +13,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{CONTROL, RunFiles};
-use crate::common::{Run, nodes_directory, report_json};
+use crate::common::{Run, command, nodes_directory, redact, report_json, require_tracer, text};
 
 /// Returns a live run of a program in `tests/nodes`: 2 s at 20 operations per second.
 fn script(workload: &str, script: &str) -> Run {
@@ -353,6 +353,9 @@ fn cluster_can_mix_programs() {
 #[test]
 fn diagnoses_unflushed_stdout() {
     for sim in [false, true] {
+        if sim {
+            require_tracer!();
+        }
         let run = script("echo", "buffered.py").nodes(2).with(|options| {
             options.init_timeout = Duration::from_secs(2);
             options.sim = sim;
@@ -449,4 +452,28 @@ fn kill_terminates_node_that_ignores_sigterm() {
     let affected: Vec<u64> = report.faults.iter().map(|fault| fault.affected).collect();
     assert_eq!(affected, [1, 1], "{:?}", report.faults);
     assert_eq!(files.metric("nodes.restarts"), 1.0);
+}
+
+#[test]
+fn missing_tracer_suggests_live_command() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(
+        directory.path().join("suite.toml"),
+        "[[test]]\nname = 'a'\nworkload = 'echo'\nbin = 'cat'\nsim = true\nseed = 1\n",
+    )
+    .unwrap();
+    let transcript = [
+        "test -w echo --bin cat --sim --explore --nemesis kill,power --seed 1 -- -u",
+        "test -w echo --bin cat --sim --test-count 5 --seed 1",
+        "suite suite.toml",
+        "doctor",
+    ]
+    .map(|line| {
+        let mut command = command(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = command.env("SWELKIE_PORTABLE", "1").output().unwrap();
+        let printed = text(&[output.stdout, output.stderr].concat());
+        format!("$ swelkie {line}\n{printed}{}\n", output.status)
+    });
+    insta::assert_snapshot!(redact(&transcript.join("\n")));
+    assert!(!directory.path().join("store").exists());
 }

@@ -3,7 +3,6 @@
 //! To run one module, pass its name: `cargo test -p swelkie --test main storms`.
 
 mod bad_nodes;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod buggy_raft;
 mod causes;
 mod ci;
@@ -15,7 +14,6 @@ mod corners;
 mod counterexamples;
 mod coverage;
 mod custom_checkers;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod disk;
 mod exports;
 mod glomers;
@@ -42,7 +40,6 @@ mod serve;
 mod show;
 mod shrink;
 mod simulation;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod simulator_limits;
 mod spelling;
 mod storms;

@@ -9,16 +9,19 @@ use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, require_tracer, swelkie, text};
 
-/// The values of `Options::sim` that this platform supports.
-const MODES: &[bool] = match cfg!(all(target_os = "linux", target_arch = "x86_64")) {
-    true => &[false, true],
-    false => &[false],
-};
 /// The arguments that make `asserting.py` report on stderr, and in the Antithesis file.
 const CHANNELS: [&str; 2] = ["stderr", "sdk"];
 const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '50ms'\nfor = '50ms'";
+
+/// Returns the values of `Options::sim` that this platform supports.
+fn modes() -> &'static [bool] {
+    match swelkie_drivers::traced::is_available() {
+        true => &[false, true],
+        false => &[false],
+    }
+}
 
 fn configure(run: Run, sim: bool) -> Run {
     run.nodes(1).with(|options| {
@@ -53,7 +56,7 @@ fn assert_fails(report: &Report, slug: &str) {
 
 #[test]
 fn agree_spans_nodes() {
-    for &sim in MODES {
+    for &sim in modes() {
         asserting(&["leaders"], sim).report().assert_valid();
         let report = asserting(&["leaders"], sim).nodes(2).report();
         assert_fails(&report, "one-leader-per-term");
@@ -67,7 +70,7 @@ fn agree_spans_nodes() {
 
 #[test]
 fn agree_spans_restarts() {
-    for &sim in MODES {
+    for &sim in modes() {
         let report = asserting(&["amnesia"], sim).schedule(KILL).report();
         assert_fails(&report, "stable-vote");
         let evidence = report.assertions[0].evidence.iter();
@@ -77,7 +80,7 @@ fn agree_spans_restarts() {
 
 #[test]
 fn unterminated_lines_survive_kill_and_wipe() {
-    for &sim in MODES {
+    for &sim in modes() {
         for channel in CHANNELS {
             let run = asserting(&["killed", channel], sim).schedule(KILL);
             let report = run.with(|options| options.engine.wipe = true).report();
@@ -91,7 +94,7 @@ fn unterminated_lines_survive_kill_and_wipe() {
 
 #[test]
 fn failure_precedes_crash() {
-    for &sim in MODES {
+    for &sim in modes() {
         for channel in CHANNELS {
             assert_fails(&asserting(&["crash", channel], sim).report(), "healthy");
         }
@@ -99,8 +102,8 @@ fn failure_precedes_crash() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn failure_during_shutdown_counts() {
+    require_tracer!();
     for channel in CHANNELS {
         let report = asserting(&["shutdown", channel], true).report();
         assert_fails(&report, "clean-shutdown");
@@ -116,7 +119,7 @@ fn failure_counts_without_log_file() {
 
 #[test]
 fn long_lines_are_never_valid() {
-    let &sim = MODES.last().unwrap();
+    let &sim = modes().last().unwrap();
     assert_fails(&asserting(&["large"], sim).report(), "small");
     let report = asserting(&["huge"], sim).report();
     assert_eq!(report.validity, Validity::Unknown);
@@ -125,7 +128,7 @@ fn long_lines_are_never_valid() {
 
 #[test]
 fn silent_node_reports_on_time() {
-    for &sim in MODES {
+    for &sim in modes() {
         for channel in CHANNELS {
             let run = asserting(&["timer", channel], sim).with(|options| {
                 options.rate = swelkie_engine::Rate::PerSecond(0.0);
@@ -187,8 +190,8 @@ fn suite_lists_what_no_test_covered() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn hunt_finds_each_name() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let arguments = "hunt --json --node-count 1 --budget 1ms";
     let (status, stdout) = run_command(directory.path(), arguments, "two");
@@ -228,7 +231,7 @@ fn real_python_sdk() {
         };
         configure(Run::new("echo", Target::Binary(binary)), sim).report()
     };
-    for &sim in MODES {
+    for &sim in modes() {
         let report = run("correct", sim);
         report.assert_valid();
         let all = report.assertions.iter();

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use swelkie_checkers::Validity::{Invalid, Valid};
 
-use crate::common::Run;
+use crate::common::{Run, require_tracer};
 
 const KILL_ON_SEND: &str = "[[fault]]\nkind = 'kill'\ntargets = 'sender'\nfor = '1s'\n";
 
@@ -54,7 +54,6 @@ fn builtin_node_dies_between_two_messages() {
     );
 }
 
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod traced {
     use std::time::Duration;
 
@@ -71,6 +70,7 @@ mod traced {
 
     #[test]
     fn kill_precedes_next_system_call() {
+        require_tracer!();
         let schedule = format!("{KILL_ON_SEND}on = {{ sent = {{ type = 'add_ok' }} }}");
         for argument in ["stdout", "dup"] {
             let report = simulated("g-set", "late_store.py", &[argument])
@@ -99,12 +99,14 @@ mod traced {
 
     #[test]
     fn behind_steps_only_the_wall_clock() {
+        require_tracer!();
         let expected = [1.0, -4.0, 1.0, 1.0, 1.0, 6.0, 1.0].map(|wall| [wall, 1.0]);
         assert_eq!(sleeps("behind = '5s'"), expected);
     }
 
     #[test]
     fn slow_clock_delays_timers() {
+        require_tracer!();
         assert_eq!(sleeps("drift = '-50%'"), [[1.0, 1.0]; 5]);
     }
 }

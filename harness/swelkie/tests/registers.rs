@@ -10,7 +10,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, swelkie, text};
+use crate::common::{Run, report_json, require_tracer, swelkie, text};
 
 fn kinds(report: &Report) -> Vec<&str> {
     report
@@ -51,6 +51,7 @@ fn unreplicated_store_is_valid_only_alone() {
 
 #[test]
 fn explains_stale_read() {
+    require_tracer!();
     let run = Run::script("lin-kv", "store.py", &["stale"]).nodes(1);
     let run = run.with(|options| {
         options.sim = true;
@@ -151,6 +152,7 @@ fn raft_is_linearizable_under_faults() {
 /// Runs Raft as traced processes, because `power` faults apply only to those.
 #[test]
 fn raft_survives_cluster_wide_power_loss() {
+    require_tracer!();
     let binary = Binary {
         program: env!("CARGO_BIN_EXE_swelkie").into(),
         args: ["node", "raft"].map(Into::into).into(),

@@ -15,7 +15,7 @@ use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::Report;
 
-use crate::common::{Run, program, redact, swelkie, text};
+use crate::common::{OPENER, Run, program, redact, swelkie, text};
 
 /// JSON strings with which a node could try to inject markup or control characters.
 const HOSTILE: [&str; 5] = [
@@ -446,7 +446,7 @@ fn report_command_writes_file_and_validates_arguments() {
     assert!(directory.join("part.html").exists());
 
     // Use `rm` as the browser, so that the file's removal shows that it was opened.
-    symlink("/bin/rm", directory.join("xdg-open")).unwrap();
+    symlink("/bin/rm", directory.join(OPENER)).unwrap();
     let mut open = program();
     open.args(["report", "--out", "part.html", "--open"])
         .current_dir(directory)

@@ -6,14 +6,14 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::symlink;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie::options::{Options, Target};
 use swelkie_protocol::Seed;
 
-use crate::common::{program, redact, text, with_timeout};
+use crate::common::{OPENER, program, redact, set_signal_action, text};
 use client::{Server, only_run, wait_for};
 
 /// Simulates a run in `store` and returns its directory.
@@ -476,6 +476,7 @@ fn serves_files_with_content_length() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn streams_large_files_and_survives_disconnect() {
     let directory = temp_dir();
     let run = simulate(directory.path(), 1, |_| ());
@@ -592,8 +593,8 @@ fn signal_stops_server_despite_open_connection() {
     simulate(directory.path(), 1, |_| ());
     for signal in [Signal::INT, Signal::TERM] {
         // Shells start background jobs with SIGINT ignored.
-        let mut job = with_timeout(Command::new("env"));
-        job.arg("--ignore-signal=INT").arg(program().get_program());
+        let mut job = program();
+        set_signal_action(&mut job, libc::SIGINT, libc::SIG_IGN);
         let mut server = Server::start_with(job, directory.path());
         let _connected = server.connect();
         server.page("/");
@@ -618,12 +619,17 @@ fn reports_startup_errors_and_warnings() {
         .expect("swelkie should exit");
     assert_eq!(taken.status.code(), Some(254), "{taken:?}");
     let port = server.address.port().to_string();
-    let mut messages = vec![text(&taken.stderr).replace(&port, "[port]")];
+    let in_use = format!("(os error {})", libc::EADDRINUSE);
+    let mut messages = vec![
+        text(&taken.stderr)
+            .replace(&port, "[port]")
+            .replace(&in_use, "[EADDRINUSE]"),
+    ];
     let invalid = listen("nowhere").output().expect("swelkie should start");
     assert_eq!(invalid.status.code(), Some(254));
     messages.push(text(&invalid.stderr));
     // Use `true` as a browser that does nothing.
-    symlink("/bin/true", directory.path().join("xdg-open")).unwrap();
+    symlink("/usr/bin/true", directory.path().join(OPENER)).unwrap();
     let mut open = listen("0.0.0.0:0")
         .arg("--open")
         .env("PATH", directory.path())

@@ -1,14 +1,12 @@
 //! A simulated run either agrees with a live run or reports a simulator limit.
 
-use std::os::unix::process::CommandExt as _;
-
 use swelkie_checkers::Validity;
 use swelkie_protocol::Seed;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
 use crate::common::runtimes::prepare;
-use crate::common::{Run, command, report_json, swelkie};
+use crate::common::{Run, report_json, require_tracer, swelkie};
 
 /// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
 fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
@@ -39,6 +37,7 @@ fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report
 
 #[test]
 fn output_is_charged_per_line() {
+    require_tracer!();
     let [bytewise, buffered] = ["1", "4096"].map(|size| {
         let run = Run::script("echo", "chunked.py", &[size])
             .nodes(1)
@@ -51,16 +50,19 @@ fn output_is_charged_per_line() {
 
 #[test]
 fn endless_line_advances_time() {
+    require_tracer!();
     assert_verdict("no-newline", Validity::Invalid, &["unresponsive"]);
 }
 
 #[test]
 fn nodes_see_several_cpus() {
+    require_tracer!();
     assert_verdict("second-cpu", Validity::Valid, &[]);
 }
 
 #[test]
 fn spin_loops_are_released() {
+    require_tracer!();
     for mode in ["rdtsc", "syscall", "alarm"] {
         assert_verdict(mode, Validity::Valid, &[]);
     }
@@ -68,6 +70,7 @@ fn spin_loops_are_released() {
 
 #[test]
 fn opaque_busy_wait_is_unknown() {
+    require_tracer!();
     for mode in ["counting", "ioctl", "backoff"] {
         assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);
     }
@@ -75,6 +78,7 @@ fn opaque_busy_wait_is_unknown() {
 
 #[test]
 fn unmodeled_call_is_unknown() {
+    require_tracer!();
     let report = assert_verdict(
         "--nemesis clock fifo",
         Validity::Unknown,
@@ -90,18 +94,24 @@ fn unmodeled_call_is_unknown() {
 
 #[test]
 fn wakeup_reduces_the_timeout() {
+    require_tracer!();
     assert_verdict("remaining", Validity::Valid, &[]);
 }
 
 #[test]
 fn sigstop_lasts_until_sigcont() {
+    require_tracer!();
     assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
     assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);
     assert_verdict("stop-child", Validity::Valid, &[]);
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn node_may_damage_its_data_directory() {
+    require_tracer!();
+    use std::os::unix::process::CommandExt as _;
+
     const CAP_DAC_OVERRIDE: libc::c_ulong = 1;
     const CAP_DAC_READ_SEARCH: libc::c_ulong = 2;
     let build = tempfile::tempdir().unwrap();
@@ -119,7 +129,8 @@ fn node_may_damage_its_data_directory() {
             );
             std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
             let line = "test -w echo --sim --node-count 1 --time-limit 3 --seed 1 --keep none --faults faults.toml --bin sh -- -c";
-            let mut command = command(directory.path(), &line.split(' ').collect::<Vec<_>>());
+            let mut command =
+                crate::common::command(directory.path(), &line.split(' ').collect::<Vec<_>>());
             command
                 .arg(format!(r#"{damage}; sync; exec "$0" plain"#))
                 .arg(&node[0]);

@@ -10,7 +10,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json};
+use crate::common::{Run, report_json, require_tracer};
 
 /// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
 ///
@@ -61,6 +61,7 @@ fn steady_traffic_is_not_a_storm() {
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn simulation_handles_endless_traffic_deterministically() {
+    require_tracer!();
     let simulated = |script: &str| {
         cluster(script, "0").with(|options| {
             options.sim = true;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::common::{swelkie, text};
+use crate::common::{require_tracer, swelkie, text};
 
 /// Runs a hunt and returns its JSON.
 fn hunt(directory: &Path, flags: &str) -> Value {
@@ -80,8 +80,8 @@ fn unfinished_shrinking_is_labeled() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn diskless_node_is_crashed_only_once() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
     let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");

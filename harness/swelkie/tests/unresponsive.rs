@@ -7,7 +7,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, text};
+use crate::common::{Run, report_json, require_tracer, text};
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments).with(|options| {
@@ -37,16 +37,19 @@ fn assert_verdict(run: &Run, validity: Validity, causes: &[&str]) -> Report {
 
 #[test]
 fn node_is_probed_until_recovery_ends() {
+    require_tracer!();
     assert_verdict(&unresponsive(&["recovers"]), Validity::Valid, &[]);
 }
 
 #[test]
 fn reply_from_another_node_counts() {
+    require_tracer!();
     assert_verdict(&unresponsive(&["forwards"]), Validity::Valid, &[]);
 }
 
 #[test]
 fn node_that_responds_to_peers_is_unavailable() {
+    require_tracer!();
     for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
         assert_verdict(
             &unresponsive(&["responds", pongs]),
@@ -58,6 +61,7 @@ fn node_that_responds_to_peers_is_unavailable() {
 
 #[test]
 fn timer_only_node_is_unresponsive() {
+    require_tracer!();
     for mode in ["ignores", "stops"] {
         for pongs in ["tagged", "untagged", "wrapped"] {
             assert_verdict(
@@ -71,6 +75,7 @@ fn timer_only_node_is_unresponsive() {
 
 #[test]
 fn traceback_of_unresponsive_node_is_quoted() {
+    require_tracer!();
     for sim in [true, false] {
         let run = unresponsive(&["panics"]).with(|options| {
             options.sim = sim;
@@ -88,6 +93,7 @@ fn traceback_of_unresponsive_node_is_quoted() {
 
 #[test]
 fn failed_final_reads_are_retried() {
+    require_tracer!();
     for workload in [
         "broadcast",
         "g-set",

@@ -10,7 +10,9 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::Determinism;
 
 use crate::common::runtimes::{TICKING, prepare};
-use crate::common::{Run, eventually, nodes_directory, program, report_json, swelkie, text};
+use crate::common::{
+    Run, eventually, nodes_directory, program, report_json, require_tracer, swelkie, text,
+};
 
 /// Simulates `node` for 3 s under faults, and returns the history, message journal and schedule.
 fn simulate(node: &[String], store: &Path) -> Vec<Vec<u8>> {
@@ -69,23 +71,27 @@ fn assert_all_deterministic(sources: &[&str], runs: usize, required: bool) {
 
 #[test]
 fn runtimes_are_deterministic_under_faults() {
+    require_tracer!();
     assert_all_deterministic(&["node.c", "node.rs", "threads.py", "tasks.py"], 2, true);
 }
 
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl and Node.js")]
 fn perl_and_javascript_nodes_are_deterministic_under_faults() {
+    require_tracer!();
     assert_all_deterministic(&["node.pl", "node.js"], 2, true);
 }
 
 #[test]
 #[ignore = "slow; needs additional compilers"]
 fn all_runtimes_are_deterministic_over_ten_runs() {
+    require_tracer!();
     assert_all_deterministic(&TICKING, 10, false);
 }
 
 #[test]
 fn run_directory_may_be_in_shared_memory() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let shared = tempfile::tempdir_in("/dev/shm").unwrap();
     let line = "test -w echo --sim --node-count 1 --time-limit 1 --no-store --bin";
@@ -100,6 +106,7 @@ fn run_directory_may_be_in_shared_memory() {
 
 #[test]
 fn programs_see_a_fixed_machine() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     prepare("host_info.c", directory.path()).expect("a C compiler");
     let run = |seed| {
@@ -128,6 +135,7 @@ fn programs_see_a_fixed_machine() {
 
 #[test]
 fn traced_node_matches_builtin_at_any_job_count() {
+    require_tracer!();
     let [built_in, serial, parallel] = ["--builtin flood", "--jobs 1 --bin ./s node flood", "--jobs 3 --bin ./s node flood"].map(|flags| {
         let directory = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), directory.path().join("s")).unwrap();
@@ -181,6 +189,7 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn endless_activity_fails_the_run() {
+    require_tracer!();
     assert_endless_activity_fails("computes", "overload");
     assert_endless_activity_fails("reads", "unresponsive");
     let [first, second] = [0, 1].map(|_| assert_endless_activity_fails("writes", "unresponsive"));
@@ -190,6 +199,7 @@ fn endless_activity_fails_the_run() {
 #[test]
 #[ignore = "takes half a minute"]
 fn slow_endless_activity_fails_the_run() {
+    require_tracer!();
     for activity in ["polls", "logs", "forks"] {
         assert_endless_activity_fails(activity, "unresponsive");
     }
@@ -200,6 +210,7 @@ fn slow_endless_activity_fails_the_run() {
 /// the same start time, they would generate the same IDs and election timeouts on every seed.
 #[test]
 fn time_seeded_rngs_differ_between_nodes() {
+    require_tracer!();
     let histories = [1, 2].map(|seed| {
         let run = simulated("unique-ids", "random_ids.py", &[])
             .nodes(5)
@@ -221,6 +232,7 @@ fn time_seeded_rngs_differ_between_nodes() {
 
 #[test]
 fn only_power_failure_loses_unsynced_writes() {
+    require_tracer!();
     for (fault, arguments, valid) in [
         ("kind = \"kill\"", &[][..], true),
         ("kind = \"power\"", &[][..], false),
@@ -255,6 +267,7 @@ fn only_power_failure_loses_unsynced_writes() {
 
 #[test]
 fn clock_fault_expires_lease_temporarily() {
+    require_tracer!();
     let ok_count = |schedule: &str| {
         let run = simulated("echo", "lease.py", &[]).schedule(schedule);
         run.report()
@@ -277,12 +290,14 @@ fn clock_fault_expires_lease_temporarily() {
 
 #[test]
 fn explore_finds_reproducible_race() {
+    require_tracer!();
     find_race("racing/race.c").expect("a C compiler");
 }
 
 #[test]
 #[ignore = "slow; needs additional compilers"]
 fn races_are_found_in_cpp_go_and_java_too() {
+    require_tracer!();
     for source in ["racing/race.cpp", "racing/race.go", "racing/Node.java"] {
         println!("{source}: seed {:?}", find_race(source));
     }
@@ -318,6 +333,7 @@ fn find_race(source: &str) -> Option<u64> {
 /// A thread that spins on memory occupies a CPU in a live run, but is still correct.
 #[test]
 fn spinning_thread_does_not_block_simulation() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = prepare("racing/polling.c", directory.path());
     let node = node.expect("a C compiler");
@@ -359,6 +375,7 @@ fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn restricted_container_is_deterministic_with_warning() {
+    require_tracer!();
     // unshare, mount, pidfd_getfd, process_vm_readv and process_vm_writev, as denied by Docker.
     const DOCKER: &str = "272 165 438 310 311";
     let directory = tempfile::tempdir().unwrap();
@@ -386,6 +403,7 @@ fn restricted_container_is_deterministic_with_warning() {
 
 #[test]
 fn doctor_reports_restrictions_and_fixes() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     // Deny nothing, unshare (namespaces), personality (fixed addresses), and ptrace.
     for (calls, status, expected) in [
@@ -410,6 +428,7 @@ fn doctor_reports_restrictions_and_fixes() {
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn external_connection_warns_of_nondeterminism() {
+    require_tracer!();
     let script = "IO::Socket::INET->new('127.0.0.1:9')";
     let run = [
         "test",
@@ -433,6 +452,7 @@ fn external_connection_warns_of_nondeterminism() {
 
 #[test]
 fn audit_finds_state_shared_between_runs() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let cache = directory.path().join("cache");
     let script = format!(
@@ -482,6 +502,7 @@ fn audit_finds_state_shared_between_runs() {
 
 #[test]
 fn killed_harness_leaves_no_tracees() {
+    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let marker = directory.path().to_str().expect("UTF-8");
     let process_count = || {

@@ -17,6 +17,67 @@ use swelkie::options::{Binary, Options, Target};
 use swelkie_network::node_names;
 use swelkie_store::report::Report;
 
+/// Ends the test if programs cannot be simulated, as on macOS or with `SWELKIE_PORTABLE=1`.
+macro_rules! require_tracer {
+    () => {
+        if !swelkie_drivers::traced::is_available() {
+            return println!("skipped: programs cannot be simulated");
+        }
+    };
+}
+pub(crate) use require_tracer;
+
+/// The program that opens a browser.
+pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
+    "open"
+} else {
+    "xdg-open"
+};
+
+/// Returns `true` if the supervisor finds descendants that have left their process group.
+pub(crate) fn is_hardened() -> bool {
+    cfg!(target_os = "linux")
+        && std::env::var_os("SWELKIE_PORTABLE").is_none_or(|value| value != "1")
+}
+
+/// Adapts a shell script that starts children with `setsid`. Without the hardening, the children
+/// stay in their process group, because nothing could kill them otherwise.
+pub(crate) fn with_sessions_if_hardened(script: &str) -> String {
+    script.replace("setsid ", if is_hardened() { "setsid " } else { "" })
+}
+
+/// Returns the state code of a process, as in `ps`, or `None` if the process does not exist.
+pub(crate) fn process_state(pid: i32) -> Option<char> {
+    if cfg!(target_os = "linux") {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        return stat[stat.rfind(')')? + 1..].trim_start().chars().next();
+    }
+    let ps = Command::new("ps")
+        .args(["-o", "stat=", "-p", &pid.to_string()])
+        .output();
+    text(&ps.expect("failed to start ps").stdout)
+        .trim()
+        .chars()
+        .next()
+}
+
+/// Returns `true` if a process does not exist or is a zombie.
+pub(crate) fn has_exited(pid: i32) -> bool {
+    matches!(process_state(pid), None | Some('Z' | 'X'))
+}
+
+/// Makes the process start with the disposition `action` for `signal`.
+pub(crate) fn set_signal_action(command: &mut Command, signal: i32, action: libc::sighandler_t) {
+    assert!([libc::SIG_DFL, libc::SIG_IGN].contains(&action));
+    // SAFETY: signal(2) is async-signal-safe, and neither action is a function pointer.
+    unsafe {
+        command.pre_exec(move || {
+            libc::signal(signal, action);
+            Ok(())
+        })
+    };
+}
+
 /// A test run whose store is in a temporary directory.
 pub(crate) struct Run {
     pub options: Options,
@@ -167,10 +228,14 @@ pub(crate) fn redact(text: &str) -> String {
     let mut text = text
         .replace(env!("CARGO_BIN_EXE_swelkie"), "[swelkie]")
         .replace(&format!("{repository}/"), "[repo]/");
+    // On macOS, the temporary directory is behind a symbolic link.
     let temp_dir = std::env::temp_dir();
-    let temp_dir = regex_lite::escape(temp_dir.to_string_lossy().trim_end_matches('/'));
+    let temp_dirs = [temp_dir.canonicalize().expect("invalid TMPDIR"), temp_dir];
+    let temp_dir = temp_dirs
+        .map(|path| regex_lite::escape(path.to_string_lossy().trim_end_matches('/')))
+        .join("|");
     for (pattern, placeholder) in [
-        (format!(r"{temp_dir}/\.tmp\w{{6}}"), "[tmp]"),
+        (format!(r"(?:{temp_dir})/\.tmp\w{{6}}"), "[tmp]"),
         (
             r"\d{4}-?\d\d-?\d\d[T ]\d\d[:-]?\d\d(?:[:-]?\d\d)?(?:\.\d+)?Z?".to_owned(),
             "[timestamp]",

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::script::{has_exited, pids};
-use crate::common::{eventually, nodes_directory, program};
+use crate::common::{eventually, is_hardened, nodes_directory, program};
 
 /// Returns a `swelkie test` command for an echo node. `mode` selects how it signals its ancestors.
 fn echo(directory: &Path, mode: &str, extra_args: &[&str]) -> Command {
@@ -43,7 +43,11 @@ fn run(directory: &Path, mode: &str) -> (i32, String) {
 fn assert_children_exited(directory: &Path) {
     let log = directory.join("store/latest/nodes/n0.stderr.log");
     let children = pids(&fs::read(log).unwrap());
-    assert!(!children.is_empty() && children.iter().all(|pid| has_exited(*pid)));
+    assert!(!children.is_empty());
+    // Without the hardening, the harness sends SIGKILL to orphans but cannot wait for them.
+    let have_exited = || children.iter().all(|pid| has_exited(*pid));
+    assert!(have_exited() || !is_hardened());
+    eventually("the children have exited", have_exited);
 }
 
 #[test]
@@ -58,6 +62,9 @@ fn harness_stall_is_reported_without_timeouts() {
 #[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn tolerates_node_that_stops_its_parent() {
+    if !is_hardened() {
+        return println!("skipped: the child that sends SIGSTOP leaves its process group");
+    }
     let directory = tempfile::tempdir().unwrap();
     let (status, output) = run(directory.path(), "stop");
     assert_eq!(status, 0, "{output}");
@@ -68,7 +75,8 @@ fn tolerates_node_that_stops_its_parent() {
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn killing_the_reaper_aborts_the_run() {
     let directory = tempfile::tempdir().unwrap();
-    let (status, output) = run(directory.path(), "kill");
+    let mode = if is_hardened() { "kill-setsid" } else { "kill" };
+    let (status, output) = run(directory.path(), mode);
     assert_eq!(status, 2, "{output}");
     assert!(
         output.contains("was killed by signal 9 (SIGKILL)"),

@@ -15,7 +15,7 @@ use swelkie_engine::Input;
 use swelkie_protocol::Time;
 
 use super::script::*;
-use crate::common::{eventually, with_timeout};
+use crate::common::{eventually, set_signal_action, with_sessions_if_hardened, with_timeout};
 
 /// A node that ignores EOF and SIGTERM. It starts three children: one in its process group, one in
 /// a new session, and one that is double-forked with an empty environment. It then prints the four
@@ -31,7 +31,7 @@ fn harness_process() {
         return;
     };
     let dir = Path::new(&dir);
-    let settings = settings(vec![sh(STUBBORN)], dir);
+    let settings = settings(vec![sh(&with_sessions_if_hardened(STUBBORN))], dir);
     let received = Arc::new(AtomicUsize::new(0));
     if std::env::var_os("HARNESS_CATCHES").is_some() {
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
@@ -81,10 +81,11 @@ struct Harness {
 fn spawn_harness(catches_signals: bool) -> Harness {
     let dir = tempfile::tempdir().unwrap();
     // A test runner in the background may ignore SIGINT, and children would inherit that.
-    let mut command = with_timeout(Command::new("env"));
+    let mut command = with_timeout(Command::new(std::env::current_exe().unwrap()));
+    for signal in [libc::SIGINT, libc::SIGHUP] {
+        set_signal_action(&mut command, signal, libc::SIG_DFL);
+    }
     command
-        .arg("--default-signal")
-        .arg(std::env::current_exe().unwrap())
         .args([
             "--exact",
             "live::cleanup::harness_process",
@@ -181,13 +182,16 @@ fn caught_signal_causes_clean_shutdown() {
 fn shutdown_kills_node_that_ignores_eof() {
     let mut node_pids = Vec::new();
     let mut finished = Time::ZERO;
-    let outcome = run(vec![sh(STUBBORN)], |engine, now, input| {
-        if let Input::Line { line, .. } = input {
-            node_pids = pids(line);
-            finished = now;
-            engine.finish();
-        }
-    });
+    let outcome = run(
+        vec![sh(&with_sessions_if_hardened(STUBBORN))],
+        |engine, now, input| {
+            if let Input::Line { line, .. } = input {
+                node_pids = pids(line);
+                finished = now;
+                engine.finish();
+            }
+        },
+    );
     assert_eq!(outcome.report.survivors, [0]);
     assert!(outcome.report.finished >= finished);
     assert!(

@@ -6,6 +6,7 @@ use swelkie_drivers::programs::NodeCommand;
 use swelkie_engine::{Input, Output};
 
 use super::script::*;
+use crate::common::with_sessions_if_hardened;
 
 #[test]
 fn reports_exit_code_or_signal() {
@@ -34,6 +35,8 @@ fn spawn_failure_reports_os_error() {
             "No such file or directory (os error 2)",
         ),
         ("/tmp".into(), "Permission denied (os error 13)"),
+        // macOS runs such a file with the shell.
+        #[cfg(target_os = "linux")]
         (script_without_shebang, "Exec format error (os error 8)"),
     ] {
         let node = NodeCommand {
@@ -55,15 +58,19 @@ fn spawn_failure_reports_os_error() {
 
 #[test]
 fn oversized_arguments_fail_to_spawn() {
-    // The shorter length exceeds the packet size, but not the limit of every kernel.
-    for length in [600 << 10, 1 << 20] {
-        let node = NodeCommand {
-            args: vec!["x".repeat(length).into()],
-            ..sh("")
-        };
-        let events = run(vec![node], until_exit).events();
-        assert!(events[0].contains("too long"), "{events:?}");
-    }
+    let node = NodeCommand {
+        args: vec!["x".repeat(2 << 20).into()],
+        ..sh("")
+    };
+    let events = run(vec![node], until_exit).events();
+    assert!(events[0].contains("too long"), "{events:?}");
+}
+
+#[test]
+fn arguments_may_exceed_the_socket_buffer() {
+    let mut node = sh("echo $# ${#1}");
+    node.args.extend(vec!["x".repeat(100_000).into(); 5]);
+    assert_eq!(run(vec![node], until_exit).events()[1], "4 100000");
 }
 
 #[test]
@@ -166,40 +173,46 @@ const PROCESS_TREE: &str = "sleep 1000 & a=$!; setsid sleep 1000 & b=$!; echo $$
 fn pause_and_resume_affect_descendants() {
     let mut tree = Vec::new();
     let mut paused = false;
-    run(vec![sh(PROCESS_TREE)], |engine, now, input| {
-        engine.set_deadline(now + Duration::from_millis(5));
-        match input {
-            Input::Line { line, .. } => {
-                tree = pids(line);
-                engine.push_output(Output::Pause { node: 0 });
+    run(
+        vec![sh(&with_sessions_if_hardened(PROCESS_TREE))],
+        |engine, now, input| {
+            engine.set_deadline(now + Duration::from_millis(5));
+            match input {
+                Input::Line { line, .. } => {
+                    tree = pids(line);
+                    engine.push_output(Output::Pause { node: 0 });
+                }
+                _ if tree.is_empty() => {}
+                _ if !paused && tree.iter().all(|pid| process_state(*pid) == Some('T')) => {
+                    paused = true;
+                    engine.push_output(Output::Resume { node: 0 });
+                }
+                _ if paused && tree.iter().all(|pid| process_state(*pid) == Some('S')) => {
+                    engine.finish()
+                }
+                _ => {}
             }
-            _ if tree.is_empty() => {}
-            _ if !paused && tree.iter().all(|pid| process_state(*pid) == Some('T')) => {
-                paused = true;
-                engine.push_output(Output::Resume { node: 0 });
-            }
-            _ if paused && tree.iter().all(|pid| process_state(*pid) == Some('S')) => {
-                engine.finish()
-            }
-            _ => {}
-        }
-    });
+        },
+    );
     assert_eq!(tree.len(), 3);
     assert!(tree.iter().all(|pid| has_exited(*pid)));
 }
 
 #[test]
 fn paused_node_can_be_killed() {
-    let outcome = run(vec![sh(PROCESS_TREE)], |engine, now, input| {
-        if let Input::Line { .. } = input {
-            engine.push_output(Output::Pause { node: 0 });
-            engine.push_output(Output::Kill {
-                node: 0,
-                power_loss: false,
-            });
-        }
-        until_exit(engine, now, input);
-    });
+    let outcome = run(
+        vec![sh(&with_sessions_if_hardened(PROCESS_TREE))],
+        |engine, now, input| {
+            if let Input::Line { .. } = input {
+                engine.push_output(Output::Pause { node: 0 });
+                engine.push_output(Output::Kill {
+                    node: 0,
+                    power_loss: false,
+                });
+            }
+            until_exit(engine, now, input);
+        },
+    );
     assert_eq!(outcome.events().last().unwrap(), "n0/0 killed by 9");
 }
 
@@ -209,23 +222,26 @@ fn kill_reaches_orphaned_descendants() {
     let script = "sleep 1000 & a=$!; (setsid sleep 1000 & echo $! > b); echo $$ $a $(cat b); wait";
     let mut tree = Vec::new();
     let mut exited = false;
-    run(vec![sh(script)], |engine, now, input| {
-        engine.set_deadline(now + Duration::from_millis(5));
-        match input {
-            Input::Line { line, .. } => {
-                tree = pids(line);
-                engine.push_output(Output::Kill {
-                    node: 0,
-                    power_loss: false,
-                });
+    run(
+        vec![sh(&with_sessions_if_hardened(script))],
+        |engine, now, input| {
+            engine.set_deadline(now + Duration::from_millis(5));
+            match input {
+                Input::Line { line, .. } => {
+                    tree = pids(line);
+                    engine.push_output(Output::Kill {
+                        node: 0,
+                        power_loss: false,
+                    });
+                }
+                Input::Exited { .. } => exited = true,
+                // Check before the run ends, to show that the kill terminated them and not the
+                // shutdown.
+                _ if exited && tree.iter().all(|pid| has_exited(*pid)) => engine.finish(),
+                _ => {}
             }
-            Input::Exited { .. } => exited = true,
-            // Check before the run ends, to show that the kill terminated them and not the
-            // shutdown.
-            _ if exited && tree.iter().all(|pid| has_exited(*pid)) => engine.finish(),
-            _ => {}
-        }
-    });
+        },
+    );
     assert_eq!(tree.len(), 3);
 }
 

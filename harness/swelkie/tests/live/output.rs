@@ -200,10 +200,9 @@ fn node_receives_expected_environment() {
     let seed = programs::node_seed(swelkie_protocol::Seed(7), &"n0".into(), 0);
     assert_eq!(events[6], seed.0.to_string());
     // Another test may have raised this process's limit by now, so the node's may be lower.
-    let limit: u64 = String::from_utf8(limit.stdout)
-        .unwrap()
-        .trim()
-        .parse()
-        .unwrap();
-    assert!(events[7].parse::<u64>().unwrap() <= limit);
+    let parse = |limit: &str| match limit.trim() {
+        "unlimited" => u64::MAX,
+        number => number.parse().unwrap(),
+    };
+    assert!(parse(&events[7]) <= parse(&String::from_utf8(limit.stdout).unwrap()));
 }

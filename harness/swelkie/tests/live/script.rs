@@ -13,6 +13,8 @@ use swelkie_drivers::programs::{
 use swelkie_engine::{Exit, Input, Output};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 
+pub(super) use crate::common::{has_exited, process_state};
+
 /// The time after which a test assumes that the driver has hung.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -259,17 +261,6 @@ pub(super) fn until_exit(engine: &mut Engine, _now: Time, input: &Input) {
     if matches!(input, Input::Exited { .. } | Input::SpawnFailed { .. }) {
         engine.finish();
     }
-}
-
-/// Returns the state code of a process, as in `ps`, or `None` if the process does not exist.
-pub(super) fn process_state(pid: i32) -> Option<char> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    stat[stat.rfind(')')? + 1..].trim_start().chars().next()
-}
-
-/// Returns `true` if a process does not exist or is a zombie.
-pub(super) fn has_exited(pid: i32) -> bool {
-    matches!(process_state(pid), None | Some('Z' | 'X'))
 }
 
 /// Parses the whitespace-separated PIDs in a line.

@@ -3,8 +3,8 @@
 #
 #   suspend  stops the harness, replies to init, and resumes the harness after 1.7 s
 #   stop     forks a child that keeps stopping the node's parent and grandparent for a minute
-#   kill     kills its parent on the third request, leaving behind a child that has its own
-#            session and an empty environment
+#   kill     kills its parent on the third request, leaving behind a child that has an empty
+#            environment; with kill-setsid, the child also has its own session
 use strict;
 use warnings;
 use JSON::PP;
@@ -18,7 +18,7 @@ my $harness = parent($guard);
 my $requests = 0;
 
 sub parent {
-    open my $stat, '<', "/proc/$_[0]/stat" or die "$_[0]: $!";
+    open my $stat, '<', "/proc/$_[0]/stat" or return 0 + `ps -o ppid= -p $_[0]` || die "no parent";
     return (<$stat> =~ /.*\) \S (\d+)/)[0];
 }
 
@@ -38,8 +38,9 @@ while (my $line = <STDIN>) {
     $requests++;
     kill 'STOP', $harness if $suspend;
     spawn_stopper() if $mode eq 'stop' && $body->{type} eq 'init';
-    if ($mode eq 'kill' && $requests == 3) {
-        system 'env -i setsid sleep 1000 & echo $! >&2';
+    if ($mode =~ /^kill/ && $requests == 3) {
+        my $setsid = $mode eq 'kill-setsid' ? 'setsid' : '';
+        system "env -i $setsid sleep 1000 & echo \$! >&2";
         kill 'KILL', $supervisor;
     }
     my $reply = {%$body, type => "$body->{type}_ok", in_reply_to => $body->{msg_id}};
