@@ -29,10 +29,10 @@ impl FromStr for Listen {
     type Err = ParseListenError;
 
     fn from_str(text: &str) -> Result<Listen, ParseListenError> {
-        let address = match text.parse::<u16>() {
-            Ok(port) => format!("127.0.0.1:{port}"),
-            Err(_) => text.to_owned(),
-        };
+        if let Ok(port) = text.parse() {
+            return Ok(Listen::loopback(port));
+        }
+        let address = text.to_owned();
         if address.parse::<SocketAddr>().is_ok() {
             return Ok(Listen {
                 address,
@@ -62,6 +62,15 @@ impl fmt::Display for Listen {
 }
 
 impl Listen {
+    /// Returns the address of `port` that only this machine can reach.
+    #[must_use]
+    pub fn loopback(port: u16) -> Listen {
+        Listen {
+            address: format!("127.0.0.1:{port}"),
+            name: None,
+        }
+    }
+
     pub(super) fn bind(&self) -> Result<(TcpListener, Listening), BindError> {
         let listening = TcpListener::bind(&self.address).and_then(|listener| {
             let (address, name) = (listener.local_addr()?, self.name.clone());
@@ -78,7 +87,7 @@ impl Listen {
 pub(super) fn advice(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
-            ": another program is listening on it; use another port, or 0 for a free one"
+            ": another program is listening on it; use another port, or `--port 0` for a free one"
         }
         io::ErrorKind::PermissionDenied => ": use port 1024 or above",
         io::ErrorKind::AddrNotAvailable => ": this machine does not have that address",

@@ -9,7 +9,7 @@ import { scratch, swelkie } from "./runs.mjs";
 test("server lists a live run and links its report", { timeout: 120000 }, async () => {
   const directory = scratch();
   const start = (...args) => spawn(swelkie(), args, { cwd: directory, stdio: ["ignore", "pipe", "ignore"] });
-  const server = start("serve");
+  const server = start("serve", "--port", "0");
   const page = await (await launch()).newPage();
   const errors = [];
   page.on("pageerror", (error) => errors.push(error));

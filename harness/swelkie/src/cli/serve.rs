@@ -18,7 +18,7 @@ use super::terminal;
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie serve --open
-  swelkie serve --store /shared/store --listen 8000
+  swelkie serve --store /shared/store --port 8000
 
 The server listens on localhost unless --listen is given, and never writes to the store.
 The URL contains an access token. Requests without it are rejected, even from this machine.";
@@ -29,13 +29,23 @@ pub(crate) struct ServeArguments {
     /// Serve the runs in this directory, which need not exist yet
     #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]
     store: PathBuf,
-    /// Listen on this address or port, such as 127.0.0.1:8000 or 8000; port 0 picks a free port.
-    /// A non-loopback address exposes the entire store to anyone who has the token
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
-    listen: Listen,
+    /// Listen on this port of localhost; 0 picks a free port
+    #[arg(short, long, default_value_t = 8080, conflicts_with = "listen")]
+    port: u16,
+    /// Listen on this address and port instead, such as 0.0.0.0:8000. A non-loopback address
+    /// exposes the entire store to anyone who has the token
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<Listen>,
     /// Open the URL in a browser
     #[arg(long)]
     open: bool,
+}
+
+impl ServeArguments {
+    /// Returns the address that `--listen` or `--port` selects.
+    pub(super) fn address(&self) -> Listen {
+        (self.listen.clone()).unwrap_or_else(|| Listen::loopback(self.port))
+    }
 }
 
 /// Serves the store until the process is terminated.
@@ -47,7 +57,7 @@ pub(crate) fn run(arguments: &ServeArguments) -> Result<u8> {
             store.display()
         );
     }
-    let server = Server::bind(store.clone(), &arguments.listen).map_err(usage_error)?;
+    let server = Server::bind(store.clone(), &arguments.address()).map_err(usage_error)?;
     let url = server.url();
     announce(arguments, server.listening(), &url)?;
     let redirect_file = match arguments.open {

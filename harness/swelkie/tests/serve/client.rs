@@ -55,7 +55,7 @@ impl Server {
     /// Starts the server through `program`, which may be a wrapper around the binary.
     pub(super) fn start_with(mut program: Command, store: &Path) -> Server {
         let mut child = program
-            .args(["serve", "--listen", "127.0.0.1:0", "--store"])
+            .args(["serve", "--port", "0", "--store"])
             .arg(store)
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
