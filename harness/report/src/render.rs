@@ -1,4 +1,4 @@
-//! Writes the derived files of a finished run: the HTML report and `junit.xml`.
+//! Writes the derived files of a finished run: the HTML report, `junit.xml` and the EDN files.
 //!
 //! The verdict is final before rendering starts. An error or panic in a renderer is reported, but
 //! does not change the verdict or stop the other renderers.
@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use swelkie_store::archive::Archive;
 
 use crate::ci;
+use crate::export::maelstrom;
 use crate::html::{self, HtmlOptions};
 
 /// The name of a file in the run directory, and the function that writes it.
@@ -30,6 +31,18 @@ pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
     let report: &[Renderer] = &[(REPORT, write_report)];
     let report = if with_report { report } else { &[] };
     [render(report, archive), render(RENDERERS, archive)].concat()
+}
+
+/// Writes Maelstrom's `results.edn`, and `history.edn` unless the run's records were discarded.
+/// Returns a warning for each file that could not be written.
+#[must_use]
+pub fn maelstrom_files(archive: &Archive) -> Vec<String> {
+    let results: Renderer = ("results.edn", |run| Ok(maelstrom::write_results(run)?));
+    let history: Renderer = ("history.edn", |run| Ok(maelstrom::write_history(run)?));
+    match archive.report.run.records_discarded {
+        true => render(&[results], archive),
+        false => render(&[results, history], archive),
+    }
 }
 
 fn write_report(archive: &Archive) -> Result<(), Box<dyn Error>> {

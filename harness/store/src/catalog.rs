@@ -26,7 +26,7 @@ pub fn metric_catalog(workload: &dyn Workload) -> MetricCatalog {
 
 /// Adds the metrics that [`check`](crate::check) computes for every workload.
 fn add_run_metrics(catalog: &mut MetricCatalog) {
-    let totals = ["msgs", "bytes"];
+    let totals = ["msgs", "bytes", "delivered"];
     for side in ["clients", "servers"] {
         catalog.add_all(MetricKind::Count, &format!("net.{side}"), &totals);
     }
@@ -35,7 +35,6 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
     }
     let counts = [
         "all.msgs",
-        "servers.delivered",
         "duplicates",
         "in-flight-at-end",
         "dropped",

@@ -466,6 +466,10 @@ fn set_network_metrics(run: &FinishedRun, metrics: &mut Metrics) {
     let all = traffic.clients.messages + traffic.servers.messages;
     metrics.set("net.all.msgs", Metric::Count(all));
     metrics.set(
+        "net.clients.delivered",
+        Metric::Count(traffic.clients_delivered),
+    );
+    metrics.set(
         "net.servers.delivered",
         Metric::Count(traffic.servers_delivered),
     );

@@ -34,7 +34,7 @@ use std::time::SystemTime;
 
 use rustix::fs::FlockOperation;
 use swelkie_engine::{Journal, Omitted};
-use swelkie_protocol::Time;
+use swelkie_protocol::{NodeId, Time};
 
 use crate::report::Report;
 
@@ -207,6 +207,33 @@ impl Store {
         Ok(())
     }
 
+    /// Adds the paths at which Maelstrom's users look for a run: `current` in the store `root`,
+    /// and `node-logs/<node>.log`. Does nothing if there is no directory.
+    ///
+    /// Call this before the nodes start. The logs are hard links to their empty stderr files,
+    /// because `grep -r` and archivers do not follow symbolic links.
+    ///
+    /// # Errors
+    /// Returns an error that names the path if a file or link cannot be created.
+    pub fn link_maelstrom_paths(&self, root: &Path, nodes: &[NodeId]) -> io::Result<()> {
+        let Some(directory) = self.directory() else {
+            return Ok(());
+        };
+        let relative = directory.strip_prefix(root).unwrap_or(directory);
+        replace_symlink(&root.join("current"), relative)?;
+        create_dirs(&directory.join("node-logs"))?;
+        for node in nodes.iter().map(NodeId::file_name) {
+            let log = format!("nodes/{node}.stderr.log");
+            let link = format!("node-logs/{node}.log");
+            create_file(&directory.join(&log))?;
+            // Some file systems, such as those shared with a virtual machine, lack hard links.
+            fs::hard_link(directory.join(&log), directory.join(&link))
+                .or_else(|_| symlink(Path::new("..").join(&log), directory.join(&link)))
+                .map_err(write_error_at(directory, &link))?;
+        }
+        Ok(())
+    }
+
     /// Writes the fault schedule to `faults.toml`. Does nothing if there is no directory.
     ///
     /// # Errors
@@ -340,7 +367,7 @@ fn remove_records(directory: &Path) -> io::Result<()> {
     for name in ["history.jsonl", "messages.jsonl"] {
         ignore_not_found(fs::remove_file(directory.join(name)), name)?;
     }
-    for name in ["nodes", "shared"] {
+    for name in ["nodes", "node-logs", "shared"] {
         ignore_not_found(remove_tree(&directory.join(name)), name)?;
     }
     Ok(())

@@ -105,6 +105,9 @@ pub struct Options {
     pub no_store: bool,
     /// `true` to write `report.html` when the run ends.
     pub report: bool,
+    /// `true` to also write the files that scripts for Maelstrom read: `results.edn`,
+    /// `history.edn`, `node-logs/` and the store's `current` link.
+    pub maelstrom_files: bool,
     /// The retention policy for the run's records.
     pub keep: Keep,
     /// `true` to record messages in `messages.jsonl`.
@@ -306,6 +309,7 @@ impl Options {
             store: PathBuf::from("store"),
             no_store: false,
             report: true,
+            maelstrom_files: false,
             keep: Keep::All,
             journal_messages: true,
             journal_limit: 1 << 30,

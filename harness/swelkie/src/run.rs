@@ -127,11 +127,16 @@ impl Plan {
             _ if self.checker.is_some() => Store::create(&run_path)?,
             _ if options.no_store => Store::disabled(),
             // In-process nodes need no directory while they run.
-            Keep::Failed | Keep::None if matches!(self.nodes, Nodes::InProcess(_)) => {
-                Store::buffered(run_path)
+            Keep::Failed | Keep::None
+                if matches!(self.nodes, Nodes::InProcess(_)) && !options.maelstrom_files =>
+            {
+                Store::buffered(run_path.clone())
             }
             _ => Store::create(&run_path)?,
         };
+        if options.maelstrom_files {
+            store.link_maelstrom_paths(&run_path.root, &self.cluster.nodes)?;
+        }
         options.stored_inputs().try_for_each(|input| input.save())?;
         store.write_faults(&self.schedule_toml)?;
         let run = RunInfo {
@@ -255,11 +260,19 @@ impl Plan {
         if let Err(error) = store.write_results(&report) {
             report.warnings.push(error.to_string());
         }
-        // The HTML report needs the run's records.
-        if let Some(directory) = store.directory().filter(|_| kept) {
+        if let Some(directory) = store
+            .directory()
+            .filter(|_| kept || options.maelstrom_files)
+        {
             let archive = Archive::new(directory.to_owned(), report.clone());
-            report.run.render_errors =
-                timed("rendering", || render::after_run(&archive, options.report));
+            // The HTML report needs the run's records.
+            if kept {
+                report.run.render_errors =
+                    timed("rendering", || render::after_run(&archive, options.report));
+            }
+            if options.maelstrom_files {
+                (report.run.render_errors).extend(render::maelstrom_files(&archive));
+            }
             if !report.run.render_errors.is_empty() {
                 report.run.report = report.run.report.filter(|path| path.is_file());
                 if let Err(error) = store.write_results(&report) {

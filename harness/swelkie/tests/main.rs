@@ -28,6 +28,7 @@ mod limits;
 mod live;
 mod live_runs;
 mod logging;
+mod maelstrom;
 mod node_assertions;
 mod perfetto_command;
 mod process_faults;

@@ -67,6 +67,8 @@ pub struct Traffic {
     pub at_settled: Volume,
     /// The value of `servers` when the nodes recovered, if they did.
     pub at_recovery: Volume,
+    /// Number of deliveries to or from a client, including duplicates.
+    pub clients_delivered: u64,
     /// Number of deliveries between nodes and services, including duplicates.
     pub servers_delivered: u64,
     /// Number of copies created by duplication faults.
@@ -100,6 +102,7 @@ impl Traffic {
             servers: Volume::default(),
             at_settled: Volume::default(),
             at_recovery: Volume::default(),
+            clients_delivered: 0,
             servers_delivered: 0,
             duplicates: 0,
             dropped: BTreeMap::new(),
@@ -133,7 +136,9 @@ impl Traffic {
 
     /// Counts a delivery that happened `late_ns` nanoseconds after it was due.
     pub fn record_delivery(&mut self, src: Endpoint, dest: Endpoint, late_ns: u64) {
-        if !self.is_client(src) && !self.is_client(dest) {
+        if self.is_client(src) || self.is_client(dest) {
+            self.clients_delivered += 1;
+        } else {
             self.servers_delivered += 1;
         }
         if late_ns == 0 {

@@ -31,6 +31,11 @@ pub struct HistoryLine<'a> {
     /// The client that sent the request.
     #[serde(borrow, default)]
     pub client: Cow<'a, str>,
+    /// The incarnation of the node. Only invocations have one.
+    pub incarnation: Option<u32>,
+    /// `true` if the value is null because it exceeded the journal's size limit.
+    #[serde(default)]
+    pub value_omitted: bool,
     /// The kind and description of the error, if the operation did not succeed.
     #[serde(borrow)]
     pub error: Option<(Cow<'a, str>, Cow<'a, str>)>,

@@ -7,13 +7,19 @@ use anyhow::Result;
 use super::arguments::TestArguments;
 use super::progress::SuiteProgress;
 use super::runner::{Runner, Suite};
-use super::terminal;
+use super::{maelstrom, terminal};
+use crate::options::Keep;
 use crate::suite::{self, Seeds};
 
 /// Runs one test with many seeds. Returns the exit status.
 pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8> {
     let name = arguments.options.workload_name();
-    let (test, plan) = arguments.options.to_test(&name, seeds, program)?;
+    let (mut test, plan) = arguments.options.to_test(&name, seeds, program)?;
+    if maelstrom::is_alias(program) {
+        test.options.maelstrom_files = true;
+        // Maelstrom keeps the records of valid runs too.
+        test.options.keep = arguments.options.keep.map_or(Keep::All, Keep::from);
+    }
     let suite = Suite::new(name, vec![test], &arguments.runner);
     if arguments.runner.dry_run {
         return suite.dry_run();

@@ -2,7 +2,6 @@
 
 use std::ffi::{OsStr, OsString};
 use std::hash::{BuildHasher as _, RandomState};
-use std::path::Path;
 
 use super::error::error_message;
 use crate::plan::Plan;
@@ -17,7 +16,7 @@ use super::progress::RunProgress;
 use super::reporter::Reporter;
 use super::signals::Signals;
 use super::test_options::{TestOptions, value};
-use super::{print, shrink, sweep, terminal};
+use super::{maelstrom, print, shrink, sweep, terminal};
 
 /// The text at the end of `swelkie test --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -46,8 +45,8 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
         }
         None => run_once(arguments, program, seed)?,
     };
-    if !arguments.runner.json && !arguments.runner.dry_run && is_maelstrom(command) {
-        print(maelstrom_verdict_line(status))?;
+    if !arguments.runner.json && !arguments.runner.dry_run && maelstrom::is_alias(program) {
+        print(maelstrom::verdict_line(status))?;
     }
     Ok(status)
 }
@@ -80,26 +79,11 @@ fn run_once(arguments: &TestArguments, program: &OsStr, seed: u64) -> Result<u8>
     status
 }
 
-/// Returns `true` if the binary was invoked as `maelstrom`, for example through a symlink.
-fn is_maelstrom(command: &[OsString]) -> bool {
-    let name = command.first().map(Path::new).and_then(Path::file_name);
-    name.is_some_and(|name| name == "maelstrom")
-}
-
-/// Returns Maelstrom's final line for an exit status. Existing scripts search for these lines.
-fn maelstrom_verdict_line(status: u8) -> &'static str {
-    match status {
-        0 => "\nEverything looks good! ヽ(‘ー`)ノ\n",
-        1 => "\nAnalysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻\n",
-        2 => "\nErrors occurred during analysis, but no anomalies found. ಠ~ಠ\n",
-        _ => "",
-    }
-}
-
 /// Plans a single run of `swelkie test`.
 pub(crate) fn plan(test: &TestOptions, program: &OsStr, seed: u64) -> Result<Plan> {
     let mut options = test.resolve(seed)?;
     options.command = test.command_with_stored_inputs(program, &options)(seed);
+    options.maelstrom_files = maelstrom::is_alias(program);
     Ok(options.plan()?)
 }
 

@@ -126,9 +126,10 @@ fn network_metrics_match(files: &RunFiles) -> Result<(), String> {
         count(&format!("net.{side}.msgs"), 1);
         count(&format!("net.{side}.bytes"), message.size);
         count("net.duplicates", usize::from(message.duplicated.is_some()));
-        if message.between_servers() {
-            count("net.servers.delivered", message.deliveries().count());
-        }
+        count(
+            &format!("net.{side}.delivered"),
+            message.deliveries().count(),
+        );
         for reason in message
             .outcomes
             .iter()

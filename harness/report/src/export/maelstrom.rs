@@ -1,0 +1,252 @@
+//! Writes `results.edn` and `history.edn`, for scripts that were written for Maelstrom.
+//!
+//! Most of those scripts use `grep`, `sed` or `awk` rather than a parser. `results.edn` therefore
+//! also has Maelstrom's key order and line breaks.
+
+mod edn;
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
+
+use swelkie_checkers::{Metric, Validity};
+use swelkie_store::archive::{Archive, HistoryLine};
+use swelkie_store::report::Report;
+
+use edn::{Map, keyword};
+
+/// The quantiles of Jepsen's `set-full` checker, and the names of their metrics.
+const QUANTILES: [(&str, &str); 5] = [
+    ("0", "min"),
+    ("0.5", "p50"),
+    ("0.95", "p95"),
+    ("0.99", "p99"),
+    ("1", "max"),
+];
+
+/// Writes `results.edn` to the run's directory.
+///
+/// # Errors
+/// Returns an error if the file cannot be written.
+pub fn write_results(archive: &Archive) -> io::Result<()> {
+    let text = results(&archive.report).pretty();
+    fs::write(archive.directory.join("results.edn"), text)
+}
+
+fn results(report: &Report) -> Map {
+    // Maelstrom's plotting checkers are always valid. They are here so that every later key is on
+    // the line where scripts expect it.
+    let valid = || Map::default().with(":valid?", true);
+    let perf = Map::default()
+        .with_map(":latency-graph", valid())
+        .with_map(":rate-graph", valid())
+        .with(":valid?", true);
+    let is_available = (report.anomalies.iter()).all(|anomaly| anomaly.kind != "unavailable");
+    let ok_fraction = report.metrics.get("availability").map(Metric::as_f64);
+    let availability = Map::default()
+        .with(":valid?", is_available)
+        .with_some(":ok-fraction", ok_fraction.map(edn::float));
+    Map::default()
+        .with_map(":perf", perf)
+        .with_map(":timeline", valid())
+        .with_map(":exceptions", valid())
+        .with_map(":stats", stats(report))
+        .with_map(":availability", availability)
+        .with_map(":net", net(report))
+        .with_map(":workload", workload(report))
+        .with(":valid?", validity(report.validity))
+}
+
+fn validity(validity: Validity) -> &'static str {
+    match validity {
+        Validity::Valid => "true",
+        Validity::Invalid => "false",
+        Validity::Unknown => ":unknown",
+    }
+}
+
+/// Returns a metric rounded down to an integer. Durations are in milliseconds.
+fn integer(report: &Report, name: &str) -> Option<u64> {
+    (report.metrics.get(name)).map(|metric| metric.as_f64() as u64)
+}
+
+fn count(report: &Report, name: &str) -> u64 {
+    integer(report, name).unwrap_or(0)
+}
+
+/// Returns the completed operations by outcome. They are valid if every function succeeded once.
+fn stats(report: &Report) -> Map {
+    let counts = |prefix: &str, is_valid: bool| {
+        let [ok, fail, info] =
+            ["ok", "fail", "info"].map(|outcome| count(report, &format!("{prefix}.{outcome}")));
+        Map::default()
+            .with(":valid?", if is_valid { "true" } else { ":unknown" })
+            .with(":count", ok + fail + info)
+            .with(":ok-count", ok)
+            .with(":fail-count", fail)
+            .with(":info-count", info)
+    };
+    let names = report.metrics.0.keys();
+    let functions = names.filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
+    let (mut by_f, mut all_succeeded) = (Map::default(), count(report, "ops.ok") > 0);
+    for f in functions {
+        let succeeded = count(report, &format!("ops.{f}.ok")) > 0;
+        all_succeeded &= succeeded;
+        by_f = by_f.with_map(&keyword(f), counts(&format!("ops.{f}"), succeeded));
+    }
+    counts("ops", all_succeeded).with_map(":by-f", by_f)
+}
+
+fn net(report: &Report) -> Map {
+    let [clients, servers] = ["clients", "servers"].map(|side| {
+        ["msgs", "delivered"].map(|total| count(report, &format!("net.{side}.{total}")))
+    });
+    let counts = |[sent, received]: [u64; 2]| {
+        Map::default()
+            .with(":send-count", sent)
+            .with(":recv-count", received)
+            .with(":msg-count", sent)
+    };
+    let operations = count(report, "ops.count");
+    let with_ratio = |totals: [u64; 2]| {
+        let ratio = (operations > 0).then(|| totals[0] as f64 / operations as f64);
+        counts(totals).with_some(":msgs-per-op", ratio.map(edn::float))
+    };
+    let all = [clients[0] + servers[0], clients[1] + servers[1]];
+    Map::default()
+        .with_map(":all", with_ratio(all))
+        .with_map(":clients", counts(clients))
+        .with_map(":servers", with_ratio(servers))
+        .with(":valid?", true)
+}
+
+/// Returns the checker's results.
+///
+/// `:valid?` is the verdict of the whole run, so a script that reads only this map cannot miss a
+/// crash or a protocol violation.
+fn workload(report: &Report) -> Map {
+    let workload = &report.plan.workload;
+    let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
+    let with_counts = |map: Map, names: &[&str]| {
+        (names.iter()).fold(map, |map, name| map.with_some(&keyword(name), metric(name)))
+    };
+    let with_latencies = |map: Map, kind: &str| {
+        let mut quantiles = Map::default();
+        for (key, name) in QUANTILES {
+            quantiles = quantiles.with_some(key, metric(&format!("{kind}-latency.{name}")));
+        }
+        match quantiles.is_empty() {
+            true => map,
+            false => map.with_map(&format!(":{kind}-latencies"), quantiles),
+        }
+    };
+    let mut map = Map::default().with(":valid?", validity(report.validity));
+    match workload.as_str() {
+        "broadcast" | "g-set" => {
+            map = with_counts(map, &["duplicated-count", "lost-count", "stable-count"]);
+            map = with_counts(map, &["stale-count", "never-read-count"]);
+            map = with_latencies(with_latencies(map, "stable"), "lost");
+            map = with_counts(map, &["attempt-count"]);
+        }
+        "unique-ids" => {
+            let names = ["attempted-count", "acknowledged-count", "duplicated-count"];
+            map = with_counts(map, &names);
+        }
+        _ => {}
+    }
+    let anomalies = report.anomalies.iter();
+    let mut kinds: Vec<String> = anomalies.map(|anomaly| keyword(&anomaly.kind)).collect();
+    kinds.sort_unstable();
+    kinds.dedup();
+    let kinds = (!kinds.is_empty()).then(|| format!("({})", kinds.join(" ")));
+    map.with_some(":anomaly-types", kinds)
+}
+
+/// Converts `history.jsonl` to `history.edn`, which has one event per line.
+///
+/// # Errors
+/// Returns an error if the history cannot be read, or the file cannot be written.
+pub fn write_history(archive: &Archive) -> io::Result<()> {
+    // Recovery reads each node repeatedly, but Jepsen's checkers expect one final read.
+    let mut final_reads = BTreeMap::new();
+    for_each_line(archive, |line| {
+        if line.recovery && line.kind == "invoke" && line.f == "read" {
+            final_reads.insert(line.node.to_string(), line.op);
+        }
+        Ok(())
+    })?;
+    let faults = archive.report.faults.iter();
+    let actions: BTreeMap<&str, &str> = faults
+        .map(|fault| (&*fault.name, &*fault.scope.action))
+        .collect();
+    let mut out = BufWriter::new(File::create(archive.directory.join("history.edn"))?);
+    let mut index = 0_u64;
+    for_each_line(archive, |line| {
+        let event = Map::default()
+            .with(":index", index)
+            .with(":time", line.time)
+            .with(":type", keyword(&line.kind));
+        let event = match &line.fault {
+            Some(name) => {
+                let action = actions.get(&**name).unwrap_or(&"fault");
+                event
+                    .with(":process", ":nemesis")
+                    .with(":f", keyword(&nemesis_function(action, line.f == "begin")))
+                    .with(":value", edn::from_json(line.value.get()))
+            }
+            None => {
+                let is_final = final_reads.get(&*line.node) == Some(&line.op);
+                with_operation(event, line, is_final)
+            }
+        };
+        index += 1;
+        writeln!(out, "{event}")
+    })?;
+    out.flush()
+}
+
+fn for_each_line(
+    archive: &Archive,
+    mut visit: impl FnMut(&HistoryLine) -> io::Result<()>,
+) -> io::Result<()> {
+    let file = File::open(archive.directory.join("history.jsonl"))?;
+    for line in BufReader::new(file).split(b'\n') {
+        // The last line is truncated if the disk filled up.
+        if let Some(line) = HistoryLine::parse(&line?) {
+            visit(&line)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns Jepsen's name for the start or end of a fault.
+fn nemesis_function(action: &str, is_start: bool) -> String {
+    match (action, is_start) {
+        ("kill" | "pause", true) => action.to_owned(),
+        ("kill", false) => "start".to_owned(),
+        ("pause", false) => "resume".to_owned(),
+        (_, true) => format!("start-{action}"),
+        (_, false) => format!("stop-{action}"),
+    }
+}
+
+/// Adds the fields of a client's event. Those after `:final?` are for `swelkie check`.
+fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
+    let value = match &*line.f {
+        "txn" | "send" | "poll" => edn::from_steps(line.value.get()),
+        _ => edn::from_json(line.value.get()),
+    };
+    let error = line.error.as_ref();
+    let error = error.map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
+    event
+        .with(":process", line.process)
+        .with(":f", keyword(&line.f))
+        .with(":value", value)
+        .with_some(":error", error)
+        .with_some(":final?", is_final.then_some(true))
+        .with(":node", edn::string(&line.node))
+        .with(":client", edn::string(&line.client))
+        .with_some(":incarnation", line.incarnation)
+        .with_some(":recovery", line.recovery.then_some(true))
+        .with_some(":value_omitted", line.value_omitted.then_some(true))
+}

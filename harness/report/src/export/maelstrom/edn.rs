@@ -1,0 +1,163 @@
+//! Formats values as [EDN](https://github.com/edn-format/edn).
+
+use std::fmt::{self, Display, Write as _};
+
+use serde_json::value::RawValue;
+use swelkie_checkers::canonicalize;
+
+/// The width at which Jepsen's pretty printer breaks a map into lines.
+const WIDTH: usize = 70;
+
+/// A map that keeps its insertion order. Keys and values are given as EDN text.
+#[derive(Default)]
+pub(super) struct Map(Vec<(String, Value)>);
+
+enum Value {
+    Text(String),
+    Map(Map),
+}
+
+impl Map {
+    pub(super) fn with(self, key: &str, value: impl Display) -> Map {
+        self.with_some(key, Some(value))
+    }
+
+    pub(super) fn with_some(mut self, key: &str, value: Option<impl Display>) -> Map {
+        let entry = value.map(|value| (key.to_owned(), Value::Text(value.to_string())));
+        self.0.extend(entry);
+        self
+    }
+
+    pub(super) fn with_map(mut self, key: &str, map: Map) -> Map {
+        self.0.push((key.to_owned(), Value::Map(map)));
+        self
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Formats the map with a final newline. A map that is too wide has one entry per line.
+    pub(super) fn pretty(&self) -> String {
+        self.pretty_at(0) + "\n"
+    }
+
+    fn pretty_at(&self, column: usize) -> String {
+        let line = self.to_string();
+        if column + line.len() < WIDTH {
+            return line;
+        }
+        let entries = self.0.iter().map(|(key, value)| match value {
+            Value::Text(text) => format!("{key} {text}"),
+            Value::Map(map) => format!("{key} {}", map.pretty_at(column + key.len() + 2)),
+        });
+        let separator = format!(",\n{}", " ".repeat(column + 1));
+        format!("{{{}}}", entries.collect::<Vec<_>>().join(&separator))
+    }
+}
+
+/// Formats the map on one line.
+impl Display for Map {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_char('{')?;
+        for (index, (key, value)) in self.0.iter().enumerate() {
+            let separator = if index == 0 { "" } else { ", " };
+            match value {
+                Value::Text(text) => write!(f, "{separator}{key} {text}")?,
+                Value::Map(map) => write!(f, "{separator}{key} {map}")?,
+            }
+        }
+        f.write_char('}')
+    }
+}
+
+/// Formats `name` as a keyword, or as a string if it is not a valid keyword.
+pub(super) fn keyword(name: &str) -> String {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
+    match name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_allowed) {
+        true => format!(":{name}"),
+        false => string(name),
+    }
+}
+
+pub(super) fn string(text: &str) -> String {
+    from_json(&serde_json::to_string(text).expect("a string serializes"))
+}
+
+/// Formats a ratio with single precision, as Maelstrom does.
+pub(super) fn float(number: f64) -> String {
+    format!("{:?}", number as f32)
+}
+
+/// Converts valid JSON text. Numbers keep every digit, and the keys of objects remain strings.
+pub(super) fn from_json(json: &str) -> String {
+    // EDN forbids repeated keys, which the canonical form lacks. The rare value without that form,
+    // such as an unpaired surrogate, is written as a string of its JSON text.
+    let Ok(json) = canonicalize(json) else {
+        return string(json);
+    };
+    let mut edn = String::with_capacity(json.len());
+    let mut chars = json.chars();
+    let mut in_string = false;
+    while let Some(c) = chars.next() {
+        match c {
+            '"' => {
+                in_string = !in_string;
+                edn.push(c);
+            }
+            // EDN lacks two of the escapes of canonical JSON.
+            '\\' => match chars.next() {
+                Some('b') => edn.push_str("\\u0008"),
+                Some('f') => edn.push_str("\\u000c"),
+                escaped => edn.extend([c].into_iter().chain(escaped)),
+            },
+            _ if in_string => edn.push(c),
+            ',' | ':' => edn.push(' '),
+            'n' => {
+                chars.nth("ull".len() - 1);
+                edn.push_str("nil");
+            }
+            _ => edn.push(c),
+        }
+    }
+    edn
+}
+
+/// Like [`from_json`], but each step of a transaction starts with a keyword: `[[:r 1 nil]]`.
+pub(super) fn from_steps(json: &str) -> String {
+    let Ok(steps) = serde_json::from_str::<Vec<Vec<&RawValue>>>(json) else {
+        return from_json(json);
+    };
+    let part = |(index, part): (usize, &&RawValue)| match serde_json::from_str(part.get()) {
+        Ok(name) if index == 0 => keyword(name),
+        _ => from_json(part.get()),
+    };
+    let vector = |items: Vec<String>| format!("[{}]", items.join(" "));
+    let step = |step: &Vec<&RawValue>| vector(step.iter().enumerate().map(part).collect());
+    vector(steps.iter().map(step).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn converts_json() {
+        for (json, edn) in [
+            ("[null, true, false, -1.5]", "[nil true false -1.5]"),
+            (r#"{"a:n": 1, "a:n": [2, 3]}"#, r#"{"a:n" [2 3]}"#),
+            (r#"["\\", "\"n,\b\/\n"]"#, r#"["\\" "\"n,\u0008/\n"]"#),
+            ("18446744073709551616123", "18446744073709551616123"),
+            (r#""\ud800""#, r#""\"\\ud800\"""#),
+        ] {
+            assert_eq!(from_json(json), edn);
+        }
+    }
+
+    #[test]
+    fn steps_start_with_keywords() {
+        let steps = r#"[["r",1,null],["send","k",2],["a b"]]"#;
+        assert_eq!(from_steps(steps), r#"[[:r 1 nil] [:send "k" 2] ["a b"]]"#);
+        assert_eq!(from_steps("null"), "nil");
+    }
+}

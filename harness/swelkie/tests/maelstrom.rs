@@ -1,0 +1,141 @@
+//! The files that `swelkie test` writes when it is invoked as `maelstrom`.
+//!
+//! `exports/check.py` reads the same files with a third-party EDN parser.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
+
+use insta::assert_snapshot;
+use tempfile::TempDir;
+
+use crate::common::{nodes_directory, swelkie, text, with_timeout};
+
+/// Runs `maelstrom test` in a new directory, and asserts its exit status.
+fn maelstrom(flags: &str, status: i32) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let alias = directory.path().join("maelstrom");
+    symlink(env!("CARGO_BIN_EXE_swelkie"), &alias).unwrap();
+    symlink(nodes_directory(), directory.path().join("nodes")).unwrap();
+    let output = with_timeout(Command::new(alias))
+        .args(["test", "--no-report", "--seed", "1"])
+        .args(flags.split_whitespace())
+        .current_dir(&directory)
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(status), "{output:?}");
+    directory
+}
+
+fn read(directory: &TempDir, name: &str) -> String {
+    let path = directory.path().join("store/current").join(name);
+    fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+fn existing(store: &Path) -> Vec<&'static str> {
+    let names = [
+        "current",
+        "latest/results.edn",
+        "latest/history.edn",
+        "latest/node-logs",
+    ];
+    let exists = |name: &&str| store.join(name).exists();
+    names.into_iter().filter(exists).collect()
+}
+
+#[test]
+fn results_have_maelstrom_layout() {
+    let flags = "-w broadcast --builtin flood --sim --time-limit 10 --latency 100";
+    let results = read(&maelstrom(flags, 0), "results.edn");
+    // Existing scripts rely on both of these positions.
+    assert!(results.lines().nth(29).unwrap().contains(":msgs-per-op"));
+    assert!(results.ends_with("\n :valid? true}\n"));
+    assert_snapshot!(results);
+}
+
+#[test]
+fn results_have_the_verdict() {
+    for (flags, status, verdict) in [
+        // Maelstrom's own rule accepts this run, because it pools the final reads.
+        ("--builtin broken-skips-n0", 1, "false"),
+        ("--builtin flood --assert ops.ok<1", 1, "false"),
+        ("--builtin flood --rate 0", 2, ":unknown"),
+    ] {
+        let flags = format!("-w broadcast --sim --time-limit 3 {flags}");
+        let results = read(&maelstrom(&flags, status), "results.edn");
+        assert!(results.contains(&format!(":workload {{:valid? {verdict},")));
+        assert!(results.ends_with(&format!("\n :valid? {verdict}}}\n")));
+    }
+}
+
+#[test]
+fn history_has_jepsen_events() {
+    let flags = "-w txn-list-append --builtin txn --sim --node-count 2 --time-limit 3 --rate 2 \
+                 --key-count 1 --max-txn-length 2 --nemesis partition,kill --nemesis-interval 1";
+    assert_snapshot!(read(&maelstrom(flags, 0), "history.edn"));
+}
+
+#[test]
+fn only_last_reads_are_final() {
+    let flags = "-w broadcast --builtin flood --sim --time-limit 2 --node-count 3";
+    let history = read(&maelstrom(flags, 0), "history.edn");
+    let is_final = |line: &&str| line.contains(":final? true");
+    assert!(history.matches(":recovery true").count() > 6);
+    assert_eq!(history.lines().filter(is_final).count(), 6);
+    assert_eq!(history.lines().rev().take_while(is_final).count(), 6);
+}
+
+#[test]
+fn history_rechecks_like_jsonl() {
+    for (workload, node, status) in [
+        ("broadcast", "broken-forgets-on-kill", 1),
+        ("pn-counter", "pn-counter", 0),
+        ("lin-kv", "lin-kv-proxy", 0),
+        ("kafka", "kafka", 0),
+        ("txn-list-append", "broken-lost-update", 1),
+    ] {
+        let flags = format!(
+            "-w {workload} --builtin {node} --sim --time-limit 5 --rate 20 --latency 50 \
+             --nemesis kill --nemesis-interval 1"
+        );
+        let directory = maelstrom(&flags, status);
+        let [edn, jsonl] = ["edn", "jsonl"].map(|extension| {
+            let file = format!("store/latest/history.{extension}");
+            swelkie(directory.path(), &["check", "-w", workload, &file])
+        });
+        assert_eq!(edn.status.code(), Some(status), "{edn:?}");
+        assert_eq!(text(&edn.stdout), text(&jsonl.stdout));
+    }
+}
+
+#[test]
+fn node_logs_are_regular_files() {
+    let flags = "-w unique-ids --bin nodes/odd_ids.py --node-count 1 --time-limit 0.5 --rate 20";
+    let directory = maelstrom(flags, 0);
+    assert!(read(&directory, "node-logs/n0.log").starts_with("received init\nreceived generate\n"));
+    let log = directory
+        .path()
+        .join("store/unique-ids/latest/node-logs/n0.log");
+    assert!(log.symlink_metadata().unwrap().is_file());
+}
+
+#[test]
+fn files_follow_name_and_retention() {
+    let flags = "-w echo --builtin echo --sim --time-limit 1";
+    let files = |more: &str| {
+        existing(
+            &maelstrom(&format!("{flags} {more}"), 0)
+                .path()
+                .join("store"),
+        )
+    };
+    assert_eq!(files("--test-count 2").len(), 4);
+    assert_eq!(files("--keep none"), ["current", "latest/results.edn"]);
+    assert!(files("--no-store").is_empty());
+
+    let directory = tempfile::tempdir().unwrap();
+    let arguments: Vec<&str> = ["test"].into_iter().chain(flags.split(' ')).collect();
+    assert!(swelkie(directory.path(), &arguments).status.success());
+    assert!(existing(&directory.path().join("store")).is_empty());
+}
