@@ -94,5 +94,5 @@ pub use swelkie_store::report;
 
 /// Compiles the example in the guide as a doctest.
 #[cfg(doctest)]
-#[doc = include_str!("../../guide/ci.md")]
+#[doc = include_str!("../guide/ci.md")]
 struct Guide;

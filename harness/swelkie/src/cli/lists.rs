@@ -119,12 +119,12 @@ pub(crate) fn nodes_for(workload: &str) -> String {
 
 /// Returns the guide's section on the workload `name`, or its introduction to the protocol.
 fn workloads(name: Option<&str>) -> &'static str {
-    guide_section(include_str!("../../../guide/protocol.md"), name)
+    guide_section(include_str!("../../guide/protocol.md"), name)
 }
 
 /// Returns the guide's section on the service `name`, or its introduction to services.
 fn services(name: Option<&str>) -> &'static str {
-    guide_section(include_str!("../../../guide/services.md"), name)
+    guide_section(include_str!("../../guide/services.md"), name)
 }
 
 /// Returns the section of a Markdown page with the heading `name`, or the text before all sections.
