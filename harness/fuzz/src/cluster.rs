@@ -1,0 +1,231 @@
+//! A minimal driver, whose processes are a function from a delivered message to their writes.
+
+use std::collections::VecDeque;
+use std::io::{self, BufRead};
+use std::time::Duration;
+
+use bytes::Bytes;
+use swelkie_checkers::Verdict;
+use swelkie_engine::{
+    Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
+    Rate, Recovery, services,
+};
+use swelkie_network::faults::{Participants, Plan};
+use swelkie_network::{Latency, node_names};
+use swelkie_protocol::{Body, NodeId, Seed, Time};
+use swelkie_store::causes::requests::RequestAnalysis;
+use swelkie_store::check::JournalAnalysis;
+use swelkie_store::propagation::{Propagation, Query, Selection};
+use swelkie_workloads::Workload;
+
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A message that a process receives.
+pub(crate) struct Delivery<'a> {
+    src: NodeId,
+    dest: &'a NodeId,
+    pub body: Body,
+}
+
+/// A line that a process writes, or its exit.
+pub(crate) enum Write {
+    Stdout(Bytes),
+    Stderr(Bytes),
+    Antithesis(Bytes),
+    Exit,
+}
+
+impl Delivery<'_> {
+    /// Returns a message from the recipient to `dest`. `fields` is the inside of its body.
+    pub(crate) fn send(&self, dest: &NodeId, fields: &[u8]) -> Write {
+        let start = format!(r#"{{"src":"{}","dest":"{dest}","body":{{"#, self.dest);
+        Write::Stdout([start.as_bytes(), fields, b"}}"].concat().into())
+    }
+
+    /// Returns a reply whose body has `fields` and `in_reply_to`.
+    pub(crate) fn reply(&self, fields: &[u8]) -> Write {
+        let id = self.body.header().ok().and_then(|header| header.msg_id);
+        let end = format!(r#","in_reply_to":{}"#, id.map_or("null", |id| id.get()));
+        self.send(&self.src, &[fields, end.as_bytes()].concat())
+    }
+}
+
+/// A finished run, with the contents of its `history.jsonl` and `messages.jsonl`.
+pub(crate) struct Run {
+    pub outcome: FinishedRun,
+    pub history: Vec<u8>,
+    pub messages: Vec<u8>,
+}
+
+impl Run {
+    /// Analyzes the requests and the propagation of values in the journal.
+    pub(crate) fn analyze(&self, verdict: &Verdict) -> JournalAnalysis {
+        let open = || -> io::Result<Box<dyn BufRead + '_>> { Ok(Box::new(&*self.messages)) };
+        let services = services::all();
+        let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
+        let is_node = |name: &str| self.outcome.nodes.iter().any(|node| node.as_str() == name);
+        let is_service = |name: &str| services.contains(&name);
+        let query = Query {
+            history: &self.outcome.history,
+            services: &services,
+            builtin: false,
+            selection: Selection::Missing(verdict),
+            limit: u64::MAX,
+        };
+        let expected = "a run's own journal should be readable";
+        JournalAnalysis {
+            requests: RequestAnalysis::read(verdict, &is_node, &is_service, open).expect(expected),
+            propagation: (self.outcome.workload.propagates())
+                .then(|| Propagation::read(&query, &open).expect(expected)),
+            ..JournalAnalysis::default()
+        }
+    }
+}
+
+/// Returns a cluster of `nodes` nodes and all services.
+pub(crate) fn participants(nodes: usize) -> Participants {
+    let services = services::all();
+    Participants {
+        nodes: node_names(nodes)
+            .iter()
+            .map(|name| name.as_str().into())
+            .collect(),
+        services: services
+            .iter()
+            .map(|service| service.name().into())
+            .collect(),
+        time_limit: TIME_LIMIT,
+    }
+}
+
+fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
+    let topology = r#"{"type":"topology","topology":{}}"#;
+    let permanent = plan.network.permanent.iter();
+    let permanent = permanent.map(|permanent| (permanent.links.clone(), permanent.fault.clone()));
+    Config {
+        nodes: participants(nodes).nodes,
+        topology: workload.uses_topology().then(|| Body::concat(&[topology])),
+        client_programs: !workload.schema().is_checked(),
+        workload,
+        services: services::all(),
+        seed: Seed(1),
+        time_limit: TIME_LIMIT,
+        rate: Rate::PerSecond(2.0),
+        concurrency: nodes,
+        init_timeout: TIMEOUT,
+        rpc_timeout: TIMEOUT,
+        recovery: Recovery {
+            // Rounds of final reads would otherwise take most of the time.
+            timeout: Duration::from_millis(200),
+            fixed: false,
+        },
+        agreement: Duration::ZERO,
+        network: NetworkConfig {
+            latency: plan.network.latency.unwrap_or(Latency::ZERO),
+            client_latency: plan.network.client_latency.unwrap_or(Latency::ZERO),
+            permanent_faults: permanent.collect(),
+        },
+        schedule: plan.schedule.clone(),
+        options: EngineOptions::default(),
+        journal: JournalConfig {
+            messages: true,
+            history: true,
+            body_limit: u64::MAX,
+        },
+    }
+}
+
+/// Runs `workload` in virtual time. `respond` returns the writes of a message's recipient.
+pub(crate) fn run(
+    workload: Box<dyn Workload>,
+    nodes: usize,
+    plan: &Plan,
+    mut respond: impl FnMut(&Delivery) -> Vec<Write>,
+) -> Run {
+    let mut engine = Engine::new(config(workload, nodes, plan));
+    let mut names = participants(nodes).nodes;
+    names.extend(engine.client_programs().cloned());
+    // The incarnation of each process that is running.
+    let mut running = vec![None; names.len()];
+    let mut inputs = VecDeque::from([Input::Deadline]);
+    let mut now = Time::ZERO;
+    while !engine.is_finished() {
+        let input = inputs.pop_front().unwrap_or_else(|| {
+            let deadline = engine.next_deadline();
+            now = now.max(deadline.expect("an unfinished run should have a deadline"));
+            Input::Deadline
+        });
+        engine.handle(now, input);
+        while let Some(output) = engine.poll_output() {
+            match output {
+                Output::Start {
+                    node, incarnation, ..
+                } => {
+                    running[node] = Some(incarnation);
+                    inputs.push_back(Input::Started { node, incarnation });
+                }
+                Output::Kill { node, .. }
+                | Output::Terminate { node }
+                | Output::CloseStdin { node } => {
+                    inputs.extend(running[node].take().map(|incarnation| Input::Exited {
+                        node,
+                        incarnation,
+                        exit: Exit::Signal(9),
+                        stderr_tail: String::new(),
+                    }));
+                }
+                Output::Deliver {
+                    node, src, body, ..
+                } => {
+                    let Some(incarnation) = running[node] else {
+                        continue;
+                    };
+                    let dest = &names[node];
+                    for write in respond(&Delivery { src, dest, body }) {
+                        let exits = matches!(write, Write::Exit);
+                        inputs.push_back(write.into_input(node, incarnation));
+                        if exits {
+                            running[node] = None;
+                            break;
+                        }
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+    Run {
+        history: engine.journal().take_history(),
+        messages: engine.journal().take_messages(),
+        outcome: engine.into_outcome(),
+    }
+}
+
+impl Write {
+    fn into_input(self, node: usize, incarnation: u32) -> Input {
+        match self {
+            Write::Stdout(line) => Input::Line {
+                node,
+                incarnation,
+                line,
+            },
+            Write::Exit => Input::Exited {
+                node,
+                incarnation,
+                exit: Exit::Code(0),
+                stderr_tail: String::new(),
+            },
+            Write::Stderr(line) => Input::Log {
+                node,
+                incarnation,
+                line,
+            },
+            Write::Antithesis(line) => Input::AntithesisRecord {
+                node,
+                incarnation,
+                line,
+            },
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Fuzz targets for the inputs that Swelkie does not control: node output, fault schedules and
+//! recorded histories.
+//!
+//! A target panics if its input reveals a bug. It returns `None` if the input was rejected before
+//! it reached the interesting code. Inputs are text, so that seeds and findings are readable.
+//!
+//! `harness/fuzz/run` fuzzes a target. The tests of this crate only replay the files in `seeds/`.
+
+mod cluster;
+
+use bytes::Bytes;
+use swelkie_checkers::{Validity, Verdict};
+use swelkie_network::faults::{self, Plan};
+use swelkie_protocol::Seed;
+use swelkie_store::{check, histories};
+use swelkie_workloads::{Workload, registry};
+
+use cluster::{Run, Write};
+
+/// Runs two nodes that write the given output, and checks the run.
+///
+/// The first line of `input` names the workload; with `none`, two client programs run as well. Each
+/// delivered message consumes the next line, which lists the recipient's writes, separated by tabs:
+///
+/// | Write | Effect |
+/// |---|---|
+/// | `=FIELDS` | Replies with these fields, such as `"type":"init_ok"`. |
+/// | `!TEXT` | Writes a line to stderr. |
+/// | `@TEXT` | Writes a record of the Antithesis SDK. |
+/// | `.` | Exits with status 0. |
+/// | `TEXT` | Writes a line to stdout. |
+///
+/// Returns the verdict, or `None` if the workload is unknown or the nodes fail to start.
+///
+/// # Panics
+/// Panics if the run's files are malformed, if a description contains control characters, or if
+/// the run is valid but its recorded history is not.
+#[must_use]
+pub fn node_output(input: &[u8]) -> Option<Validity> {
+    let (name, script) = split_header(input)?;
+    let mut lines = script.split(|&byte| byte == b'\n');
+    let run = cluster::run(workload(name)?, 2, &Plan::default(), |delivery| {
+        let line = lines.next().unwrap_or_default();
+        let writes = line.split(|&byte| byte == b'\t');
+        let parse = |write: &[u8]| match write {
+            [] => None,
+            b"." => Some(Write::Exit),
+            [b'=', fields @ ..] => Some(delivery.reply(fields)),
+            [b'!', text @ ..] => Some(Write::Stderr(Bytes::copy_from_slice(text))),
+            [b'@', text @ ..] => Some(Write::Antithesis(Bytes::copy_from_slice(text))),
+            text => Some(Write::Stdout(Bytes::copy_from_slice(text))),
+        };
+        writes.filter_map(parse).collect()
+    });
+    let validity = check_run(&run);
+    let workload = workload(name)?;
+    if workload.schema().is_checked() {
+        let verdict = histories::check(&mut &*run.history, &*workload);
+        let verdict = verdict.expect("a run's own history should be readable");
+        assert!(
+            validity != Validity::Valid || verdict.validity != Validity::Invalid,
+            "the run is valid, but its history is not: {verdict:?}"
+        );
+    }
+    run.outcome.milestones.zero.map(|_| validity)
+}
+
+/// Resolves a fault schedule, and executes it on five nodes that run the `echo` workload.
+///
+/// Returns the verdict, or `None` if the schedule is rejected.
+///
+/// # Panics
+/// Panics if the schedule that a run would store resolves to different faults, or if the run does
+/// not end.
+#[must_use]
+pub fn schedule(input: &[u8]) -> Option<Validity> {
+    const NODES: usize = 5;
+    let participants = cluster::participants(NODES);
+    let resolve = |text: &str, seed| {
+        let file = faults::parse("faults.toml", text)?;
+        faults::resolve(&file, &participants, Seed(seed))
+    };
+    let plan = resolve(str::from_utf8(input).ok()?, 1)
+        .inspect_err(|error| assert_printable(&error.to_string()))
+        .ok()?;
+    for warning in &plan.warnings {
+        assert_printable(&warning.to_line());
+    }
+
+    let stored = faults::to_toml(&plan.schedule, &plan.network, &participants, "", |_| None);
+    let restored = resolve(&stored, 2).unwrap_or_else(|error| panic!("{error}\n{stored}"));
+    assert_eq!(plan.schedule, restored.schedule, "\n{stored}");
+    assert_eq!(plan.network, restored.network, "\n{stored}");
+
+    let run = cluster::run(workload("echo")?, NODES, &plan, |delivery| {
+        let mut body: serde_json::Value = delivery.body.parse().expect("a body is JSON");
+        let kind = body["type"].as_str().unwrap_or_default().to_owned();
+        if kind == "gossip" {
+            return Vec::new();
+        }
+        // Log and gossip as well, so that triggers and link faults have something to act on.
+        let gossip = |node| delivery.send(node, br#""type":"gossip","term":1"#);
+        let mut writes: Vec<Write> = participants.nodes.iter().map(gossip).collect();
+        writes.push(Write::Stderr("became leader".into()));
+        let fields = format!(r#""type":"{kind}_ok","echo":{}"#, body["echo"].take());
+        writes.push(delivery.reply(fields.as_bytes()));
+        writes
+    });
+    Some(check_run(&run))
+}
+
+/// Checks a recorded history. The first line of `input` names the workload.
+///
+/// Returns the verdict, or `None` if the workload is unknown or the history is malformed.
+///
+/// # Panics
+/// Panics if an invalid verdict has no evidence, or if a description contains control characters.
+#[must_use]
+pub fn history(input: &[u8]) -> Option<Validity> {
+    let (name, mut text) = split_header(input)?;
+    let workload = workload(name).filter(|workload| workload.schema().is_checked())?;
+    let verdict = histories::check(&mut text, &*workload)
+        .inspect_err(|error| assert_printable(&error.to_string()))
+        .ok()?;
+    assert_printable(&check::headline(name, &verdict));
+    assert_explained(&verdict);
+    Some(verdict.validity)
+}
+
+fn split_header(input: &[u8]) -> Option<(&str, &[u8])> {
+    let end = input.iter().position(|&byte| byte == b'\n')?;
+    Some((str::from_utf8(&input[..end]).ok()?, &input[end + 1..]))
+}
+
+fn workload(name: &str) -> Option<Box<dyn Workload>> {
+    registry::build(name, &registry::Options::default()).ok()
+}
+
+/// Checks a run, and asserts that its files and descriptions are well formed.
+fn check_run(run: &Run) -> Validity {
+    for file in [&run.history, &run.messages] {
+        for line in str::from_utf8(file)
+            .expect("a file should be UTF-8")
+            .lines()
+        {
+            let parsed = serde_json::from_str::<serde::de::IgnoredAny>(line);
+            assert!(parsed.is_ok(), "a record is not JSON: {line}");
+        }
+    }
+    let requirements = check::Requirements::default();
+    let result = check::check_run(&run.outcome, &requirements, None, |verdict| {
+        run.analyze(verdict)
+    });
+    assert_explained(&result.verdict);
+    let causes = result.causes.iter().map(|cause| &cause.text);
+    let violations = result.violations.iter().map(|found| &found.description);
+    let texts = causes.chain(violations).chain(&result.warnings);
+    for text in texts.chain([&result.headline]) {
+        assert_printable(text);
+    }
+    result.verdict.validity
+}
+
+/// Asserts that a verdict that is not valid has a reason, and that it is safe to print.
+fn assert_explained(verdict: &Verdict) {
+    assert!(verdict.validity == Validity::Valid || !verdict.anomalies.is_empty());
+    for anomaly in &verdict.anomalies {
+        assert_printable(&anomaly.text);
+    }
+}
+
+/// Asserts that `text` cannot control a terminal.
+fn assert_printable(text: &str) {
+    let is_control = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
+    assert!(!text.contains(is_control), "not escaped: {text:?}");
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use super::*;
+
+    /// Replays a target's seeds. A seed is named after its expected result, which shows that the
+    /// seeds still reach the checkers.
+    fn replay(name: &str, target: fn(&[u8]) -> Option<Validity>) {
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("seeds");
+        let seeds: Vec<_> = fs::read_dir(directory.join(name)).unwrap().collect();
+        assert!(!seeds.is_empty());
+        let mut mismatches = Vec::new();
+        for seed in seeds {
+            let seed = seed.unwrap();
+            let result = match target(&fs::read(seed.path()).unwrap()) {
+                Some(Validity::Valid) => "valid-",
+                Some(Validity::Invalid) => "invalid-",
+                Some(Validity::Unknown) => "unknown-",
+                None => "rejected-",
+            };
+            if !seed.file_name().to_string_lossy().starts_with(result) {
+                mismatches.push((seed.file_name(), result));
+            }
+        }
+        assert_eq!(mismatches, []);
+    }
+
+    #[test]
+    fn node_output_seeds() {
+        replay("node_output", node_output);
+    }
+
+    #[test]
+    fn schedule_seeds() {
+        replay("schedule", schedule);
+    }
+
+    #[test]
+    fn history_seeds() {
+        replay("history", history);
+    }
+}
