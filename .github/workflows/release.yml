@@ -1,4 +1,5 @@
-# Publishes Linux binaries, wheels and a container image when a version tag is pushed:
+# Publishes binaries and wheels for Linux and macOS, and a container image, when a version tag is
+# pushed:
 #
 #     git tag v0.1.0 && git push origin v0.1.0
 #
@@ -15,18 +16,29 @@ permissions:
 
 jobs:
   build:
-    name: Build for ${{ matrix.arch }}
-    runs-on: ubuntu-latest
+    name: Build for ${{ matrix.target }}
+    runs-on: ${{ matrix.runner }}
     strategy:
       matrix:
-        arch: [x86_64, aarch64]
+        include:
+          - { target: x86_64-unknown-linux-gnu, runner: ubuntu-latest }
+          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm }
+          - { target: x86_64-apple-darwin, runner: macos-15-intel }
+          - { target: aarch64-apple-darwin, runner: macos-latest }
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install stable --profile minimal --target ${{ matrix.arch }}-unknown-linux-gnu
-      - run: harness/packaging/build ${{ matrix.arch }}
+      - run: rustup toolchain install stable --profile minimal --no-self-update
+      - run: harness/packaging/build ${{ matrix.target }}
+      - name: Test the wheel
+        run: |
+          python3 -m venv "$RUNNER_TEMP/venv"
+          export PATH=$RUNNER_TEMP/venv/bin:$PATH
+          pip install --no-index --find-links harness/packaging/dist swelkie
+          test "v$(swelkie --version | cut -d ' ' -f 2)" = "$GITHUB_REF_NAME"
+          swelkie test -w broadcast --builtin flood-retry --time-limit 2 --nemesis partition,kill --seed 1
       - uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.arch }}
+          name: ${{ matrix.target }}
           path: harness/packaging/dist
 
   release:
@@ -43,11 +55,6 @@ jobs:
         with:
           path: harness/packaging/dist
           merge-multiple: true
-      - name: Test the wheel
-        run: |
-          pip install --no-index --find-links harness/packaging/dist swelkie
-          [ "v$(swelkie --version | cut -d ' ' -f 2)" = "$GITHUB_REF_NAME" ]
-          swelkie test -w broadcast --builtin flood-retry --time-limit 2 --nemesis partition --seed 1
       - name: Publish the container image
         env:
           TOKEN: ${{ github.token }}
