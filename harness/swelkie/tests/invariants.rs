@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
-use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
+use proptest::test_runner::{TestCaseError, TestRunner};
 use swelkie::options::Concurrency;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
@@ -290,7 +290,6 @@ fn check_case(case: &Case) -> Result<(), String> {
 fn random_runs_are_consistent_and_deterministic() {
     let config = ProptestConfig {
         cases: 200,
-        rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
         max_shrink_iters: 60,
         ..ProptestConfig::default()

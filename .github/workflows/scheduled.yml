@@ -1,0 +1,80 @@
+# Checks that are too slow for every change, or that can start to fail without one.
+name: Scheduled
+
+on:
+  schedule:
+    - cron: "23 3 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    # Unlike the default shell, this one fails if any command of a pipeline fails.
+    shell: bash
+
+jobs:
+  slow-tests:
+    name: Ignored tests and all runtimes
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - name: Install the runtimes
+        run: |
+          sudo apt-get update -qq
+          sudo apt-get install -y -qq --no-install-recommends default-jdk-headless elixir g++ golang-go ruby
+          .ci/install
+      - name: Run the ignored tests
+        run: |
+          cargo test --workspace --tests --release --locked --no-fail-fast -- --ignored --nocapture 2>&1 |
+              tee "$RUNNER_TEMP/tests.log"
+          # The tests skip a runtime that is not installed.
+          if grep 'skipped: ' "$RUNNER_TEMP/tests.log"; then exit 1; fi
+      - name: Test the built-in nodes with more seeds
+        run: SWELKIE_SEEDS=20 cargo test --workspace --release --locked --test main -- strategies registers
+
+  property-tests:
+    name: Property tests with a fresh seed
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    env:
+      PROPTEST_RNG_SEED: ${{ github.run_id }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: |
+          echo "::notice::To reproduce: PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED cargo test --workspace"
+          cargo test --workspace --locked --no-fail-fast
+
+  fuzz:
+    name: Fuzz ${{ matrix.target }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [history, node_output, schedule]
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo install --locked cargo-fuzz
+      - run: harness/fuzz/run ${{ matrix.target }}
+      - name: Upload the failing input
+        if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: ${{ matrix.target }}
+          path: target/fuzz/${{ matrix.target }}-*
+
+  advisories:
+    name: Security advisories
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          command: check advisories
