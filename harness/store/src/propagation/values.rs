@@ -137,10 +137,24 @@ impl AddedValues {
 
 /// Parses a decimal integer of at most 15 digits with no sign or leading zero.
 pub(super) fn plain_integer(digits: &[u8]) -> Option<u64> {
-    let plain = matches!(digits, [b'0'] | [b'1'..=b'9', ..]) && digits.len() < 16;
+    if !matches!(digits, [b'0'] | [b'1'..=b'9', ..]) || digits.len() > 15 {
+        return None;
+    }
     let number = |number: u64, byte: &u8| {
         byte.is_ascii_digit()
             .then(|| number * 10 + u64::from(byte - b'0'))
     };
-    digits.iter().try_fold(0, number).filter(|_| plain)
+    digits.iter().try_fold(0, number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_integers_are_not_plain() {
+        assert_eq!(plain_integer(&[b'9'; 15]), Some(999_999_999_999_999));
+        assert_eq!(plain_integer(&[b'9'; 16]), None);
+        assert_eq!(plain_integer(&[b'9'; 39]), None);
+    }
 }
