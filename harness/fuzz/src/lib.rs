@@ -7,6 +7,7 @@
 //! `harness/fuzz/run` fuzzes a target. The tests of this crate only replay the files in `seeds/`.
 
 mod cluster;
+mod words;
 
 use bytes::Bytes;
 use swelkie_checkers::{Validity, Verdict};
@@ -16,6 +17,36 @@ use swelkie_store::{check, histories};
 use swelkie_workloads::{Workload, registry};
 
 use cluster::{Run, Write};
+pub use words::replace_word;
+
+/// Defines the libFuzzer entry points for the target with the given name.
+#[macro_export]
+macro_rules! entry_points {
+    ($target:ident) => {
+        // Rejected inputs would otherwise make up most of the corpus.
+        libfuzzer_sys::fuzz_target!(|input: &[u8]| -> libfuzzer_sys::Corpus {
+            match $crate::$target(input) {
+                Some(_) => libfuzzer_sys::Corpus::Keep,
+                None => libfuzzer_sys::Corpus::Reject,
+            }
+        });
+
+        libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, limit: usize, seed: u32| {
+            let words = include_bytes!(concat!("../dictionaries/", stringify!($target), ".dict"));
+            let mutated = match seed % 2 {
+                0 => $crate::replace_word(&data[..size], words, seed),
+                _ => None,
+            };
+            match mutated.filter(|mutated| mutated.len() <= limit) {
+                Some(mutated) => {
+                    data[..mutated.len()].copy_from_slice(&mutated);
+                    mutated.len()
+                }
+                None => libfuzzer_sys::fuzzer_mutate(data, size, limit),
+            }
+        });
+    };
+}
 
 /// Runs two nodes that write the given output, and checks the run.
 ///

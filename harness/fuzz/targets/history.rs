@@ -1,6 +1,4 @@
-//! The libFuzzer entry point of [`swelkie_fuzz::history`].
+//! The libFuzzer binary for [`swelkie_fuzz::history`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| {
-    let _ = swelkie_fuzz::history(input);
-});
+swelkie_fuzz::entry_points!(history);
