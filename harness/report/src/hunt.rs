@@ -41,6 +41,8 @@ pub struct HuntFinding {
     pub sizes: [String; 2],
     /// The command that continues shrinking, if shrinking did not finish.
     pub shrink_command: Option<String>,
+    /// For a live run, the number of repetitions that failed again, and of all repetitions.
+    pub reproduced: Option<(usize, usize)>,
     /// Sentences about the failure that no single run shows, such as the faults that it needs.
     pub notes: Vec<String>,
     /// The report of the minimized run.
@@ -100,6 +102,10 @@ impl HuntFinding {
         }
     }
 
+    fn frequency(&self) -> Option<String> {
+        (self.reproduced).map(|(failed, runs)| format!("in {failed} of {runs} live runs"))
+    }
+
     /// Returns the label of the size reduction.
     fn size_label(&self) -> &'static str {
         self.shrink_command.as_ref().map_or("minimized", |_| "size")
@@ -143,6 +149,9 @@ impl HuntSummary {
                 out.fact_unwrapped("shrink", &safe(command));
             }
             out.fact_unwrapped("reproduce", &safe(&finding.report.run.command));
+            if let Some(frequency) = finding.frequency() {
+                out.fact("reproduced", &frequency);
+            }
             if let Some(file) = &finding.report.run.report {
                 out.fact_unwrapped("report", &safe(&file.display().to_string()));
             }
@@ -196,6 +205,7 @@ impl HuntSummary {
                         p { a href=[link(finding)] { (run) } ": " (finding.size_reduction()) }
                         @if let Some(command) = shrink { p { code { (safe(command)) } } }
                         p { code { (safe(&finding.report.run.command)) } }
+                        @if let Some(frequency) = finding.frequency() { p { "Reproduced " (frequency) "." } }
                     }
                 } }
             }

@@ -93,8 +93,8 @@ pub struct Hunt {
     pub runs: u64,
     /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
-    /// The simulated time of all runs.
-    pub simulated: Duration,
+    /// The total length of all runs, in virtual time unless they were live.
+    pub run_time: Duration,
     /// The number of faults that had an effect, by kind.
     pub faults: BTreeMap<String, u64>,
     /// Each `sometimes` assertion, and whether it was true in any run.
@@ -221,6 +221,10 @@ impl Executor for Hunter<'_> {
             .any(|kind| kinds.contains(kind))
     }
 
+    fn overlaps_live_runs(&self) -> bool {
+        true
+    }
+
     fn is_finished(&self) -> bool {
         let hunt = lock(&self.hunt);
         let thirds = if hunt.findings.is_empty() { 3 } else { 2 };
@@ -233,7 +237,7 @@ impl Executor for Hunter<'_> {
 impl Hunt {
     fn record_coverage(&mut self, report: &Report) {
         self.runs += 1;
-        self.simulated += report.milestones.end - Time::ZERO;
+        self.run_time += report.milestones.end - Time::ZERO;
         self.warnings.merge(&Warnings::from_report(report));
         for fault in report.faults.iter().filter(|fault| fault.affected > 0) {
             *self

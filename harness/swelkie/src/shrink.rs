@@ -55,7 +55,7 @@ pub struct FailingRun {
 /// Resource limits for shrinking.
 #[derive(Clone, Copy)]
 pub struct ShrinkLimits<'a> {
-    /// The number of simulations to run in parallel.
+    /// The number of runs to execute in parallel.
     pub jobs: usize,
     /// The wall-time limit.
     pub budget: Duration,
@@ -190,6 +190,11 @@ pub fn cause_keys(report: &Report) -> impl Iterator<Item = &str> {
     causes.map(|cause| &*cause.key)
 }
 
+/// Returns `true` if a run is invalid, and has the cause with the key `reason`.
+pub(crate) fn shows_cause(report: &Report, reason: &str) -> bool {
+    report.exit_status == 1 && report.causes.iter().any(|cause| cause.matches(reason))
+}
+
 impl<'a> Shrinker<'a> {
     /// Creates a search for runs that fail with the cause `reason`, and starts its clock.
     #[must_use]
@@ -283,12 +288,7 @@ impl<'a> Shrinker<'a> {
             }
             // A candidate may be invalid, for example if an option names a removed node. Skip it.
             let report = self.run(&setup).ok()?;
-            if report.exit_status == 1
-                && (!must_exercise || exercises_workload(&report))
-                && report
-                    .causes
-                    .iter()
-                    .any(|cause| cause.matches(&self.reason))
+            if shows_cause(&report, &self.reason) && (!must_exercise || exercises_workload(&report))
             {
                 return Some(FailingRun { setup, report });
             }
@@ -296,13 +296,8 @@ impl<'a> Shrinker<'a> {
             None
         };
         let attempts: Vec<_> = attempts.collect();
-        let jobs = if setups.first()?.options.sim {
-            self.limits.jobs
-        } else {
-            1
-        };
         let failed = Mutex::new(BTreeMap::new());
-        run_parallel(jobs, &|index| {
+        run_parallel(self.limits.jobs, &|index| {
             let failing = attempts.get(index).and_then(|&attempt| fails(attempt));
             let mut failed = lock(&failed);
             failed.extend(failing.map(|failing| (index, failing)));
@@ -342,7 +337,7 @@ pub(crate) fn run_trial(
 }
 
 /// Calls `work` with 0, 1, 2, … on `jobs` threads. A thread stops when `work` returns `false`.
-fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+pub(crate) fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..jobs {

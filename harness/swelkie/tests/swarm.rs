@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::common::{require_tracer, swelkie, text};
 
@@ -91,4 +91,16 @@ fn diskless_node_is_crashed_only_once() {
     let note = finding["notes"][0].as_str().unwrap();
     assert!(note.contains("data directory"), "{note}");
     assert!(results["coverage"]["runs"].as_u64() > Some(2));
+}
+
+#[test]
+fn live_hunt_reports_how_often_a_finding_reproduces() {
+    let directory = tempfile::tempdir().unwrap();
+    // Every read of this node is wrong, so the final read fails however slow the machine is.
+    let flags = "-w broadcast --builtin broken-invents-value --live --node-count 1 \
+                 --time-limit 100ms --recovery 200ms --nemesis pause --stress-count 1";
+    let results = hunt(directory.path(), flags);
+    let finding = only_finding(&results);
+    assert_eq!(finding["reproduced"], json!({"failed": 5, "runs": 5}));
+    assert!(!finding["command"].as_str().unwrap().contains("--sim"));
 }

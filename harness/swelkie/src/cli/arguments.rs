@@ -58,7 +58,7 @@ impl TestArguments {
 pub(crate) struct RunnerArguments {
     /// Run N simulations in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = values::count, help_heading = SWEEPS, hide_short_help = true)]
-    jobs: Option<usize>,
+    pub jobs: Option<usize>,
     /// Run only shard I of N disjoint shards, for a CI matrix or a Slurm array
     #[arg(long, value_name = "I/N", help_heading = SWEEPS, hide_short_help = true)]
     pub shard: Option<Shard>,

@@ -6,39 +6,43 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use clap::{Arg, Args};
 use itertools::Itertools as _;
 use serde_json::{Value, json};
+use swelkie_drivers::traced;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::short_duration;
 use swelkie_report::ci;
 use swelkie_report::hunt::{HuntFinding, HuntSummary};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
+use swelkie_store::report::Report;
 
 use self::swarm::Stage;
 use super::arguments::RunnerArguments;
 use super::error::{bail_usage, usage_error};
 use super::progress::ProgressLine;
 use super::runner::{Runner, Suite};
-use super::shrink::ShrinkResult;
+use super::shrink::{ShrinkResult, search_jobs};
 use super::test_options::{TestOptions, value};
-use super::values;
+use super::{terminal, values};
 use crate::hunt::{Finding, Hazard, Hunt, Hunter, Profile, RunId, Scenario};
 use crate::options::Options;
-use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker};
-use crate::suite::{self, Results, RunOutcome, RunResult, Seeds, TestCase, Watcher};
+use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker, run_parallel, shows_cause};
+use crate::suite::{self, Results, RunOutcome, RunResult, Seeds, TestCase, Watcher, lock};
 
 /// The text at the end of `swelkie hunt --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie hunt -w broadcast --bin ./my-node
   swelkie hunt -w lin-kv --bin ./my_node.py --budget 5m --nemesis partition
+  swelkie hunt -w broadcast --bin ./my-node --live
 
-Simulates a few simple cases, and then draws the faults, load and latency of each run from its seed
+Runs a few simple cases, and then draws the faults, load and latency of each run from its seed
 until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
 the kinds of fault, and --stress-count the number of seeds.
 
@@ -67,23 +71,57 @@ const PROFILE_SEED: u64 = 0;
 const ADD_ASSERTIONS: &str = "many bugs corrupt a node's state long before a client can tell; \
 assertions in the node find them sooner (see \"Assertions\" in the guide)";
 
+const NO_TRACER: &str = "programs can be simulated only on x86-64 Linux, so this hunt runs them \
+live; that is slower, and a finding may not reproduce every time";
+
+/// The number of times that a live finding is repeated, to measure how often it reproduces.
+const LIVE_REPETITIONS: usize = 5;
+
 /// The arguments of `swelkie hunt`.
 #[derive(Args, Clone, Debug)]
 #[command(
     mut_args(hide_drawn_default),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
+    mut_arg("jobs", |argument| {
+        argument.help("Execute N runs in parallel [default: one per core, or three if they are live]")
+    }),
     mut_arg("keep", |argument| argument.hide(true)),
     mut_arg("no_store", |argument| argument.hide(true)),
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
 pub(crate) struct HuntArguments {
-    /// Limit the total time for searching and shrinking; a bare number means seconds
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = values::positive_seconds)]
-    budget: Duration,
+    /// Limit the total time for searching and shrinking; a bare number means seconds [default: 1m,
+    /// or 5m for live runs]
+    #[arg(long, value_name = "TIME", value_parser = values::positive_seconds)]
+    budget: Option<Duration>,
+    /// Run the nodes in real time instead of simulating them
+    #[arg(long, conflicts_with = "sim")]
+    live: bool,
     #[command(flatten)]
     options: TestOptions,
     #[command(flatten)]
     runner: RunnerArguments,
+}
+
+impl HuntArguments {
+    /// Returns the arguments with the choice between simulated and live runs made.
+    fn with_mode(&self) -> HuntArguments {
+        let mut arguments = self.clone();
+        let options = &mut arguments.options;
+        let has_programs = options.bin.is_some() || options.client.is_some();
+        if !self.live && options.sim.is_none() && has_programs && !traced::is_available() {
+            terminal::warn(NO_TRACER);
+            arguments.live = true;
+        }
+        options.sim = Some(!arguments.live);
+        (arguments.runner.jobs).get_or_insert(search_jobs(!arguments.live));
+        arguments
+    }
+
+    fn budget(&self) -> Duration {
+        let default = Duration::from_secs(if self.live { 300 } else { 60 });
+        self.budget.unwrap_or(default)
+    }
 }
 
 /// Removes `[default: …]` from the help of an option that a hunt draws.
@@ -98,6 +136,7 @@ fn hide_drawn_default(argument: Arg) -> Arg {
 
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8> {
+    let arguments = &arguments.with_mode();
     let (flags, program) = (&arguments.runner, &command[0]);
     if arguments.options.no_store.is_some() || arguments.options.keep.is_some() {
         bail_usage!(
@@ -136,7 +175,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         let remaining = u32::try_from(hunt.findings.len() - index).unwrap_or(1);
         let limits = ShrinkLimits {
             jobs: flags.jobs(),
-            budget: arguments.budget.saturating_sub(runner.elapsed()) / remaining,
+            budget: arguments.budget().saturating_sub(runner.elapsed()) / remaining,
             stop: &|| runner.signal().is_some(),
         };
         let shrunk = shrink(finding, &scenario(finding.run).options, limits, flags.quiet)?;
@@ -149,7 +188,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         }
         let name = format!("{}-{}.toml", index + 1, finding.reason.replace('/', "-"));
         let reduced = shrunk.options(&draw(finding.run).options, &directory.join(name))?;
-        let report = super::test::plan(&reduced, program, shrunk.seed())?.run(&mut ())?;
+        let (report, reproduced) = rerun(&runner, arguments, &reduced, program, &shrunk)?;
         let unfinished = report
             .run
             .directory
@@ -162,6 +201,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
             sizes: [&shrunk.original, &shrunk.minimized].map(FailingRun::to_string),
             shrink_command: unfinished
                 .map(|run| format!("{} shrink {}", quote(program), quote(run))),
+            reproduced,
             notes: notes(
                 finding,
                 hazard.is_some(),
@@ -174,7 +214,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
     let summary = HuntSummary {
         headline: headline(&hunt, causes.len()) + runner.signal().map_or("", |_| " (interrupted)"),
         warnings: hunt.warnings.lines(),
-        coverage: coverage(&hunt),
+        coverage: coverage(&hunt, arguments.live),
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed,
         causes,
@@ -230,21 +270,24 @@ fn tests(
     stages.iter().map(test).collect()
 }
 
+/// A watcher that ends a run on a signal.
+struct SignalWatcher<'a>(&'a (dyn Fn() -> Option<i32> + Sync));
+
+impl crate::run::Watcher for SignalWatcher<'_> {
+    fn stop(&mut self) -> Option<i32> {
+        (self.0)()
+    }
+}
+
 /// Profiles the node in a fault-free run.
 fn profile(runner: &Runner, arguments: &HuntArguments) -> Result<Profile> {
-    /// A watcher that ends the run on a signal.
-    struct SignalWatcher<'a>(&'a Runner<'a>);
-
-    impl crate::run::Watcher for SignalWatcher<'_> {
-        fn stop(&mut self) -> Option<i32> {
-            self.0.signal()
-        }
-    }
-
     let given = &arguments.options;
     let drawn = swarm::draw(Stage::FaultFree, PROFILE_SEED, &Profile::default(), given);
     let options = drawn.resolve(PROFILE_SEED)?;
-    Ok(Profile::measure(options, &mut SignalWatcher(runner))?)
+    Ok(Profile::measure(
+        options,
+        &mut SignalWatcher(&|| runner.signal()),
+    )?)
 }
 
 /// Executes runs until the search's part of the budget is exhausted.
@@ -271,7 +314,7 @@ fn search(
         }
         progress.set_status(|| headline(hunt, hunt.findings.len()));
     };
-    let budget = arguments.budget.saturating_sub(runner.elapsed());
+    let budget = arguments.budget().saturating_sub(runner.elapsed());
     let hunter = Hunter::new(budget, profile, scenario, &on_run);
     let runs = runner.run_with(&hunter, &mut LogWatcher(&progress));
     progress.clear();
@@ -295,6 +338,45 @@ fn shrink(
         &shrinker,
         &ProgressLine::new(quiet),
     ))
+}
+
+/// Executes and stores the minimized run of a finding, and returns its report.
+///
+/// A live run is repeated. The report is then that of a failing repetition, if there is one, and
+/// the second result is the number of failing and of all repetitions.
+fn rerun(
+    runner: &Runner,
+    arguments: &HuntArguments,
+    options: &TestOptions,
+    program: &OsStr,
+    shrunk: &ShrinkResult,
+) -> Result<(Report, Option<(usize, usize)>)> {
+    let run = |watcher: &mut dyn crate::run::Watcher| -> Result<Report> {
+        Ok(super::test::plan(options, program, shrunk.seed())?.run(watcher)?)
+    };
+    if !arguments.live {
+        return Ok((run(&mut ())?, None));
+    }
+    let reports = Mutex::new(Vec::new());
+    run_parallel(arguments.runner.jobs(), &|index| {
+        if index < LIVE_REPETITIONS {
+            let report = run(&mut SignalWatcher(&|| runner.signal()));
+            lock(&reports).push(report);
+        }
+        index < LIVE_REPETITIONS
+    });
+    let reports: Vec<Report> = lock(&reports).drain(..).try_collect()?;
+    let (failed, others): (Vec<_>, Vec<_>) =
+        (reports.into_iter()).partition(|report| shows_cause(report, shrunk.reason()));
+    let reproduced = (runner.signal().is_none()).then_some((failed.len(), LIVE_REPETITIONS));
+    let report = failed.into_iter().next().unwrap_or_else(|| {
+        // The evidence of the run that did fail is more useful than a run without any.
+        let mut report = shrunk.minimized.report.clone();
+        report.run = others.into_iter().next().expect("a repetition").run;
+        report.run.report = None;
+        report
+    });
+    Ok((report, reproduced))
 }
 
 /// Returns the notes on a finding. `avoids_hazards` is `false` if the user chose the faults.
@@ -360,6 +442,7 @@ fn json(results: &Results, hunt: &Hunt, summary: &HuntSummary, html: Option<&Pat
             "original": finding.sizes[0],
             "minimized": finding.sizes[1],
             "shrink_command": finding.shrink_command,
+            "reproduced": finding.reproduced.map(|(failed, runs)| json!({"failed": failed, "runs": runs})),
             "notes": finding.notes,
             "command": finding.report.run.command,
             "run": {
@@ -374,7 +457,7 @@ fn json(results: &Results, hunt: &Hunt, summary: &HuntSummary, html: Option<&Pat
     json["coverage"] = json!({
         "runs": hunt.runs,
         "undecided": hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs),
-        "simulated_s": hunt.simulated.as_secs_f64(),
+        "run_time_s": hunt.run_time.as_secs_f64(),
         "faults": hunt.faults,
         "sometimes": hunt.sometimes,
     });
@@ -436,9 +519,10 @@ fn headline(hunt: &Hunt, causes: usize) -> String {
 }
 
 /// Describes what the runs covered, such as `12 runs, 80s simulated; faults: 31 kill, 9 pause`.
-fn coverage(hunt: &Hunt) -> String {
+fn coverage(hunt: &Hunt, is_live: bool) -> String {
     let runs = counted(hunt.runs, "run", "runs");
-    let mut text = format!("{runs}, {} simulated", short_duration(hunt.simulated));
+    let mode = if is_live { "live" } else { "simulated" };
+    let mut text = format!("{runs}, {} {mode}", short_duration(hunt.run_time));
     if !hunt.faults.is_empty() {
         let count = |(kind, count): (&String, &u64)| format!("{} {kind}", grouped(*count));
         text += &format!("; faults: {}", hunt.faults.iter().map(count).join(", "));

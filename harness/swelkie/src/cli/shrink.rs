@@ -88,7 +88,7 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
     let directory = archive.directory.strip_prefix(current_dir);
     let signals = Signals::install()?;
     let limits = ShrinkLimits {
-        jobs: cores(),
+        jobs: search_jobs(options.sim),
         budget,
         stop: &|| signals.received().is_some(),
     };
@@ -124,6 +124,11 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
     let cli = Cli::try_parse_from(&command)?;
     let status = dispatch(cli.command, &command)?;
     Ok(signals.exit_status().unwrap_or(status))
+}
+
+/// Returns the default number of parallel runs in a search. Live runs mostly sleep.
+pub(crate) fn search_jobs(sim: bool) -> usize {
+    if sim { cores() } else { 3 * cores() }
 }
 
 /// A failing run, and the smallest run found that fails with the same cause.
@@ -167,6 +172,11 @@ impl ShrinkResult {
             reason: shrinker.reason().to_owned(),
             runs: shrinker.runs(),
         }
+    }
+
+    /// Returns the key of the cause that both runs show.
+    pub(crate) fn reason(&self) -> &str {
+        &self.reason
     }
 
     /// Returns the seed of the minimized run.

@@ -21,6 +21,8 @@ const MAX_TYPES: usize = 64;
 const MAX_RECOVERY_SCALES: u32 = 600;
 /// The nanoseconds after a delivery within which a send counts as a reaction to the delivery.
 const REACTION_TIME: u64 = 2_000_000;
+/// The same for a live run, in which computing and syncing take time.
+const LIVE_REACTION_TIME: u64 = 30_000_000;
 
 /// The properties of a node to which a hunt adapts its faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +60,7 @@ impl Profile {
     /// The time scale of a node whose timers send nothing in a fault-free run.
     pub const DEFAULT_TIME_SCALE: Duration = Duration::from_millis(200);
 
-    /// Simulates a run with `options`, but without faults, and returns the profile of its nodes.
+    /// Executes a run with `options`, but without faults, and returns the profile of its nodes.
     ///
     /// If the run is undecided, for example because no leader was elected in time, it is repeated
     /// once with a longer time limit. In simulation, a further run measures the recovery time.
@@ -72,7 +74,7 @@ impl Profile {
         (options.keep, options.report, options.journal_messages) = (Keep::All, false, true);
         (options.faults, options.nemesis, options.checker) = (None, Vec::new(), None);
         // A send that waits for the disk would look like the work of a timer.
-        options.disk_latency = is_program.then_some(Duration::ZERO);
+        options.disk_latency = (is_program && options.sim).then_some(Duration::ZERO);
         options.explore = false;
         let mut report = options.plan()?.run(watcher)?;
         if report.exit_status == 2 && report.milestones.healed.is_some() {
@@ -81,7 +83,7 @@ impl Profile {
         }
         let directory = report.run.directory.as_deref().unwrap_or(scratch.path());
         let mut profile = match File::open(directory.join("messages.jsonl")) {
-            Ok(journal) => Profile::read(BufReader::new(journal), &options.nodes)?,
+            Ok(journal) => Profile::read(BufReader::new(journal), &options)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Profile::default(),
             Err(error) => return Err(error.into()),
         };
@@ -106,13 +108,20 @@ impl Profile {
     /// Derives the time scale and the message types from a journal.
     ///
     /// A send that does not directly follow a delivery is attributed to a timer. The time scale is
-    /// the time until the first such send, or the median interval between those of one node,
+    /// the time from a node's `init_ok` to the first such send, or the median interval between those of one node,
     /// whichever is longer.
-    fn read(journal: impl BufRead, nodes: &[String]) -> io::Result<Profile> {
+    fn read(journal: impl BufRead, options: &Options) -> io::Result<Profile> {
+        let nodes = &options.nodes;
+        let (reaction_time, min_millis) = match options.sim {
+            true => (REACTION_TIME, 50),
+            // The operating system delays processes by more than a short time scale allows for.
+            false => (LIVE_REACTION_TIME, 200),
+        };
         let index = |name: &str| nodes.iter().position(|node| node == name);
         let mut profile = Profile::default();
         let mut recipients = InFlight::default();
         let mut last_activity = vec![0; nodes.len()];
+        let mut first_send = vec![None; nodes.len()];
         let mut last_timer = vec![None; nodes.len()];
         let (mut first_timer, mut intervals) = (None, Vec::new());
         let mut lines = Lines::new(journal);
@@ -129,6 +138,7 @@ impl Profile {
                     let Some(node) = index(&message.src) else {
                         continue;
                     };
+                    let started = *first_send[node].get_or_insert(record.time);
                     let body = message.body.unwrap_or_default();
                     if index(&message.dest).is_none() && is_client(&message.dest) {
                         count_type(&mut profile.replies, body);
@@ -136,8 +146,8 @@ impl Profile {
                     }
                     count_type(&mut profile.peer_messages, body);
                     profile.has_peer_traffic |= index(&message.dest).is_some_and(|to| to != node);
-                    if record.time > last_activity[node] + REACTION_TIME {
-                        first_timer.get_or_insert(record.time);
+                    if record.time > last_activity[node].max(started) + reaction_time {
+                        first_timer.get_or_insert(record.time - started);
                         let previous = last_timer[node].replace(record.time);
                         intervals.extend(previous.map(|previous| record.time - previous));
                     }
@@ -149,7 +159,8 @@ impl Profile {
         (profile.replies).retain(|kind, _| !matches!(&**kind, "init_ok" | "topology_ok"));
         intervals.sort_unstable();
         if let Some(nanos) = first_timer.max(intervals.get(intervals.len() / 2).copied()) {
-            profile.time_scale = Duration::from_millis((nanos / 1_000_000).clamp(50, 10_000));
+            profile.time_scale =
+                Duration::from_millis((nanos / 1_000_000).clamp(min_millis, 10_000));
         }
         Ok(profile)
     }

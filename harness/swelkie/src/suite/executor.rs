@@ -26,6 +26,12 @@ pub trait Executor: Sync {
         false
     }
 
+    /// Returns `true` if live runs may execute in parallel, although they disturb each other's
+    /// timing.
+    fn overlaps_live_runs(&self) -> bool {
+        false
+    }
+
     /// Returns `true` if no further results are needed. Once true, the result must stay true.
     ///
     /// The runner then cancels the runs in progress. Unlike runs that exceed a budget, canceled

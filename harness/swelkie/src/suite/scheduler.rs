@@ -153,13 +153,16 @@ impl Scheduler<'_> {
                 needed.is_none_or(|needed| self.runs[needed].is_some())
             };
             let mut ready: Vec<usize> = pending.into_iter().filter(ready).collect();
-            let simulated = |test: &usize| self.tests[*test].options.sim;
-            match ready.iter().any(simulated) {
-                true => ready.retain(simulated),
+            match ready.iter().any(|&test| self.is_parallel(test)) {
+                true => ready.retain(|&test| self.is_parallel(test)),
                 false => ready.truncate(1),
             }
             return Some(ready);
         }
+    }
+
+    fn is_parallel(&self, test: usize) -> bool {
+        self.tests[test].options.sim || self.executor.overlaps_live_runs()
     }
 
     /// Returns the reason why a test must be skipped entirely, if any.
@@ -190,8 +193,7 @@ impl Scheduler<'_> {
 
     /// Runs the tests of one wave to completion.
     fn run_wave(&mut self, wave: &[usize]) {
-        let simulated = self.tests[wave[0]].options.sim;
-        let jobs = if simulated {
+        let jobs = if self.is_parallel(wave[0]) {
             self.limits.jobs.max(1)
         } else {
             1

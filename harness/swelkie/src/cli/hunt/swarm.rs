@@ -134,6 +134,10 @@ pub(super) fn draw(
     };
     let kinds = mix.kinds();
     let mut load = draw_load(stage, &mix, scale, rng);
+    if is_live(given) && stage == Stage::FaultFree {
+        // The search waits for the profile, and real time is expensive.
+        load.time_limit /= 3.0;
+    }
     if let Some(limit) = value(&given.time_limit) {
         load.time_limit = limit.as_secs_f64();
     }
@@ -158,7 +162,7 @@ pub(super) fn draw(
         options.nemesis_interval = time(gap.unwrap_or_else(|| scale * log_uniform(rng, 1.0, 6.0)));
     }
     let schedule = (given.faults.is_none() && !kinds.is_empty()).then(|| {
-        let has_disk = given.bin.is_some() && !profile.is_diskless;
+        let has_disk = is_traced(given) && !profile.is_diskless;
         let builder = ScheduleBuilder::new(rng, profile, &nodes, scale, load.time_limit, has_disk);
         match stage {
             Stage::Single(kind) => builder.single(kind),
@@ -170,6 +174,15 @@ pub(super) fn draw(
         schedule,
         kinds,
     }
+}
+
+/// Returns `true` if the nodes are simulated programs, whose disks and clocks can have faults.
+fn is_traced(given: &TestOptions) -> bool {
+    given.bin.is_some() && !is_live(given)
+}
+
+fn is_live(given: &TestOptions) -> bool {
+    given.sim == Some(false)
 }
 
 /// Returns the names of the user's nodes, or else `default_count` names.
@@ -197,7 +210,7 @@ fn available_kinds(given: &TestOptions, node_count: usize) -> Vec<FaultKind> {
             None => !OPT_IN_KINDS.contains(kind),
         };
         is_wanted
-            && (given.bin.is_some() || !kind.requires_simulation())
+            && (is_traced(given) || !kind.requires_simulation())
             && (node_count > 1 || kind.targets_processes())
     };
     FaultKind::ALL.into_iter().filter(is_available).collect()
@@ -276,7 +289,7 @@ fn draw_flags(
     }
     flags.concurrency = (flags.concurrency).or(setting(pick(rng, &["1n", "4n", "8n"])));
     flags.latency_dist = setting(pick(rng, &["exponential", "exponential", "constant"]));
-    if given.bin.is_some() {
+    if is_traced(given) {
         // A node that syncs several times per operation must keep up.
         let slowest = (scale / 30.0).min(0.1 / rate);
         flags.disk_latency = time(slowest * log_uniform(rng, 0.1, 1.0));
