@@ -3,8 +3,8 @@
 //! A [`Latency`] is the user-facing form, such as `100ms exponential`. A [`Sampler`] precomputes
 //! the distribution's parameters, so that drawing a sample takes a few nanoseconds.
 //!
-//! Samples are computed with the `libm` crate. The system's `exp` and `pow`, which `rand_distr` uses
-//! for lognormal and Pareto samples, round differently on each platform.
+//! Lognormal and Pareto samples are computed with the `libm` crate, because the system's `exp` and
+//! `pow` round differently on each platform.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! On Linux, the supervisor is a subreaper, so orphans are reparented to it. Every process that a
-//! node starts therefore remains a descendant of the supervisor. On other systems, the process table
-//! is empty, and only process groups can be signaled.
+//! node starts therefore remains a descendant of the supervisor. On other systems, the process
+//! table is empty, and only process groups can be signaled.
 
 use std::io;
 use std::os::unix::net::UnixStream;
