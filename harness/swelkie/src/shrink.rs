@@ -223,7 +223,10 @@ impl<'a> Shrinker<'a> {
         }
         setup.options.sim = sim;
         // `first_failing` discards errors, so run once directly to report them.
-        self.run(&setup)?;
+        let report = self.run(&setup)?;
+        if shows_cause(&report, &self.reason) {
+            return Ok(Some(FailingRun { setup, report }));
+        }
         Ok(self.first_failing(vec![setup], false))
     }
 

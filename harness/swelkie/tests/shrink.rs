@@ -152,3 +152,16 @@ fn interrupted_shrink_reports_the_signal() {
         assert_eq!(child.wait().unwrap().code(), Some(status));
     }
 }
+
+#[test]
+fn exhausted_budget_does_not_blame_the_node() {
+    let temp = tempfile::tempdir().unwrap();
+    // A canceled run cannot lose a value, because it has no final reads.
+    let flags = "test -w broadcast --builtin broken-never-gossip --node-count 2 --time-limit 1 \
+                 --rate 50 --recovery 200ms";
+    swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &["shrink", "--budget", "1us"]);
+    let stderr = text(&run.stderr);
+    assert_eq!(run.status.code(), Some(254), "{stderr}");
+    assert!(stderr.contains("larger --budget"), "{stderr}");
+}

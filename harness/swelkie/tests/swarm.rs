@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::common::{require_tracer, swelkie, text};
+use crate::common::{command, require_tracer, swelkie, text};
 
 /// Runs a hunt and returns its JSON.
 fn hunt(directory: &Path, flags: &str) -> Value {
@@ -103,4 +103,22 @@ fn live_hunt_reports_how_often_a_finding_reproduces() {
     let finding = only_finding(&results);
     assert_eq!(finding["reproduced"], json!({"failed": 5, "runs": 5}));
     assert!(!finding["command"].as_str().unwrap().contains("--sim"));
+}
+
+#[test]
+fn hunt_without_a_tracer_runs_live() {
+    let directory = tempfile::tempdir().unwrap();
+    let hunt = |flag: &str| {
+        let flags = ["hunt", "-w", "echo", "--bin", "cat", "--dry-run", flag];
+        let mut command = command(directory.path(), &flags);
+        let output = command.env("SWELKIE_PORTABLE", "1").output().unwrap();
+        (output.status.code(), text(&output.stderr))
+    };
+    let (status, stderr) = hunt("--seed=1");
+    assert!(
+        status == Some(0) && stderr.contains("runs them live"),
+        "{stderr}"
+    );
+    let (status, stderr) = hunt("--sim");
+    assert!(status == Some(254) && stderr.contains("--live"), "{stderr}");
 }

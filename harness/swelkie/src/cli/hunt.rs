@@ -27,7 +27,7 @@ use super::arguments::RunnerArguments;
 use super::error::{bail_usage, usage_error};
 use super::progress::ProgressLine;
 use super::runner::{Runner, Suite};
-use super::shrink::{ShrinkResult, search_jobs};
+use super::shrink::{ShrinkResult, search_budget, search_jobs};
 use super::test_options::{TestOptions, value};
 use super::{terminal, values};
 use crate::hunt::{Finding, Hazard, Hunt, Hunter, Profile, RunId, Scenario};
@@ -94,7 +94,7 @@ pub(crate) struct HuntArguments {
     /// or 5m for live runs]
     #[arg(long, value_name = "TIME", value_parser = values::positive_seconds)]
     budget: Option<Duration>,
-    /// Run the nodes in real time instead of simulating them
+    /// Run the nodes in real time instead of simulating them; findings are rerun after the budget
     #[arg(long, conflicts_with = "sim")]
     live: bool,
     #[command(flatten)]
@@ -105,22 +105,27 @@ pub(crate) struct HuntArguments {
 
 impl HuntArguments {
     /// Returns the arguments with the choice between simulated and live runs made.
-    fn with_mode(&self) -> HuntArguments {
+    fn with_mode(&self) -> Result<HuntArguments> {
         let mut arguments = self.clone();
         let options = &mut arguments.options;
         let has_programs = options.bin.is_some() || options.client.is_some();
-        if !self.live && options.sim.is_none() && has_programs && !traced::is_available() {
+        if !self.live && has_programs && !traced::is_available() {
+            if options.sim.is_some() {
+                bail_usage!(
+                    "programs can be simulated only on x86-64 Linux\n\
+                     help: pass --live instead of --sim"
+                );
+            }
             terminal::warn(NO_TRACER);
             arguments.live = true;
         }
         options.sim = Some(!arguments.live);
         (arguments.runner.jobs).get_or_insert(search_jobs(!arguments.live));
-        arguments
+        Ok(arguments)
     }
 
     fn budget(&self) -> Duration {
-        let default = Duration::from_secs(if self.live { 300 } else { 60 });
-        self.budget.unwrap_or(default)
+        self.budget.unwrap_or(search_budget(!self.live))
     }
 }
 
@@ -136,7 +141,7 @@ fn hide_drawn_default(argument: Arg) -> Arg {
 
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8> {
-    let arguments = &arguments.with_mode();
+    let arguments = &arguments.with_mode()?;
     let (flags, program) = (&arguments.runner, &command[0]);
     if arguments.options.no_store.is_some() || arguments.options.keep.is_some() {
         bail_usage!(

@@ -42,9 +42,10 @@ const SCHEDULE: &str = "minimized.toml";
 pub(crate) struct ShrinkArguments {
     #[command(flatten)]
     selection: RunSelector,
-    /// Limit the time spent shrinking; a bare number means seconds
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = values::positive_seconds)]
-    budget: Duration,
+    /// Limit the time spent shrinking; a bare number means seconds [default: 1m, or 5m for a live
+    /// run]
+    #[arg(long, value_name = "TIME", value_parser = values::positive_seconds)]
+    budget: Option<Duration>,
 }
 
 /// Shrinks the selected run. Returns the exit status.
@@ -55,14 +56,14 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<u8> {
 /// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
 pub(crate) fn shrink_after_run(directory: &Path, status: u8) -> Result<u8> {
     print("\n")?;
-    match shrink(&runs::open_run(directory)?, Duration::from_secs(60))? {
+    match shrink(&runs::open_run(directory)?, None)? {
         interrupted @ (130 | 143) => Ok(interrupted),
         _ => Ok(status),
     }
 }
 
 /// Shrinks a run, then executes and prints the minimized run.
-fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
+fn shrink(archive: &Archive, budget: Option<Duration>) -> Result<u8> {
     let display = archive.directory.display();
     let Some(reason) = cause_keys(&archive.report).next() else {
         bail_usage!("cannot shrink {display}: the run is not invalid");
@@ -89,7 +90,7 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
     let signals = Signals::install()?;
     let limits = ShrinkLimits {
         jobs: search_jobs(options.sim),
-        budget,
+        budget: budget.unwrap_or(search_budget(options.sim)),
         stop: &|| signals.received().is_some(),
     };
     let line = ProgressLine::new(false);
@@ -103,9 +104,19 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
         return Ok(status);
     }
     let Some(original) = original? else {
+        if shrinker.should_stop() {
+            bail_usage!(
+                "cannot reproduce {reason} within the budget of {}\n\
+                 help: allow time for several runs with a larger --budget",
+                exact_duration(limits.budget)
+            );
+        }
+        let help = match options.sim {
+            true => "check whether the program is deterministic with `swelkie doctor audit`",
+            false => "the timing of live runs varies, so try again",
+        };
         bail_usage!(
-            "cannot reproduce {reason} in {} runs\n\
-             help: check whether the program is deterministic with `swelkie doctor audit`",
+            "cannot reproduce {reason} in {} runs\nhelp: {help}",
             shrinker.runs()
         );
     };
@@ -129,6 +140,11 @@ fn shrink(archive: &Archive, budget: Duration) -> Result<u8> {
 /// Returns the default number of parallel runs in a search. Live runs mostly sleep.
 pub(crate) fn search_jobs(sim: bool) -> usize {
     if sim { cores() } else { 3 * cores() }
+}
+
+/// Returns the default wall-time limit of a search.
+pub(crate) fn search_budget(sim: bool) -> Duration {
+    Duration::from_secs(if sim { 60 } else { 300 })
 }
 
 /// A failing run, and the smallest run found that fails with the same cause.
