@@ -179,6 +179,8 @@ pub struct Engine {
     arrivals_rng: Rng,
     services_rng: Rng,
     next_operation: Time,
+    /// The last time at which no client was ready to invoke an operation.
+    clients_busy_at: Time,
     next_message_id: u64,
 }
 
@@ -243,6 +245,7 @@ impl Engine {
             arrivals_rng: seed.fork("arrivals"),
             services_rng: seed.fork("services"),
             next_operation: Time::MAX,
+            clients_busy_at: Time::ZERO,
             next_message_id: 0,
             config,
             directory,
@@ -261,6 +264,9 @@ impl Engine {
         self.record_assertions(now, &input);
         if self.stage == Stage::Finished {
             return;
+        }
+        if self.operation_deadline() == Time::MAX {
+            self.clients_busy_at = now;
         }
         self.log_process_event(now, &input);
         if let Some(slot) = self.program_slot(&input) {

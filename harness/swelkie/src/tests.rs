@@ -2,5 +2,6 @@
 
 mod archive;
 mod interruption;
+mod pacing;
 mod recovery;
 mod storms;

@@ -23,6 +23,8 @@ use crate::{DropReason, Engine, Packet, Payload, Stage, ViolationKind};
 
 /// The delay before an unthrottled generator tries again when it could not send a request.
 const IDLE_WAIT: Duration = Duration::from_millis(1);
+/// The longest delay of a live driver that later operations make up for. This limits their burst.
+const MAX_CATCH_UP: Duration = Duration::from_millis(200);
 /// The kind of [`Cause`] for a request without a reply.
 pub(super) const TIMEOUT: &str = "timeout";
 /// The kind of [`Cause`] for a reply that cannot be interpreted.
@@ -48,9 +50,12 @@ impl Engine {
             true => self.invoke_held(now),
             false => self.invoke_generated(now),
         };
+        // A late timer must not lower the rate. Time spent waiting for a free client does.
+        let due = self.next_operation.max(self.clients_busy_at);
+        let start = now.min(due + (now - due).saturating_sub(MAX_CATCH_UP));
         self.next_operation = match self.current_rate() {
             Rate::Max => now,
-            Rate::PerSecond(rate) => now + interval(rate, self.arrivals_rng.random::<f64>()),
+            Rate::PerSecond(rate) => start + interval(rate, self.arrivals_rng.random::<f64>()),
         };
         if self.history.operations.len() >= self.config.options.max_operations {
             self.milestones.limit = self.milestones.limit.min(now);
