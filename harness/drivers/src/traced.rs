@@ -357,6 +357,9 @@ impl Driver<'_> {
                              doctor` for advice, or omit --sim to run in real time)";
                 return Err(Error::new(context, error));
             }
+            Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
+                return Err(Error::exhausted(error));
+            }
             Err(error) => Input::SpawnFailed {
                 node,
                 incarnation,
@@ -429,8 +432,18 @@ impl Driver<'_> {
         loop {
             match self.supervisor.poll_event_with_pidfd()? {
                 Some((ProcessEvent::Spawned { .. }, Some(pidfd))) => return Ok(pidfd),
-                Some((ProcessEvent::SpawnFailed { error, .. }, _)) => {
-                    return Err(io::Error::other(error));
+                Some((
+                    ProcessEvent::SpawnFailed {
+                        error,
+                        is_exhausted,
+                        ..
+                    },
+                    _,
+                )) => {
+                    return Err(match is_exhausted {
+                        true => io::Error::new(io::ErrorKind::QuotaExceeded, error),
+                        false => io::Error::other(error),
+                    });
                 }
                 // The exit of an earlier incarnation, which the tracer has already reported.
                 Some(_) => {}

@@ -23,8 +23,8 @@ use crate::programs::{
 };
 use crate::supervisor::{IncarnationId, ProcessEvent, Signal, Supervisor};
 
-/// The time spent polling after an event. The next event is often only microseconds away, and
-/// sleeping and waking up would take longer.
+/// The time spent polling once an event has been handled and its messages written. The next event
+/// is often only microseconds away, and sleeping and waking up would take longer.
 const SPIN_DURATION: Duration = Duration::from_micros(20);
 /// The time by which a tokio timer can be late, because it rounds to milliseconds twice.
 const TIMER_ERROR: Duration = Duration::from_millis(2);
@@ -59,8 +59,8 @@ pub(super) struct Driver<'a, C> {
     pub(super) finished: bool,
     /// The first error that occurred while writing a log.
     pub(super) log_error: Option<String>,
-    /// The time until which the loop polls instead of sleeping.
-    spin_until: Time,
+    /// The time until which the loop polls instead of sleeping, or `None` right after an event.
+    spin_until: Option<Time>,
     /// The time of the most recently requested [`Event::Alarm`].
     alarm: Time,
 }
@@ -98,7 +98,7 @@ impl<'a, C: Core> Driver<'a, C> {
             overloaded: false,
             finished: false,
             log_error: None,
-            spin_until: Time::ZERO,
+            spin_until: None,
             alarm: Time::ZERO,
         })
     }
@@ -156,7 +156,7 @@ impl<'a, C: Core> Driver<'a, C> {
         while let Some(event) = first.take().or_else(|| self.events.try_recv().ok()) {
             self.handle_event(event, now)?;
             now = self.clock.now();
-            self.spin_until = now + SPIN_DURATION;
+            self.spin_until = None;
             if now - flushed_at > FLUSH_INTERVAL {
                 self.flush();
                 flushed_at = now;
@@ -168,11 +168,12 @@ impl<'a, C: Core> Driver<'a, C> {
     async fn wait(&mut self, deadline: Time, timeout: Time) -> Option<Event> {
         let now = self.clock.now();
         let mut remaining = deadline - now;
-        if now >= self.spin_until && remaining > SLEEP_ERROR && !self.clock.is_paused() {
+        let spin_until = *self.spin_until.get_or_insert(now + SPIN_DURATION);
+        if now >= spin_until && remaining > SLEEP_ERROR && !self.clock.is_paused() {
             if remaining > TIMER_ERROR {
                 remaining -= TIMER_ERROR;
             } else if deadline < self.alarm || self.alarm <= now + SLEEP_ERROR {
-                // A late timer would add to each latency and lower the rate of operations.
+                // A late timer would add to each latency.
                 self.alarm = deadline;
                 let sender = self.sender.clone();
                 spawn_blocking(move || {
@@ -230,8 +231,14 @@ impl<'a, C: Core> Driver<'a, C> {
                     pid,
                 })) => self.handle_spawned(incarnation_id, pid, now)?,
                 Ok(Some(ProcessEvent::SpawnFailed {
+                    error,
+                    is_exhausted: true,
+                    ..
+                })) => return Err(Error::exhausted(error)),
+                Ok(Some(ProcessEvent::SpawnFailed {
                     incarnation_id,
                     error,
+                    ..
                 })) => self.handle_spawn_failure(incarnation_id, error, now)?,
                 Ok(Some(ProcessEvent::Exited {
                     incarnation_id,

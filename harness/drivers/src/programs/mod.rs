@@ -134,6 +134,13 @@ impl Error {
         Error { context, source }
     }
 
+    /// Returns the error for a node that the system has no resources to start.
+    pub(crate) fn exhausted(reason: impl std::fmt::Display) -> Error {
+        let help = "help: use fewer nodes or --jobs, or raise the limits that `ulimit -a` lists";
+        let source = io::Error::other(format!("{reason}\n{help}"));
+        Error::new("not enough system resources to start a node", source)
+    }
+
     pub(crate) fn with_path(context: &str, path: &Path, source: io::Error) -> Error {
         Error::new(format!("{context} {}", path.display()), source)
     }

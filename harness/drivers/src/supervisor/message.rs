@@ -82,6 +82,9 @@ pub enum ProcessEvent {
         incarnation_id: IncarnationId,
         /// The error message of the operating system.
         error: String,
+        /// `true` if the system has run out of processes, memory or file descriptors, which is not
+        /// the program's fault.
+        is_exhausted: bool,
     },
     /// The process has exited and been reaped. Its pipes may still contain output.
     Exited {

@@ -19,6 +19,7 @@ use std::process::{Command, Stdio};
 
 use rustc_hash::FxHashMap;
 use rustix::event::{PollFd, PollFlags};
+use rustix::io::Errno;
 use rustix::process::{
     Pid, WaitOptions, kill_process, kill_process_group, test_kill_process_group, wait,
 };
@@ -132,6 +133,10 @@ impl Reaper {
                     Err(error) => ProcessEvent::SpawnFailed {
                         incarnation_id,
                         error: error.to_string(),
+                        is_exhausted: matches!(
+                            Errno::from_io_error(&error),
+                            Some(Errno::AGAIN | Errno::NOMEM | Errno::MFILE | Errno::NFILE)
+                        ),
                     },
                 };
                 self.channel.send(&event, Vec::new())?;
