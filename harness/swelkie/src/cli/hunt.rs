@@ -15,7 +15,7 @@ use itertools::Itertools as _;
 use serde_json::{Value, json};
 use swelkie_drivers::traced;
 use swelkie_protocol::text::{counted, grouped};
-use swelkie_protocol::units::short_duration;
+use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_report::ci;
 use swelkie_report::hunt::{HuntFinding, HuntSummary};
 use swelkie_report::shell::quote;
@@ -30,7 +30,7 @@ use super::runner::{Runner, Suite};
 use super::shrink::{ShrinkResult, search_budget, search_jobs};
 use super::test_options::{TestOptions, value};
 use super::{terminal, values};
-use crate::hunt::{Finding, Hazard, Hunt, Hunter, Profile, RunId, Scenario};
+use crate::hunt::{Finding, Hazard, Hunt, Hunter, MAX_LIVE_RECOVERY, Profile, RunId, Scenario};
 use crate::options::Options;
 use crate::shrink::{FailingRun, Setup, ShrinkLimits, Shrinker, run_parallel, shows_cause};
 use crate::suite::{self, Results, RunOutcome, RunResult, Seeds, TestCase, Watcher, lock};
@@ -94,7 +94,8 @@ pub(crate) struct HuntArguments {
     /// or 5m for live runs]
     #[arg(long, value_name = "TIME", value_parser = values::positive_seconds)]
     budget: Option<Duration>,
-    /// Run the nodes in real time instead of simulating them; findings are rerun after the budget
+    /// Run the nodes in real time instead of simulating them; profiling and the reruns of findings
+    /// add to the budget
     #[arg(long, conflicts_with = "sim")]
     live: bool,
     #[command(flatten)]
@@ -160,6 +161,11 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
     }
     let runner = Runner::new(&suite, flags)?;
     let profile = profile(&runner, arguments)?;
+    let mut budget = arguments.budget();
+    if arguments.live {
+        // Profiling can take longer than the whole budget, which would leave nothing to search.
+        budget = budget.saturating_add(runner.elapsed());
+    }
     let draw = |run: RunId| swarm::draw(stages[run.stage], run.seed, &profile, given);
     let scenario = |run: RunId| {
         let drawn = draw(run);
@@ -168,7 +174,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
             optional_kinds: given.nemesis.as_ref().map_or(drawn.kinds, |_| Vec::new()),
         }
     };
-    let (hunt, runs) = search(&runner, arguments, &profile, &scenario);
+    let (hunt, runs) = search(&runner, arguments, budget, &profile, &scenario);
 
     let store = &suite.tests[0].options.store;
     let directory = match hunt.findings.is_empty() {
@@ -180,7 +186,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         let remaining = u32::try_from(hunt.findings.len() - index).unwrap_or(1);
         let limits = ShrinkLimits {
             jobs: flags.jobs(),
-            budget: arguments.budget().saturating_sub(runner.elapsed()) / remaining,
+            budget: budget.saturating_sub(runner.elapsed()) / remaining,
             stop: &|| runner.signal().is_some(),
         };
         let shrunk = shrink(finding, &scenario(finding.run).options, limits, flags.quiet)?;
@@ -284,21 +290,34 @@ impl crate::run::Watcher for SignalWatcher<'_> {
     }
 }
 
-/// Profiles the node in a fault-free run.
+/// Profiles the node.
 fn profile(runner: &Runner, arguments: &HuntArguments) -> Result<Profile> {
     let given = &arguments.options;
     let drawn = swarm::draw(Stage::FaultFree, PROFILE_SEED, &Profile::default(), given);
     let options = drawn.resolve(PROFILE_SEED)?;
-    Ok(Profile::measure(
-        options,
-        &mut SignalWatcher(&|| runner.signal()),
-    )?)
+    let needs_recovery_time = given.recovery.is_none();
+    let status = || match arguments.live && needs_recovery_time {
+        true => format!(
+            "profiling; this takes {} if the nodes never recover from a partition (skip with --recovery)",
+            exact_duration(MAX_LIVE_RECOVERY)
+        ),
+        false => "profiling".to_owned(),
+    };
+    let line = ProgressLine::new(arguments.runner.quiet);
+    let poll = || {
+        line.set_status(status);
+        runner.signal()
+    };
+    let profile = Profile::measure(options, needs_recovery_time, &mut SignalWatcher(&poll));
+    line.clear();
+    Ok(profile?)
 }
 
-/// Executes runs until the search's part of the budget is exhausted.
+/// Executes runs until the search's part of the `budget` is exhausted.
 fn search(
     runner: &Runner,
     arguments: &HuntArguments,
+    budget: Duration,
     profile: &Profile,
     scenario: &(dyn Fn(RunId) -> Scenario + Sync),
 ) -> (Hunt, Vec<RunResult>) {
@@ -319,7 +338,7 @@ fn search(
         }
         progress.set_status(|| headline(hunt, hunt.findings.len()));
     };
-    let budget = arguments.budget().saturating_sub(runner.elapsed());
+    let budget = budget.saturating_sub(runner.elapsed());
     let hunter = Hunter::new(budget, profile, scenario, &on_run);
     let runs = runner.run_with(&hunter, &mut LogWatcher(&progress));
     progress.clear();

@@ -19,6 +19,8 @@ use crate::shrink::run_trial;
 const MAX_TYPES: usize = 64;
 /// The longest recovery that a profile waits for, in time scales.
 const MAX_RECOVERY_SCALES: u32 = 600;
+/// The same for a live run, whatever the time scale.
+pub(crate) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
 /// The nanoseconds after a delivery within which a send counts as a reaction to the delivery.
 const REACTION_TIME: u64 = 2_000_000;
 /// The same for a live run, in which computing and syncing take time.
@@ -63,11 +65,16 @@ impl Profile {
     /// Executes a run with `options`, but without faults, and returns the profile of its nodes.
     ///
     /// If the run is undecided, for example because no leader was elected in time, it is repeated
-    /// once with a longer time limit. In simulation, a further run measures the recovery time.
+    /// once with a longer time limit. If `needs_recovery_time` is set, a further run measures the
+    /// recovery time. For live nodes that never recover, that run takes two minutes.
     ///
     /// # Errors
     /// Returns an error if the run cannot be started or its journal cannot be read.
-    pub fn measure(mut options: Options, watcher: &mut dyn Watcher) -> Result<Profile, RunError> {
+    pub fn measure(
+        mut options: Options,
+        needs_recovery_time: bool,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Profile, RunError> {
         let scratch = tempfile::tempdir()?;
         let is_program = matches!(options.target, Target::Binary(_));
         options.store = scratch.path().to_owned();
@@ -89,7 +96,7 @@ impl Profile {
         };
         let has_data = |node| has_entries(&directory.join("nodes").join(node).join("data"));
         profile.is_diskless = is_program && !options.nodes.iter().any(has_data);
-        if options.sim && profile.has_peer_traffic && report.exit_status == 0 {
+        if needs_recovery_time && profile.has_peer_traffic && report.exit_status == 0 {
             profile.recovery_time = measure_recovery(options, profile.time_scale, watcher)?;
         }
         Ok(profile)
@@ -108,8 +115,8 @@ impl Profile {
     /// Derives the time scale and the message types from a journal.
     ///
     /// A send that does not directly follow a delivery is attributed to a timer. The time scale is
-    /// the time from a node's `init_ok` to the first such send, or the median interval between those of one node,
-    /// whichever is longer.
+    /// the time from a node's `init_ok` to the first such send, or the median interval between
+    /// those of one node, whichever is longer.
     fn read(journal: impl BufRead, options: &Options) -> io::Result<Profile> {
         let nodes = &options.nodes;
         let (reaction_time, min_millis) = match options.sim {
@@ -178,7 +185,10 @@ fn measure_recovery(
     }
     options.time_limit /= 4;
     options.recovery = Recovery {
-        timeout: time_scale * MAX_RECOVERY_SCALES,
+        timeout: match options.sim {
+            true => time_scale * MAX_RECOVERY_SCALES,
+            false => MAX_LIVE_RECOVERY,
+        },
         fixed: false,
     };
     let schedule = r#"fault = [{ kind = "partition", targets = "one" }]"#;
@@ -212,12 +222,14 @@ fn count_type(counts: &mut BTreeMap<String, u64>, body: &[u8]) {
 
 #[cfg(test)]
 mod tests {
+    use swelkie_engine::Rate;
+
     use super::*;
 
     fn profile(workload: &str, node: &str) -> Profile {
         let mut options = Options::new(workload, Target::Builtin(node.to_owned()));
         (options.sim, options.time_limit) = (true, Duration::from_secs(10));
-        Profile::measure(options, &mut ()).unwrap()
+        Profile::measure(options, false, &mut ()).unwrap()
     }
 
     #[test]
@@ -235,6 +247,16 @@ mod tests {
         let profile = profile("broadcast", "flood");
         assert_eq!(profile.time_scale, Profile::DEFAULT_TIME_SCALE);
         assert!(profile.replies.keys().eq(["broadcast_ok", "read_ok"]));
+    }
+
+    #[test]
+    fn live_profile_measures_the_recovery_time() {
+        let node = Target::Builtin("flood-retry:retry=1s".to_owned());
+        let mut options = Options::new("broadcast", node);
+        (options.time_limit, options.rate) = (Duration::from_secs(1), Rate::PerSecond(100.0));
+        options.agreement = Some(Duration::ZERO);
+        let profile = Profile::measure(options, true, &mut ()).unwrap();
+        assert!(!profile.recovery_time.is_zero(), "{profile:?}");
     }
 
     #[test]
