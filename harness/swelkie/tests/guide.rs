@@ -73,7 +73,8 @@ impl Example {
 
     fn needs_tracer(&self) -> bool {
         let has = |words: &[&str]| words.iter().any(|word| self.text.contains(word));
-        has(&["swelkie doctor"]) || has(&["--bin ", "--client "]) && has(&["--sim", "swelkie hunt"])
+        let simulates = has(&["--sim"]) || has(&["swelkie hunt"]) && !has(&["--live"]);
+        has(&["swelkie doctor"]) || has(&["--bin ", "--client "]) && simulates
     }
 }
 

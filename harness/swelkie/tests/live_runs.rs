@@ -464,7 +464,7 @@ fn missing_tracer_suggests_live_command() {
     .unwrap();
     let transcript = [
         "test -w echo --bin cat --sim --explore --nemesis kill,power --seed 1 -- -u",
-        "test -w echo --bin cat --sim --test-count 5 --seed 1",
+        "test -w echo --bin cat --sim --stress-count 5 --junit junit.xml",
         "suite suite.toml",
         "doctor",
     ]

@@ -3,8 +3,13 @@
 //! Commands return [`anyhow::Error`]. An error counts as a failure of Swelkie unless it is a
 //! [`UsageError`] or is marked with [`usage_error`] or [`bail_usage!`].
 
+use std::ffi::OsString;
+
+use itertools::Itertools as _;
+use swelkie_report::shell::quote;
+
 use crate::options::UsageError;
-use crate::run::RunError;
+use crate::run::{self, RunError};
 
 /// The exit status for invalid arguments or input files, or a program that cannot be started.
 pub(crate) const EXIT_USAGE: u8 = 254;
@@ -38,6 +43,17 @@ pub(crate) fn exit_status(error: &anyhow::Error) -> u8 {
             || matches!(cause.downcast_ref(), Some(RunError::Usage(_)))
     });
     if is_usage { EXIT_USAGE } else { EXIT_INTERNAL }
+}
+
+/// If `error` suggests a live run instead of `--sim`, bases the suggestion on the user's `arguments`.
+///
+/// The error knows only the command of a single run, which lacks options such as `--junit`.
+pub(crate) fn suggest_own_command(error: &mut anyhow::Error, arguments: &[OsString]) {
+    if let Some(UsageError::TracerUnavailable { live_command }) = error.downcast_mut()
+        && arguments.iter().any(|argument| argument == "--sim")
+    {
+        *live_command = run::live_command(&arguments.iter().map(quote).join(" "));
+    }
 }
 
 /// Formats `error` and its causes, separated by colons.

@@ -172,7 +172,8 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     }
     match dispatch(cli.command, &arguments) {
         Ok(status) => ExitCode::from(status),
-        Err(error) => {
+        Err(mut error) => {
+            error::suggest_own_command(&mut error, &arguments);
             terminal::print_error(&error::error_message(&error));
             ExitCode::from(error::exit_status(&error))
         }

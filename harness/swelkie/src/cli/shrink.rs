@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use clap::{Args, Parser as _};
 use swelkie_network::node_names;
 use swelkie_protocol::text::counted;
@@ -85,6 +85,7 @@ fn shrink(archive: &Archive, budget: Option<Duration>) -> Result<u8> {
     // Use the faults that actually occurred, whether they were scheduled or random.
     options.faults = Some(InputFile::new(archive.directory.join("faults.toml")));
     options.nemesis.clear();
+    options.command.clone_from(&archive.report.run.command);
     let current_dir = std::env::current_dir()?;
     let directory = archive.directory.strip_prefix(current_dir);
     let signals = Signals::install()?;
@@ -95,7 +96,7 @@ fn shrink(archive: &Archive, budget: Option<Duration>) -> Result<u8> {
     };
     let line = ProgressLine::new(false);
     line.set_status(|| "reproducing the failure".to_owned());
-    let plan = options.plan()?;
+    let plan = (options.plan()).with_context(|| format!("cannot shrink {display}"))?;
     let shrinker = Shrinker::new(reason, limits);
     let original = shrinker.reproduce(&Setup::from_plan(&plan));
     if let Some(status) = signals.exit_status() {
