@@ -9,7 +9,7 @@ use std::time::Duration;
 use roxmltree::Document;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{nodes_directory, program, text};
+use crate::common::{eventually, nodes_directory, program, text};
 
 const SIMULATED: [&str; 7] = [
     "-w",
@@ -209,6 +209,22 @@ fn aborted_series_overwrites_junit_with_completed_cases() {
         "{all:?}"
     );
     assert!(all.len() < 5, "{all:?}");
+}
+
+#[test]
+fn simultaneous_signals_count_as_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = ["-w", "echo", "--builtin", "echo", "--time-limit", "600"];
+    let mut command = test(directory.path(), &flags, &[]);
+    let child = command.stdout(Stdio::null()).spawn().unwrap();
+    let results = directory.path().join("store/latest/results.json");
+    eventually("the run to start", || results.exists());
+    // A stopped process receives both signals when it continues.
+    for signal in [Signal::STOP, Signal::INT, Signal::TERM, Signal::CONT] {
+        kill_process(Pid::from_child(&child), signal).unwrap();
+    }
+    let status = child.wait_with_output().unwrap().status;
+    assert!(matches!(status.code(), Some(130 | 143)), "{status}");
 }
 
 #[test]

@@ -1,12 +1,17 @@
 //! Signal handling. The first SIGINT or SIGTERM interrupts the runs in progress, so that partial
-//! results can be reported. The second terminates the process.
+//! results can be reported. A later one terminates the process.
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Instant;
 
 use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::flag;
+use signal_hook::{flag, low_level};
+
+/// The milliseconds after the first signal within which another one counts as the same. For example,
+/// `timeout` signals both its child and the child's process group.
+const DUPLICATE_MILLIS: u64 = 200;
 
 /// Restores the default action of SIGINT.
 ///
@@ -28,11 +33,21 @@ impl Signals {
     ///
     /// # Errors
     /// Returns an error if a handler cannot be registered.
+    #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
     pub fn install() -> io::Result<Signals> {
-        let (number, is_received) = (Arc::default(), Arc::new(AtomicBool::new(false)));
+        let (number, is_received) = (Arc::default(), Arc::default());
+        let (start, first_millis) = (Instant::now(), Arc::new(AtomicU64::new(u64::MAX)));
         for signal in [SIGINT, SIGTERM] {
-            // The order matters: the first signal finds the flag unset and sets it.
-            flag::register_conditional_default(signal, Arc::clone(&is_received))?;
+            let first_millis = Arc::clone(&first_millis);
+            let terminate_if_repeated = move || {
+                let now = start.elapsed().as_millis() as u64;
+                let first = first_millis.fetch_min(now, Ordering::Relaxed);
+                if now.saturating_sub(first) > DUPLICATE_MILLIS {
+                    let _ = low_level::emulate_default_handler(signal);
+                }
+            };
+            // SAFETY: reading the clock, atomics and `emulate_default_handler` are async-signal-safe.
+            unsafe { low_level::register(signal, terminate_if_repeated) }?;
             flag::register(signal, Arc::clone(&is_received))?;
             flag::register_usize(signal, Arc::clone(&number), signal as usize)?;
         }
