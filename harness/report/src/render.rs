@@ -33,8 +33,8 @@ pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
     [render(report, archive), render(RENDERERS, archive)].concat()
 }
 
-/// Writes Maelstrom's `results.edn`, and `history.edn` unless the run's records were discarded.
-/// Returns a warning for each file that could not be written.
+/// Writes Maelstrom's `results.edn` and `jepsen.log`, and `history.edn` unless the run's records
+/// were discarded. Returns a warning for each file that could not be written.
 #[must_use]
 pub fn maelstrom_files(archive: &Archive) -> Vec<String> {
     let results: Renderer = ("results.edn", |run| Ok(maelstrom::write_results(run)?));

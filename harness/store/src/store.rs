@@ -344,13 +344,40 @@ impl RunPath {
         create_dirs(&parent)?;
         let _guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let directory = create_unique_dir(&parent, &self.name)?;
-        let name = directory.file_name().expect("a run directory has a name");
-        replace_symlink(&parent.join("latest"), Path::new(name))?;
-        replace_symlink(
-            &self.root.join("latest"),
-            &Path::new(&self.workload).join(name),
-        )?;
+        link_latest(&self.root, &directory)?;
         Ok(directory)
+    }
+}
+
+/// Points the `latest` links of the store `root` to the run in `directory`.
+fn link_latest(root: &Path, directory: &Path) -> io::Result<()> {
+    let name = directory.file_name().expect("a run directory has a name");
+    replace_symlink(&directory.with_file_name("latest"), Path::new(name))?;
+    let relative = directory.strip_prefix(root).unwrap_or(directory);
+    replace_symlink(&root.join("latest"), relative)
+}
+
+/// Points the links of the store `root` back to the earlier run in `directory`: `latest`, the
+/// workload's `latest`, and `current` if it exists.
+///
+/// # Errors
+/// Returns an error that names the link if it cannot be replaced.
+pub fn relink(root: &Path, directory: &Path) -> io::Result<()> {
+    link_latest(root, directory)?;
+    let current = root.join("current");
+    if current.is_symlink() {
+        replace_symlink(&current, &fs::read_link(root.join("latest"))?)?;
+    }
+    Ok(())
+}
+
+/// Removes those links of the store `root` that a run of `workload` would replace. Ignores errors.
+pub fn unlink(root: &Path, workload: &str) {
+    let in_workload = root.join(workload).join("latest");
+    for link in [root.join("latest"), root.join("current"), in_workload] {
+        if link.is_symlink() {
+            let _ = fs::remove_file(link);
+        }
     }
 }
 

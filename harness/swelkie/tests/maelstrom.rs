@@ -16,16 +16,21 @@ use crate::common::{nodes_directory, swelkie, text, with_timeout};
 fn maelstrom(flags: &str, status: i32) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let alias = directory.path().join("maelstrom");
-    symlink(env!("CARGO_BIN_EXE_swelkie"), &alias).unwrap();
+    symlink(env!("CARGO_BIN_EXE_swelkie"), alias).unwrap();
     symlink(nodes_directory(), directory.path().join("nodes")).unwrap();
-    let output = with_timeout(Command::new(alias))
+    run_again(&directory, flags, status);
+    directory
+}
+
+/// Runs `maelstrom test` in a directory that [`maelstrom`] has returned.
+fn run_again(directory: &TempDir, flags: &str, status: i32) {
+    let output = with_timeout(Command::new(directory.path().join("maelstrom")))
         .args(["test", "--no-report", "--seed", "1"])
         .args(flags.split_whitespace())
-        .current_dir(&directory)
+        .current_dir(directory)
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(status), "{output:?}");
-    directory
 }
 
 fn read(directory: &TempDir, name: &str) -> String {
@@ -67,6 +72,34 @@ fn results_have_the_verdict() {
         assert!(results.contains(&format!(":workload {{:valid? {verdict},")));
         assert!(results.ends_with(&format!("\n :valid? {verdict}}}\n")));
     }
+}
+
+#[test]
+fn log_ends_with_results_and_verdict() {
+    let directory = maelstrom("-w echo --builtin echo --sim --time-limit 1", 0);
+    let expected = read(&directory, "results.edn") + "\nEverything looks good! ヽ(‘ー`)ノ\n";
+    assert_eq!(read(&directory, "jepsen.log"), expected);
+}
+
+#[test]
+fn links_of_failed_sweep_lead_to_failing_run() {
+    let flags = "-w broadcast --builtin flood --sim --time-limit 2 --nemesis partition \
+                 --nemesis-interval 8 --seed";
+    maelstrom(&format!("{flags} 51"), 0);
+    let directory = maelstrom(&format!("{flags} 50 --stress-count 2"), 1);
+    for link in ["latest", "broadcast/latest", "current"] {
+        let path = directory.path().join(format!("store/{link}/results.edn"));
+        let results = fs::read_to_string(path).unwrap();
+        assert!(results.ends_with(":valid? false}\n"), "{link}");
+    }
+}
+
+#[test]
+fn failure_to_start_hides_earlier_verdict() {
+    let directory = maelstrom("-w echo --builtin echo --sim --time-limit 1", 0);
+    run_again(&directory, "-w echo --bin ./missing", 254);
+    let store = directory.path().join("store");
+    assert!(existing(&store).is_empty() && !store.join("echo/latest").exists());
 }
 
 #[test]

@@ -24,13 +24,27 @@ const QUANTILES: [(&str, &str); 5] = [
     ("1", "max"),
 ];
 
-/// Writes `results.edn` to the run's directory.
+/// Returns Maelstrom's final line for an exit status. Existing scripts search for these lines.
+#[must_use]
+pub fn verdict_line(status: u8) -> &'static str {
+    match status {
+        0 => "\nEverything looks good! ヽ(‘ー`)ノ\n",
+        1 => "\nAnalysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻\n",
+        2 => "\nErrors occurred during analysis, but no anomalies found. ಠ~ಠ\n",
+        _ => "",
+    }
+}
+
+/// Writes `results.edn` to the run's directory, and a `jepsen.log` that has only the end of
+/// Maelstrom's log: the results and the verdict line.
 ///
 /// # Errors
-/// Returns an error if the file cannot be written.
+/// Returns an error if a file cannot be written.
 pub fn write_results(archive: &Archive) -> io::Result<()> {
     let text = results(&archive.report).pretty();
-    fs::write(archive.directory.join("results.edn"), text)
+    fs::write(archive.directory.join("results.edn"), &text)?;
+    let log = text + verdict_line(archive.report.exit_status);
+    fs::write(archive.directory.join("jepsen.log"), log)
 }
 
 fn results(report: &Report) -> Map {
@@ -74,7 +88,7 @@ fn count(report: &Report, name: &str) -> u64 {
     integer(report, name).unwrap_or(0)
 }
 
-/// Returns the completed operations by outcome. They are valid if every function succeeded once.
+/// Returns the completed operations by outcome. They are valid if every function succeeded.
 fn stats(report: &Report) -> Map {
     let counts = |prefix: &str, is_valid: bool| {
         let [ok, fail, info] =
@@ -127,32 +141,26 @@ fn net(report: &Report) -> Map {
 fn workload(report: &Report) -> Map {
     let workload = &report.plan.workload;
     let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
-    let with_counts = |map: Map, names: &[&str]| {
-        (names.iter()).fold(map, |map, name| map.with_some(&keyword(name), metric(name)))
-    };
-    let with_latencies = |map: Map, kind: &str| {
-        let mut quantiles = Map::default();
-        for (key, name) in QUANTILES {
-            quantiles = quantiles.with_some(key, metric(&format!("{kind}-latency.{name}")));
-        }
-        match quantiles.is_empty() {
-            true => map,
-            false => map.with_map(&format!(":{kind}-latencies"), quantiles),
-        }
+    let counts: &[&str] = match workload.as_str() {
+        "broadcast" | "g-set" => &["duplicated", "lost", "stable", "stale", "never-read"],
+        "unique-ids" => &["attempted", "acknowledged", "duplicated"],
+        _ => &[],
     };
     let mut map = Map::default().with(":valid?", validity(report.validity));
-    match workload.as_str() {
-        "broadcast" | "g-set" => {
-            map = with_counts(map, &["duplicated-count", "lost-count", "stable-count"]);
-            map = with_counts(map, &["stale-count", "never-read-count"]);
-            map = with_latencies(with_latencies(map, "stable"), "lost");
-            map = with_counts(map, &["attempt-count"]);
+    for name in counts {
+        map = map.with_some(&format!(":{name}-count"), metric(&format!("{name}-count")));
+    }
+    if matches!(workload.as_str(), "broadcast" | "g-set") {
+        for kind in ["stable", "lost"] {
+            let mut quantiles = Map::default();
+            for (key, name) in QUANTILES {
+                quantiles = quantiles.with_some(key, metric(&format!("{kind}-latency.{name}")));
+            }
+            if !quantiles.is_empty() {
+                map = map.with_map(&format!(":{kind}-latencies"), quantiles);
+            }
         }
-        "unique-ids" => {
-            let names = ["attempted-count", "acknowledged-count", "duplicated-count"];
-            map = with_counts(map, &names);
-        }
-        _ => {}
+        map = map.with_some(":attempt-count", metric("attempt-count"));
     }
     let anomalies = report.anomalies.iter();
     let mut kinds: Vec<String> = anomalies.map(|anomaly| keyword(&anomaly.kind)).collect();

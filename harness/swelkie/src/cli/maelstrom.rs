@@ -1,5 +1,5 @@
-//! Support for scripts that were written for Maelstrom: its verdict lines, and its flags that have
-//! no effect in Swelkie. Those flags are accepted, but hidden from the help.
+//! Support for scripts that were written for Maelstrom: its name, and its flags that have no effect
+//! in Swelkie. Those flags are accepted, but hidden from the help.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -22,16 +22,6 @@ const LOCAL: &str = "nodes run as local processes";
 /// Returns `true` if the binary was invoked as `maelstrom`, for example through a symlink.
 pub(super) fn is_alias(program: &OsStr) -> bool {
     Path::new(program).ends_with("maelstrom")
-}
-
-/// Returns Maelstrom's final line for an exit status. Existing scripts search for these lines.
-pub(super) fn verdict_line(status: u8) -> &'static str {
-    match status {
-        0 => "\nEverything looks good! ヽ(‘ー`)ノ\n",
-        1 => "\nAnalysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻\n",
-        2 => "\nErrors occurred during analysis, but no anomalies found. ಠ~ಠ\n",
-        _ => "",
-    }
 }
 
 /// The ignored Maelstrom flags that were passed on the command line.

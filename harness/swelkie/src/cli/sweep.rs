@@ -3,13 +3,14 @@
 use std::ffi::OsStr;
 
 use anyhow::Result;
+use swelkie_store::store;
 
 use super::arguments::TestArguments;
 use super::progress::SuiteProgress;
 use super::runner::{Runner, Suite};
 use super::{maelstrom, terminal};
 use crate::options::Keep;
-use crate::suite::{self, Seeds};
+use crate::suite::{self, RunResult, Seeds};
 
 /// Runs one test with many seeds. Returns the exit status.
 pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8> {
@@ -34,6 +35,14 @@ pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> R
     runner.report_skipped = false;
     let runs = runner.run(progress);
     let results = runner.results(&runs);
+    // Scripts read the verdict from `latest`, where a run that started later may have passed.
+    let failures = runs.iter().filter(|run| run.failed());
+    if let Some(directory) =
+        (failures.filter_map(RunResult::summary)).find_map(|run| run.directory.as_ref())
+        && let Err(error) = store::relink(&suite.tests[0].options.store, directory)
+    {
+        terminal::warn(&error.to_string());
+    }
     runner.print_results(&results, |out, results| {
         suite::write_sweep(out, results, terminal::color_on_stdout());
     })?;

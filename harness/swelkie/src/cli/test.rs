@@ -3,20 +3,22 @@
 use std::ffi::{OsStr, OsString};
 use std::hash::{BuildHasher as _, RandomState};
 
-use super::error::error_message;
-use crate::plan::Plan;
 use anyhow::Result;
 use swelkie_report::ci::{self, Case};
+use swelkie_report::export::maelstrom::verdict_line;
 use swelkie_report::summary::wrapped_summary;
 use swelkie_report::warnings::Warnings;
 use swelkie_store::report::Report;
+use swelkie_store::store;
 
-use super::arguments::TestArguments;
+use super::arguments::{TestArguments, default_store};
+use super::error::error_message;
 use super::progress::RunProgress;
 use super::reporter::Reporter;
 use super::signals::Signals;
 use super::test_options::{TestOptions, value};
 use super::{maelstrom, print, shrink, sweep, terminal};
+use crate::plan::Plan;
 
 /// The text at the end of `swelkie test --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -36,6 +38,12 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
         .iter()
         .for_each(|warning| terminal::warn(warning));
     let program = &command[0];
+    let is_alias = maelstrom::is_alias(program) && !arguments.runner.dry_run;
+    if is_alias && arguments.options.no_store.is_none() {
+        // If this run fails to start, a script must not find the verdict of an earlier one.
+        let root = value(&arguments.options.store).unwrap_or_else(|| default_store().into());
+        store::unlink(&root, &arguments.options.workload_name());
+    }
     let status = match arguments.sweep_seeds(seed) {
         Some(seeds) => sweep::run(arguments, seeds, program)?,
         None if arguments.runner.dry_run => {
@@ -45,8 +53,8 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
         }
         None => run_once(arguments, program, seed)?,
     };
-    if !arguments.runner.json && !arguments.runner.dry_run && maelstrom::is_alias(program) {
-        print(maelstrom::verdict_line(status))?;
+    if is_alias && !arguments.runner.json {
+        print(verdict_line(status))?;
     }
     Ok(status)
 }

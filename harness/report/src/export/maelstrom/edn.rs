@@ -113,8 +113,9 @@ pub(super) fn from_json(json: &str) -> String {
             },
             _ if in_string => edn.push(c),
             ',' | ':' => edn.push(' '),
+            // Outside a string, only `null` contains this letter. Skip its other three.
             'n' => {
-                chars.nth("ull".len() - 1);
+                chars.nth(2);
                 edn.push_str("nil");
             }
             _ => edn.push(c),
