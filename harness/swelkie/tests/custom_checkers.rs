@@ -12,7 +12,7 @@ use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 
 use crate::common::{
-    Run, command, eventually, has_exited, swelkie, text, with_sessions_if_hardened,
+    Run, assert_exited, command, eventually, swelkie, text, with_sessions_if_hardened,
 };
 
 const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '100ms'";
@@ -42,10 +42,8 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// Returns `true` if the process whose PID is in `file` is running.
-fn is_running(file: &Path) -> bool {
-    let pid = fs::read_to_string(file).unwrap();
-    !has_exited(pid.trim().parse().unwrap())
+fn read_pid(file: &Path) -> i32 {
+    fs::read_to_string(file).unwrap().trim().parse().unwrap()
 }
 
 #[test]
@@ -163,7 +161,7 @@ fn descendants_are_killed() {
     let script = with_sessions_if_hardened(r#"setsid sleep 300 & echo $! > "$0.pid""#);
     let run = checked_by(echo(), &script);
     run.report().assert_valid();
-    assert!(!is_running(&run.directory().join("check.pid")));
+    assert_exited(&[read_pid(&run.directory().join("check.pid"))]);
 }
 
 #[test]
@@ -185,7 +183,7 @@ fn interrupt_stops_checker() {
     // SAFETY: kill(2) takes integers and accesses no memory.
     unsafe { libc::kill(child.id().cast_signed(), libc::SIGINT) };
     assert_eq!(child.wait_with_output().unwrap().status.code(), Some(130));
-    assert!(!is_running(&pid));
+    assert_exited(&[read_pid(&pid)]);
 }
 
 #[test]

@@ -66,6 +66,15 @@ pub(crate) fn has_exited(pid: i32) -> bool {
     matches!(process_state(pid), None | Some('Z' | 'X'))
 }
 
+/// Asserts that the processes have exited. Without the hardening, the harness sends SIGKILL to
+/// orphans but cannot wait for them, so they may take a moment.
+#[track_caller]
+pub(crate) fn assert_exited(pids: &[i32]) {
+    let have_exited = || pids.iter().all(|pid| has_exited(*pid));
+    assert!(have_exited() || !is_hardened(), "{pids:?}");
+    eventually("the processes have exited", have_exited);
+}
+
 /// Makes the process start with the disposition `action` for `signal`.
 pub(crate) fn set_signal_action(command: &mut Command, signal: i32, action: libc::sighandler_t) {
     assert!([libc::SIG_DFL, libc::SIG_IGN].contains(&action));

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 
-use super::script::{has_exited, pids};
+use super::script::{assert_exited, pids};
 use crate::common::{eventually, is_hardened, nodes_directory, program};
 
 /// Returns a `swelkie test` command for an echo node. `mode` selects how it signals its ancestors.
@@ -44,10 +44,7 @@ fn assert_children_exited(directory: &Path) {
     let log = directory.join("store/latest/nodes/n0.stderr.log");
     let children = pids(&fs::read(log).unwrap());
     assert!(!children.is_empty());
-    // Without the hardening, the harness sends SIGKILL to orphans but cannot wait for them.
-    let have_exited = || children.iter().all(|pid| has_exited(*pid));
-    assert!(have_exited() || !is_hardened());
-    eventually("the children have exited", have_exited);
+    assert_exited(&children);
 }
 
 #[test]

@@ -157,7 +157,7 @@ fn failed_harness_leaves_no_processes() {
         let status = harness.child.wait().unwrap();
         assert_eq!(status.success(), mode == "fail", "{mode}: {status}");
         // The harness waited for its nodes to exit.
-        assert!(harness.node_pids.iter().all(|pid| has_exited(*pid)));
+        assert_exited(&harness.node_pids);
         let error = fs::read_to_string(harness.dir.path().join("error"));
         assert_eq!(
             error.is_ok_and(|error| error.contains("asked to fail")),
@@ -174,7 +174,7 @@ fn caught_signal_causes_clean_shutdown() {
         assert!(harness.child.wait().unwrap().success());
         let reported = fs::read_to_string(harness.dir.path().join("signal")).unwrap();
         assert_eq!(reported, number);
-        assert!(harness.node_pids.iter().all(|pid| has_exited(*pid)));
+        assert_exited(&harness.node_pids);
     }
 }
 
@@ -194,10 +194,7 @@ fn shutdown_kills_node_that_ignores_eof() {
     );
     assert_eq!(outcome.report.survivors, [0]);
     assert!(outcome.report.finished >= finished);
-    assert!(
-        node_pids.iter().all(|pid| has_exited(*pid)),
-        "{node_pids:?}"
-    );
+    assert_exited(&node_pids);
 }
 
 #[test]

@@ -195,7 +195,7 @@ fn pause_and_resume_affect_descendants() {
         },
     );
     assert_eq!(tree.len(), 3);
-    assert!(tree.iter().all(|pid| has_exited(*pid)));
+    assert_exited(&tree);
 }
 
 #[test]

@@ -69,6 +69,7 @@ fn runs_a_thousand_processes() {
 }
 
 #[test]
+#[cfg_attr(target_os = "macos", ignore = "macOS coalesces timers")]
 fn deadlines_have_submillisecond_precision() {
     let mut samples: Vec<(Time, Time)> = Vec::new();
     let mut due = None;

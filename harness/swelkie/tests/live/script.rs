@@ -13,7 +13,7 @@ use swelkie_drivers::programs::{
 use swelkie_engine::{Exit, Input, Output};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 
-pub(super) use crate::common::{has_exited, process_state};
+pub(super) use crate::common::{assert_exited, has_exited, process_state};
 
 /// The time after which a test assumes that the driver has hung.
 const TIMEOUT: Duration = Duration::from_secs(60);
