@@ -29,7 +29,7 @@ pub(crate) struct Delivery<'a> {
 }
 
 /// A line that a process writes, or its exit.
-pub(crate) enum Write {
+pub(crate) enum NodeAction {
     Stdout(Bytes),
     Stderr(Bytes),
     Antithesis(Bytes),
@@ -38,13 +38,13 @@ pub(crate) enum Write {
 
 impl Delivery<'_> {
     /// Returns a message from the recipient to `dest`. `fields` is the inside of its body.
-    pub(crate) fn send(&self, dest: &NodeId, fields: &[u8]) -> Write {
+    pub(crate) fn send(&self, dest: &NodeId, fields: &[u8]) -> NodeAction {
         let start = format!(r#"{{"src":"{}","dest":"{dest}","body":{{"#, self.dest);
-        Write::Stdout([start.as_bytes(), fields, b"}}"].concat().into())
+        NodeAction::Stdout([start.as_bytes(), fields, b"}}"].concat().into())
     }
 
     /// Returns a reply whose body has `fields` and `in_reply_to`.
-    pub(crate) fn reply(&self, fields: &[u8]) -> Write {
+    pub(crate) fn reply(&self, fields: &[u8]) -> NodeAction {
         let id = self.body.header().ok().and_then(|header| header.msg_id);
         let end = format!(r#","in_reply_to":{}"#, id.map_or("null", |id| id.get()));
         self.send(&self.src, &[fields, end.as_bytes()].concat())
@@ -141,7 +141,7 @@ pub(crate) fn run(
     workload: Box<dyn Workload>,
     nodes: usize,
     plan: &Plan,
-    mut respond: impl FnMut(&Delivery) -> Vec<Write>,
+    mut respond: impl FnMut(&Delivery) -> Vec<NodeAction>,
 ) -> Run {
     let mut engine = Engine::new(config(workload, nodes, plan));
     let mut names = participants(nodes).nodes;
@@ -183,7 +183,7 @@ pub(crate) fn run(
                     };
                     let dest = &names[node];
                     for write in respond(&Delivery { src, dest, body }) {
-                        let exits = matches!(write, Write::Exit);
+                        let exits = matches!(write, NodeAction::Exit);
                         inputs.push_back(write.into_input(node, incarnation));
                         if exits {
                             running[node] = None;
@@ -202,26 +202,26 @@ pub(crate) fn run(
     }
 }
 
-impl Write {
+impl NodeAction {
     fn into_input(self, node: usize, incarnation: u32) -> Input {
         match self {
-            Write::Stdout(line) => Input::Line {
+            NodeAction::Stdout(line) => Input::Line {
                 node,
                 incarnation,
                 line,
             },
-            Write::Exit => Input::Exited {
+            NodeAction::Exit => Input::Exited {
                 node,
                 incarnation,
                 exit: Exit::Code(0),
                 stderr_tail: String::new(),
             },
-            Write::Stderr(line) => Input::Log {
+            NodeAction::Stderr(line) => Input::Log {
                 node,
                 incarnation,
                 line,
             },
-            Write::Antithesis(line) => Input::AntithesisRecord {
+            NodeAction::Antithesis(line) => Input::AntithesisRecord {
                 node,
                 incarnation,
                 line,

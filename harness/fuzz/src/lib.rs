@@ -16,7 +16,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::{check, histories};
 use swelkie_workloads::{Workload, registry};
 
-use cluster::{Run, Write};
+use cluster::{NodeAction, Run};
 pub use words::replace_word;
 
 /// Defines the libFuzzer entry points for the target with the given name.
@@ -75,11 +75,11 @@ pub fn node_output(input: &[u8]) -> Option<Validity> {
         let writes = line.split(|&byte| byte == b'\t');
         let parse = |write: &[u8]| match write {
             [] => None,
-            b"." => Some(Write::Exit),
+            b"." => Some(NodeAction::Exit),
             [b'=', fields @ ..] => Some(delivery.reply(fields)),
-            [b'!', text @ ..] => Some(Write::Stderr(Bytes::copy_from_slice(text))),
-            [b'@', text @ ..] => Some(Write::Antithesis(Bytes::copy_from_slice(text))),
-            text => Some(Write::Stdout(Bytes::copy_from_slice(text))),
+            [b'!', text @ ..] => Some(NodeAction::Stderr(Bytes::copy_from_slice(text))),
+            [b'@', text @ ..] => Some(NodeAction::Antithesis(Bytes::copy_from_slice(text))),
+            text => Some(NodeAction::Stdout(Bytes::copy_from_slice(text))),
         };
         writes.filter_map(parse).collect()
     });
@@ -131,8 +131,8 @@ pub fn schedule(input: &[u8]) -> Option<Validity> {
         }
         // Log and gossip as well, so that triggers and link faults have something to act on.
         let gossip = |node| delivery.send(node, br#""type":"gossip","term":1"#);
-        let mut writes: Vec<Write> = participants.nodes.iter().map(gossip).collect();
-        writes.push(Write::Stderr("became leader".into()));
+        let mut writes: Vec<NodeAction> = participants.nodes.iter().map(gossip).collect();
+        writes.push(NodeAction::Stderr("became leader".into()));
         let fields = format!(r#""type":"{kind}_ok","echo":{}"#, body["echo"].take());
         writes.push(delivery.reply(fields.as_bytes()));
         writes
