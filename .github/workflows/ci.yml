@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -30,11 +31,12 @@ jobs:
   macos:
     name: macOS
     runs-on: macos-latest
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - run: cargo test --workspace --locked --no-fail-fast
+      # The runner has three cores and stalls often, and the live tests have real timeouts.
+      - run: RUST_TEST_THREADS=3 cargo test --workspace --locked --no-fail-fast
 
   cross:
     name: Cross-compilation

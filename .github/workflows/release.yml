@@ -3,18 +3,22 @@
 #
 #     git tag v0.1.0 && git push origin v0.1.0
 #
-# Before the first release, register this workflow on PyPI as the trusted publisher of `swelkie`,
-# and set `repository` in Cargo.toml for `cargo binstall`.
+# Before the first release, register this workflow and its `pypi` environment on PyPI as the trusted
+# publisher of `swelkie`, and set `repository` in Cargo.toml for `cargo binstall`.
 name: Release
 
 on:
   push:
-    tags: ["v*"]
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
 
 permissions:
   contents: read
 
 jobs:
+  ci:
+    name: CI
+    uses: ./.github/workflows/ci.yml
+
   build:
     name: Build for ${{ matrix.target }}
     runs-on: ${{ matrix.runner }}
@@ -41,37 +45,56 @@ jobs:
           name: ${{ matrix.target }}
           path: harness/packaging/dist
 
-  release:
-    name: Release
-    needs: build
+  # Each destination has its own job, which can be rerun on its own and has only its permissions.
+  binaries:
+    name: Publish the binaries
+    needs: [ci, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write
-      packages: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          path: dist
+          merge-multiple: true
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes dist/*
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  wheels:
+    name: Publish the wheels
+    needs: [ci, build]
+    runs-on: ubuntu-latest
+    environment: pypi
+    permissions:
       id-token: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          path: dist
+          merge-multiple: true
+      - run: rm dist/*.tgz
+      - uses: pypa/gh-action-pypi-publish@release/v1
+
+  image:
+    name: Publish the container image
+    needs: [ci, build]
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+      packages: write
     steps:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with:
           path: harness/packaging/dist
           merge-multiple: true
-      - name: Publish the container image
-        env:
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - env:
           TOKEN: ${{ github.token }}
         run: |
           image=ghcr.io/${GITHUB_REPOSITORY,,}
           echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          docker run --privileged --rm tonistiigi/binfmt --install arm64
-          docker buildx create --use
           docker buildx build --push --platform linux/amd64,linux/arm64 \
               --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" harness/packaging
-      - name: Publish the binaries
-        env:
-          GH_TOKEN: ${{ github.token }}
-        run: |
-          gh release create "$GITHUB_REF_NAME" --generate-notes harness/packaging/dist/*
-          rm harness/packaging/dist/*.tgz
-      - name: Publish the wheels
-        uses: pypa/gh-action-pypi-publish@release/v1
-        with:
-          packages-dir: harness/packaging/dist
