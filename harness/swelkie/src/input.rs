@@ -30,7 +30,11 @@ impl InputFile {
     pub fn new(path: impl Into<PathBuf>) -> InputFile {
         let path = path.into();
         InputFile {
-            path: if path == *"-" { STDIN.into() } else { path },
+            path: if path == Path::new("-") {
+                STDIN.into()
+            } else {
+                path
+            },
             text: Arc::default(),
         }
     }
@@ -66,7 +70,7 @@ impl InputFile {
     /// # Errors
     /// Returns an error if the file could not be read or is not UTF-8.
     pub fn text(&self) -> Result<&str, &io::Error> {
-        let read = || match self.path == *STDIN {
+        let read = || match self.path == Path::new(STDIN) {
             true => io::read_to_string(io::stdin()),
             false => fs::read_to_string(&self.path),
         };

@@ -2,7 +2,7 @@
 //! real binary in `tests/command_line.rs`.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -224,7 +224,7 @@ fn remaining_flags_set_their_options() {
     );
     assert_eq!(options.nodes, ["a", "b", "c"]);
     assert_eq!(options.nemesis, ["partition", "kill"]);
-    assert_eq!(options.faults.as_ref().unwrap().path(), "f.toml");
+    assert_eq!(options.faults.as_ref().unwrap().path(), Path::new("f.toml"));
     assert!(
         options.strict
             && options.allow_duplicates
@@ -257,7 +257,7 @@ fn remaining_flags_set_their_options() {
         Some(Availability::AtLeast(0.999))
     );
     assert!(
-        matches!(accepted("--topology graph.json").topology, TopologyChoice::File(file) if file.path() == "graph.json")
+        matches!(accepted("--topology graph.json").topology, TopologyChoice::File(file) if file.path() == Path::new("graph.json"))
     );
     assert!(matches!(
         accepted("--topology tree4").topology,
