@@ -115,7 +115,7 @@ impl HuntFinding {
         let mut sizes = self.sizes.to_vec();
         sizes.dedup();
         let caveat = self.shrink_command.as_ref();
-        safe(&sizes.join(" → ")) + caveat.map_or("", |_| " (time ran out while shrinking)")
+        safe(&sizes.join(" → ")) + caveat.map_or("", |_| " (shrinking stopped early)")
     }
 }
 
