@@ -125,6 +125,20 @@ fn beginner_bugs_are_explained() {
 }
 
 #[test]
+fn drift_is_not_a_clock_rollback() {
+    require_tracer!();
+    let schedule = r#"fault = [
+        { name = "drift", kind = "clock", targets = "n0", drift = "1%", for = "4900ms" },
+        { name = "step", kind = "clock", targets = "n0", behind = "3s", at = "5s" },
+    ]"#;
+    let run = Run::script("unique-ids", "buggy/ids.py", &["trusted-clock"]).nodes(1);
+    let run = run.with(|options| options.time_limit = Duration::from_secs(9));
+    let report = simulate(run.schedule(schedule), 1, "");
+    assert_eq!(report.causes[0].key, "duplicate-id/clock-rollback");
+    assert_eq!(report.causes[0].faults, ["step"]);
+}
+
+#[test]
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn wrong_sum_cites_stale_seq_kv_read() {
     require_tracer!();

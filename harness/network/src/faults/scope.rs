@@ -22,9 +22,12 @@ pub struct Scope {
     /// Pairs of `(senders, recipients)`. The fault covers the links from the former to the latter.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<(Vec<String>, Vec<String>)>,
-    /// `true` for a clock fault that sets the wall clock back at its start rather than at its end.
+    /// `true` for a clock fault that sets the wall clock back at its start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub behind: bool,
+    /// `true` for a clock fault that sets the wall clock ahead, and therefore back at its end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ahead: bool,
 }
 
 impl Scope {
@@ -49,6 +52,7 @@ impl Scope {
             Action::Link { links, .. } => Scope::for_links(kind_name, links, cluster),
             Action::Process { nodes, fault, .. } => Scope {
                 behind: matches!(fault, ProcessFault::Clock { ahead, behind, .. } if behind > ahead),
+                ahead: matches!(fault, ProcessFault::Clock { ahead, behind, .. } if ahead > behind),
                 action: kind_name.into(),
                 nodes: nodes
                     .iter()

@@ -55,9 +55,11 @@ fn explain(index: usize, anomaly: &Anomaly, records: &Records) -> Option<Cause> 
     let (reason, fault, event) = if first.incarnation == second.incarnation {
         let mut clock_faults = faults.filter(|fault| fault.scope.skews_clock(name));
         let (fault, verb, time) = clock_faults.find_map(|fault| {
-            let (verb, time) = match fault.scope.behind {
-                true => ("started", fault.start),
-                false => ("ended", fault.end),
+            let (verb, time) = match (fault.scope.behind, fault.scope.ahead) {
+                (true, _) => ("started", fault.start),
+                (_, true) => ("ended", fault.end),
+                // Drift alone never sets a clock back.
+                _ => return None,
             };
             Some((fault, verb, time.filter(is_between)?))
         })?;
