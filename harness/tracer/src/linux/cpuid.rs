@@ -14,7 +14,7 @@ type Leaf = ((u32, u32), [u32; 4]);
 /// The feature bits of the emulated CPU. The host must support each of them.
 const FEATURES: [Leaf; 4] = [
     // SSE to 4.2, PCLMUL, FMA, CX16, MOVBE, POPCNT, AES, XSAVE, AVX, F16C; not RDRAND.
-    ((1, 0), [0, 0, 0x3ed8_3203, HWCAP]),
+    ((1, 0), [0, 0, 0x3ed8_3203, HWCAP & !VME]),
     // BMI 1 and 2, AVX2; not RDSEED, nor RDPID.
     ((7, 0), [0, 0x128, 0, 0]),
     // XSAVEOPT, XSAVEC
@@ -24,6 +24,8 @@ const FEATURES: [Leaf; 4] = [
 ];
 /// The feature bits in `edx` of leaf 1, which the kernel also passes as `AT_HWCAP`.
 pub(crate) const HWCAP: u32 = 0x078b_fbff;
+/// The bit for the virtual-8086 extensions. Some hypervisors hide it, and no program can use it.
+const VME: u32 = 1 << 1;
 /// The value of `AT_MINSIGSTKSZ`: the size of a signal frame with the largest existing register
 /// set.
 pub(crate) const MIN_SIGNAL_STACK_SIZE: u64 = 11_952;
@@ -32,7 +34,7 @@ const DESCRIPTION: [Leaf; 17] = [
     // The highest basic leaf, and "GenuineIntel".
     ((0, 0), [0xd, 0x756e_6547, 0x6c65_746e, 0x4965_6e69]),
     // Haswell, with 64-byte cache lines.
-    ((1, 0), [0x306c3, 0x1_0800, 0, 0]),
+    ((1, 0), [0x306c3, 0x1_0800, 0, VME]),
     // Cache descriptors and parameters: 32 KiB L1d, 32 KiB L1i, 256 KiB L2 and 8 MiB L3.
     ((2, 0), [0x2130_2c01, 0xe4, 0, 0]),
     ((4, 0), [0x121, 0x1c0_003f, 63, 0]),

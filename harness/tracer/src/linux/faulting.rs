@@ -13,6 +13,7 @@ use std::sync::OnceLock;
 use libc::{c_int, c_void, siginfo_t};
 use nix::errno::Errno;
 
+use super::cpuid;
 use crate::system::sys;
 
 /// The action for SIGSEGV that [`handle_fault`] has replaced, such as Rust's report of a stack
@@ -57,8 +58,11 @@ fn set_enabled(enabled: bool) {
     } else {
         libc::PR_TSC_ENABLE
     };
+    // The setting must match that of the tracees. The first call precedes any fault, so the signal
+    // handler only reads the cached result.
+    let emulates_cpuid = cpuid::is_supported();
     // SAFETY: `PR_SET_TSC` takes only an integer argument and does not access memory.
-    if unsafe { libc::prctl(libc::PR_SET_TSC, setting) } == 0 {
+    if unsafe { libc::prctl(libc::PR_SET_TSC, setting) } == 0 && emulates_cpuid {
         sys::allow_cpuid(!enabled);
     }
 }
