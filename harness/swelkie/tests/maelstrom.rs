@@ -97,6 +97,8 @@ fn links_of_failed_sweep_lead_to_failing_run() {
 #[test]
 fn failure_to_start_hides_earlier_verdict() {
     let directory = maelstrom("-w echo --builtin echo --sim --time-limit 1", 0);
+    let replay = "-w echo --builtin echo --sim --faults store/latest/faults.toml";
+    run_again(&directory, replay, 0);
     run_again(&directory, "-w echo --bin ./missing", 254);
     let store = directory.path().join("store");
     assert!(existing(&store).is_empty() && !store.join("echo/latest").exists());

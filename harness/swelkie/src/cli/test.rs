@@ -12,7 +12,7 @@ use swelkie_store::report::Report;
 use swelkie_store::store;
 
 use super::arguments::{TestArguments, default_store};
-use super::error::error_message;
+use super::error::{EXIT_USAGE, error_message};
 use super::progress::RunProgress;
 use super::reporter::Reporter;
 use super::signals::Signals;
@@ -38,21 +38,25 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
         .iter()
         .for_each(|warning| terminal::warn(warning));
     let program = &command[0];
-    let is_alias = maelstrom::is_alias(program) && !arguments.runner.dry_run;
-    if is_alias && arguments.options.no_store.is_none() {
-        // If this run fails to start, a script must not find the verdict of an earlier one.
-        let root = value(&arguments.options.store).unwrap_or_else(|| default_store().into());
-        store::unlink(&root, &arguments.options.workload_name());
-    }
-    let status = match arguments.sweep_seeds(seed) {
-        Some(seeds) => sweep::run(arguments, seeds, program)?,
+    let result = match arguments.sweep_seeds(seed) {
+        Some(seeds) => sweep::run(arguments, seeds, program),
         None if arguments.runner.dry_run => {
             let plan = plan(&arguments.options, program, seed)?;
             print(&super::plan::format_plan(&plan))?;
-            0
+            Ok(0)
         }
-        None => run_once(arguments, program, seed)?,
+        None => run_once(arguments, program, seed),
     };
+    let is_alias = maelstrom::is_alias(program) && !arguments.runner.dry_run;
+    if is_alias
+        && arguments.options.no_store.is_none()
+        && matches!(result, Err(_) | Ok(EXIT_USAGE..))
+    {
+        // A script must not mistake the verdict of an earlier run for that of this command.
+        let root = value(&arguments.options.store).unwrap_or_else(|| default_store().into());
+        store::unlink(&root, &arguments.options.workload_name());
+    }
+    let status = result?;
     if is_alias && !arguments.runner.json {
         print(verdict_line(status))?;
     }
