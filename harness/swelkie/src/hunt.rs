@@ -92,6 +92,8 @@ pub struct Finding {
 pub struct Hunt {
     /// The number of completed runs.
     pub runs: u64,
+    /// The number of completed runs that injected a fault.
+    pub runs_with_faults: u64,
     /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
     /// The total length of all runs, in virtual time unless they were live.
@@ -238,6 +240,7 @@ impl Executor for Hunter<'_> {
 impl Hunt {
     fn record_coverage(&mut self, report: &Report) {
         self.runs += 1;
+        self.runs_with_faults += u64::from(!report.faults.is_empty());
         self.run_time += report.milestones.end - Time::ZERO;
         self.warnings.merge(&Warnings::from_report(report));
         for fault in report.faults.iter().filter(|fault| fault.affected > 0) {

@@ -92,7 +92,7 @@ fn hunt_finds_and_reproduces_each_cause() {
 #[test]
 fn hunt_passes_correct_node() {
     let temp = tempfile::tempdir().unwrap();
-    let flags = "hunt -w unique-ids --builtin unique-ids --seed 1 --budget 1";
+    let flags = "hunt -w unique-ids --builtin unique-ids --seed 1 --stress-count 3";
     let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{stdout}");

@@ -80,6 +80,13 @@ fn unfinished_shrinking_is_labeled() {
 }
 
 #[test]
+fn hunt_without_time_for_faults_is_undecided() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w broadcast --builtin flood --budget 1us --jobs 1";
+    assert_eq!(hunt(directory.path(), flags)["exit_status"], 2);
+}
+
+#[test]
 fn diskless_node_is_crashed_only_once() {
     require_tracer!();
     let directory = tempfile::tempdir().unwrap();

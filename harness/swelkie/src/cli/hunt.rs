@@ -46,8 +46,8 @@ Runs a few simple cases, and then draws the faults, load and latency of each run
 until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
 the kinds of fault, and --stress-count the number of seeds.
 
-Exit status: 0 no failure was found, 1 a failure was found, 2 no run was valid, 130 or 143
-interrupted.";
+Exit status: 0 no failure was found, 1 a failure was found, 2 no run was valid or the budget
+was too short for any fault, 130 or 143 interrupted.";
 
 /// The options whose defaults a hunt replaces.
 const DRAWN_OPTIONS: [&str; 11] = [
@@ -222,8 +222,20 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         });
     }
     let needs_assertions = causes.is_empty() && !hunt.has_assertions && given.bin.is_some();
+    // Failing runs are the slowest, so a short budget cancels exactly those.
+    let stage = stages.len() - 1;
+    let is_budget_too_short = causes.is_empty()
+        && hunt.undecided.is_none()
+        && hunt.runs_with_faults == 0
+        && runner.elapsed() >= budget
+        && !draw(RunId { stage, seed }).kinds.is_empty();
+    let caveat = match runner.signal() {
+        Some(_) => " (interrupted)",
+        None if is_budget_too_short => "; no run with faults finished, so raise --budget",
+        None => "",
+    };
     let summary = HuntSummary {
-        headline: headline(&hunt, causes.len()) + runner.signal().map_or("", |_| " (interrupted)"),
+        headline: headline(&hunt, causes.len()) + caveat,
         warnings: hunt.warnings.lines(),
         coverage: coverage(&hunt, arguments.live),
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
@@ -236,7 +248,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
     }
 
     let mut results = runner.results(&runs);
-    results.exit_status = exit_status(&hunt, results.exit_status);
+    results.exit_status = exit_status(&hunt, results.exit_status, is_budget_too_short);
     runner.print(
         || json(&results, &hunt, &summary, html.as_deref()),
         |out| {
@@ -436,10 +448,10 @@ fn notes(finding: &Finding, needs_hazard: bool, avoids_hazards: bool) -> Vec<Str
 /// Converts the exit status of the runs into the exit status of the hunt.
 ///
 /// Unlike a suite, a hunt tolerates undecided runs as long as at least one run has a verdict.
-fn exit_status(hunt: &Hunt, runs_status: u8) -> u8 {
+fn exit_status(hunt: &Hunt, runs_status: u8, is_budget_too_short: bool) -> u8 {
     let undecided = hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs);
     match runs_status {
-        0..=2 if undecided == hunt.runs => 2,
+        0..=2 if undecided == hunt.runs || is_budget_too_short => 2,
         0..=2 => u8::from(!hunt.findings.is_empty()),
         interrupted_or_error => interrupted_or_error,
     }
