@@ -133,7 +133,9 @@ pub enum UsageError {
     #[error("--disk-latency requires --sim and --bin: only simulated programs have a virtual disk")]
     DiskLatencyRequiresSimulatedProgram,
     /// The named fault was scheduled for something other than a simulated program.
-    #[error("fault `{0}` requires --sim and --bin: it applies only to simulated programs")]
+    #[error(
+        "fault `{0}` requires --sim and --bin: it applies only to simulated programs, on x86-64 Linux"
+    )]
     FaultRequiresSimulatedProgram(String),
     /// The named built-in node runs only as real processes.
     #[error(

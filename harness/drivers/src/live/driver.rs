@@ -374,7 +374,7 @@ impl<'a, C: Core> Driver<'a, C> {
         };
         create_data_dir(&node.files.data_dir, wipe).map_err(data_dir_error)?;
         let (process, stdio) = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit)
-            .map_err(|error| Error::new("failed to create pipes", error))?;
+            .map_err(|error| Error::exhausted(format!("failed to create pipes: {error}")))?;
         node.process = Some(process);
         debug!(node = spawn.name, program = ?spawn.program, args = ?spawn.args, "spawning");
         if let Err(error) = self.supervisor.spawn(spawn, stdio) {

@@ -50,7 +50,7 @@ impl Engine {
             true => self.invoke_held(now),
             false => self.invoke_generated(now),
         };
-        // A late timer must not lower the rate. Time spent waiting for a free client does.
+        // Make up for a late timer, but not for the time spent waiting for a free client.
         let due = self.next_operation.max(self.clients_busy_at);
         let start = now.min(due + (now - due).saturating_sub(MAX_CATCH_UP));
         self.next_operation = match self.current_rate() {
