@@ -303,7 +303,7 @@ fn invalid_input_gets_one_error() {
     if fs::write(read_only.join("probe"), "").is_err() {
         let error = lab_error(path, &["small.toml", "--out", "read-only"]);
         assert!(
-            error.contains("read-only/small: Permission denied"),
+            error.contains("read-only/small/cells.jsonl: Permission denied"),
             "{error}"
         );
     }

@@ -67,7 +67,9 @@ fn explains_stale_read() {
         report_json(&report)
     );
     assert_eq!(report.anomalies[0].kind, "not-linearizable");
-    insta::assert_snapshot!(report.anomalies[0].text);
+    // Virtual timestamps vary with the build of Python.
+    let times = regex_lite::Regex::new(r"\d+\.\d+ s").unwrap();
+    insta::assert_snapshot!(times.replace_all(&report.anomalies[0].text, "[time]"));
 }
 
 #[test]
