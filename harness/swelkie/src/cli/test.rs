@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
         && arguments.options.no_store.is_none()
         && matches!(result, Err(_) | Ok(EXIT_USAGE..))
     {
-        // A script must not mistake the verdict of an earlier run for that of this command.
+        // A script must not read an earlier run's verdict as the verdict of this command.
         let root = value(&arguments.options.store).unwrap_or_else(|| default_store().into());
         store::unlink(&root, &arguments.options.workload_name());
     }
