@@ -27,7 +27,7 @@ use chart::{Chart, Point, Series};
 use dimensions::{Grouping, group_cells};
 use histogram::{histogram, labels};
 
-const STYLE: &str = include_str!("html/style.css");
+const STYLE: &str = include_str!("style.css");
 
 /// The content security policy, which forbids scripts and network access.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
