@@ -40,14 +40,17 @@ impl Adjacency {
     /// Panics if `node` is out of range.
     #[must_use]
     pub fn neighbors(&self, node: Peer) -> &[Peer] {
-        let (start, end) = (self.starts[node.index()], self.starts[node.index() + 1]);
-        &self.peers[start as usize..end as usize]
+        let start = self.starts[node.index()] as usize;
+        let end = self.starts[node.index() + 1] as usize;
+        &self.peers[start..end]
     }
 }
 
 impl From<&Topology> for Adjacency {
     fn from(topology: &Topology) -> Self {
-        let peer = |&index: &usize| Peer(index as u32);
-        Adjacency::new((0..topology.len()).map(|node| topology.neighbors(node).iter().map(peer)))
+        Adjacency::new((0..topology.len()).map(|node| {
+            let neighbors = topology.neighbors(node);
+            neighbors.iter().map(|&index| Peer(index as u32))
+        }))
     }
 }

@@ -1,5 +1,6 @@
 //! Cells: the individual combinations of conditions in an experiment.
 
+use std::cmp::Reverse;
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use swelkie_workloads::topology::{Shape, TopologyError};
 
 use super::estimate::ExpectedValue;
 use super::interval::Moments;
-use super::measure::{Metric, Scale};
+use super::measure::{Detail, Metric, Scale};
 use super::{Adjacency, Broadcast, Conditions, Origin, typed};
 
 /// One combination of conditions in an experiment, which is run for many trials.
@@ -31,8 +32,8 @@ pub struct Cell {
     pub topology: CellTopology,
     /// The message latency.
     pub latency: Latency,
-    /// `true` if all nodes start their rounds at the same time.
-    pub synchronized: bool,
+    /// The phase of the nodes' rounds.
+    pub clocks: ClockMode,
     /// The probability that a message is lost.
     pub loss: f64,
     /// The fraction of nodes that are down from the start, chosen at random.
@@ -43,8 +44,8 @@ pub struct Cell {
     pub uplink: Option<f64>,
     /// The number of bytes that each rumor adds to a message.
     pub payload: u32,
-    /// The file name and contents of the fault schedule.
-    pub faults: Option<(String, Arc<ScheduleSpec>)>,
+    /// The fault schedule.
+    pub faults: Option<ScheduleFile>,
     /// The node at which rumors start.
     pub origin: Origin,
     /// The number of rumors.
@@ -53,8 +54,8 @@ pub struct Cell {
     pub every: Duration,
     /// The time of the first broadcast.
     pub start: Duration,
-    /// `true` if a trial ends as soon as all nodes have all rumors.
-    pub until_reached_all: bool,
+    /// The condition that ends a trial.
+    pub until: Until,
     /// The time without rumor traffic after which a trial ends.
     pub idle: Option<Duration>,
     /// The time limit of a trial.
@@ -67,6 +68,51 @@ pub struct Cell {
     pub labels: Vec<(String, String)>,
     /// The expected results.
     pub expect: Vec<Expectation>,
+}
+
+/// The phase of the nodes' rounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockMode {
+    /// Each node has a random phase.
+    Unsynchronized,
+    /// All nodes start their rounds at the same time.
+    Synchronized,
+}
+
+impl fmt::Display for ClockMode {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(match self {
+            ClockMode::Unsynchronized => "unsynchronized",
+            ClockMode::Synchronized => "synchronized",
+        })
+    }
+}
+
+/// The condition that ends a trial before its horizon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Until {
+    /// No messages or timers are pending.
+    Quiescent,
+    /// All nodes have all rumors.
+    ReachedAll,
+}
+
+impl fmt::Display for Until {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(match self {
+            Until::Quiescent => "quiescent",
+            Until::ReachedAll => "reached-all",
+        })
+    }
+}
+
+/// A fault schedule loaded from a file.
+#[derive(Clone, Debug)]
+pub struct ScheduleFile {
+    /// The path as written in the experiment.
+    pub name: String,
+    /// The parsed schedule.
+    pub spec: Arc<ScheduleSpec>,
 }
 
 /// The neighbor graph of a cell.
@@ -103,6 +149,15 @@ pub struct Expectation {
     pub expected: ExpectedValue,
 }
 
+/// The name of the strategy among a cell's labels and named conditions.
+pub(crate) const STRATEGY: &str = "strategy";
+
+/// The name of the round length among a cell's named conditions.
+pub(crate) const ROUND_MS: &str = "round-ms";
+
+/// The value of a limit that is not set, among a cell's named conditions.
+const UNLIMITED: &str = "inf";
+
 /// A trial with more messages or timer events than this is a message storm.
 const MAX_EVENTS: u64 = 200_000_000;
 
@@ -118,7 +173,7 @@ const MAX_NODE_RUMOR_PAIRS: u64 = 1_000_000_000;
 const MAX_HORIZON: Duration = Duration::from_nanos(Moments::MAX_VALUE);
 
 /// Returns the ids of the nodes in a cluster of the given size.
-pub fn node_ids(nodes: u32) -> Vec<NodeId> {
+pub(crate) fn node_ids(nodes: u32) -> Vec<NodeId> {
     let names = node_names(nodes as usize);
     names.iter().map(|name| name.as_str().into()).collect()
 }
@@ -141,6 +196,10 @@ fn immunity_fault(nodes: Vec<usize>) -> Fault {
     }
 }
 
+fn format_millis(duration: Duration) -> String {
+    (duration.as_nanos() as f64 / 1e6).to_string()
+}
+
 impl Cell {
     /// Returns a one-line string that identifies everything the cell's trials depend on.
     ///
@@ -148,46 +207,48 @@ impl Cell {
     /// experiment. Changing the spelling of the key changes all results.
     #[must_use]
     pub fn key(&self) -> String {
-        let duration = exact_duration;
-        let faults = self.faults.as_ref();
+        let clocks = match self.clocks {
+            ClockMode::Synchronized => " synchronized",
+            ClockMode::Unsynchronized => "",
+        };
+        let faults = match &self.faults {
+            Some(file) => format!("{:?}", file.spec.text()),
+            None => String::new(),
+        };
         let mut key = format!(
-            "{} nodes={} topology={} latency={}{} loss={} faults={} origin={:?} broadcasts={} every={} start={} until={} idle={} horizon={} round={}",
-            self.strategy,
-            self.nodes,
-            self.topology,
-            self.latency,
-            if self.synchronized {
-                " synchronized"
-            } else {
-                ""
-            },
-            self.loss,
-            faults.map_or(String::new(), |(_, file)| format!("{:?}", file.text())),
-            self.origin,
-            self.broadcasts,
-            duration(self.every),
-            duration(self.start),
-            match self.until_reached_all {
-                true => "reached-all",
-                false => "quiescent",
-            },
-            self.idle.map_or(String::new(), duration),
-            duration(self.horizon),
-            duration(self.round),
+            "{strategy} nodes={nodes} topology={topology} latency={latency}{clocks} loss={loss} \
+             faults={faults} origin={origin:?} broadcasts={broadcasts} every={every} \
+             start={start} until={until} idle={idle} horizon={horizon} round={round}",
+            strategy = self.strategy,
+            nodes = self.nodes,
+            topology = self.topology,
+            latency = self.latency,
+            loss = self.loss,
+            origin = self.origin,
+            broadcasts = self.broadcasts,
+            every = exact_duration(self.every),
+            start = exact_duration(self.start),
+            until = self.until,
+            idle = self.idle.map(exact_duration).unwrap_or_default(),
+            horizon = exact_duration(self.horizon),
+            round = exact_duration(self.round),
         );
+
         // Optional conditions are omitted when unset, so that they do not change other cells'
         // seeds.
         if let CellTopology::File { digest, .. } = self.topology {
             let _ = write!(key, " graph={digest:x}");
         }
-        let numbers = [
+        let optional = [
             ("immune", self.immune),
             ("immune-hubs", self.immune_hubs),
             ("uplink", self.uplink.unwrap_or(0.0)),
             ("payload", f64::from(self.payload)),
         ];
-        for (name, number) in numbers.into_iter().filter(|number| number.1 > 0.0) {
-            let _ = write!(key, " {name}={number}");
+        for (name, value) in optional {
+            if value > 0.0 {
+                let _ = write!(key, " {name}={value}");
+            }
         }
         key
     }
@@ -198,79 +259,81 @@ impl Cell {
     /// parameter with the same name as a condition is prefixed with the name of the strategy.
     #[must_use]
     pub(crate) fn named_conditions(&self) -> Vec<(String, String)> {
-        let millis = |duration: Duration| (duration.as_nanos() as f64 / 1e6).to_string();
         let (strategy, settings) =
             registry::settings(&self.strategy).expect("the strategy was validated");
+        let conditions = self.format_conditions(strategy);
+
+        let mut named: Vec<(String, String)> = conditions
+            .iter()
+            .map(|(name, value)| (name.to_string(), value.clone()))
+            .collect();
+        for (parameter, value) in settings.unitless() {
+            if conditions.iter().any(|(name, _)| *name == parameter) {
+                named.push((format!("{strategy}.{parameter}"), value));
+            } else {
+                named.push((parameter, value));
+            }
+        }
+        named
+    }
+
+    /// Returns the name and the formatted value of each condition.
+    fn format_conditions(&self, strategy: &str) -> Vec<(&'static str, String)> {
         let origin = match self.origin {
             Origin::Node(node) => format!("n{}", node.0),
             Origin::Random => "random".to_owned(),
         };
-        let either = |first: bool, options: [&str; 2]| options[usize::from(!first)].to_owned();
-        let optional = |value: Option<String>| value.unwrap_or("inf".to_owned());
-        let conditions = [
-            ("strategy", strategy.to_owned()),
+        let uplink = self
+            .uplink
+            .map_or(UNLIMITED.to_owned(), |rate| rate.to_string());
+        let idle = self.idle.map_or(UNLIMITED.to_owned(), format_millis);
+        let faults = self.faults.as_ref().map_or("none", |file| &file.name);
+
+        vec![
+            (STRATEGY, strategy.to_owned()),
             ("nodes", self.nodes.to_string()),
             ("topology", self.topology.to_string()),
-            ("latency-ms", millis(self.latency.mean)),
+            ("latency-ms", format_millis(self.latency.mean)),
             ("latency-shape", self.latency.shape.name().to_owned()),
-            (
-                "clocks",
-                either(self.synchronized, ["synchronized", "unsynchronized"]),
-            ),
+            ("clocks", self.clocks.to_string()),
             ("loss", self.loss.to_string()),
             ("immune", self.immune.to_string()),
             ("immune-hubs", self.immune_hubs.to_string()),
-            ("uplink", optional(self.uplink.map(|rate| rate.to_string()))),
+            ("uplink", uplink),
             ("payload", self.payload.to_string()),
-            (
-                "faults",
-                self.faults
-                    .as_ref()
-                    .map_or("none".to_owned(), |faults| faults.0.clone()),
-            ),
+            ("faults", faults.to_owned()),
             ("origin", origin),
             ("broadcasts", self.broadcasts.to_string()),
-            ("every-ms", millis(self.every)),
-            ("start-ms", millis(self.start)),
-            (
-                "until",
-                either(self.until_reached_all, ["reached-all", "quiescent"]),
-            ),
-            ("idle-ms", optional(self.idle.map(millis))),
-            ("horizon-ms", millis(self.horizon)),
-            ("round-ms", millis(self.round)),
-        ];
-        let parameters = settings.unitless().map(|(name, value)| {
-            match conditions.iter().any(|condition| condition.0 == name) {
-                true => (format!("{strategy}.{name}"), value),
-                false => (name, value),
-            }
-        });
-        let parameters: Vec<(String, String)> = parameters.collect();
-        let conditions = conditions.map(|(name, value)| (name.to_owned(), value));
-        conditions.into_iter().chain(parameters).collect()
+            ("every-ms", format_millis(self.every)),
+            ("start-ms", format_millis(self.start)),
+            ("until", self.until.to_string()),
+            ("idle-ms", idle),
+            ("horizon-ms", format_millis(self.horizon)),
+            (ROUND_MS, format_millis(self.round)),
+        ]
     }
 
     /// Returns `true` if the topology, the immune nodes or the faults differ between trials.
     #[must_use]
-    pub fn is_random(&self) -> bool {
-        let topology = matches!(
+    pub(crate) fn is_random(&self) -> bool {
+        let random_topology = matches!(
             self.topology,
             CellTopology::Shape(
                 Shape::RandomRegular { .. } | Shape::SmallWorld { .. } | Shape::ScaleFree { .. }
             )
         );
-        topology
-            || self.immune + self.immune_hubs > 0.0
-            || self
-                .faults
-                .as_ref()
-                .is_some_and(|(_, file)| file.is_random())
+        let has_immune_nodes = self.immune + self.immune_hubs > 0.0;
+        let random_faults = self
+            .faults
+            .as_ref()
+            .is_some_and(|file| file.spec.is_random());
+        random_topology || has_immune_nodes || random_faults
     }
 
     /// Returns the number of messages in flight above which a trial is a message storm.
     fn max_in_flight(&self) -> u64 {
-        let (nodes, rumors) = (u64::from(self.nodes), u64::from(self.broadcasts));
+        let nodes = u64::from(self.nodes);
+        let rumors = u64::from(self.broadcasts);
         let all_to_all = nodes.saturating_mul(nodes).saturating_mul(rumors);
         all_to_all
             .saturating_mul(IN_FLIGHT_FACTOR)
@@ -279,50 +342,33 @@ impl Cell {
 
     /// Builds the conditions of a trial, drawing any random topology and faults from `seed`.
     ///
-    /// `detailed` enables the more expensive measurements. See [`Conditions::load_window`].
-    ///
     /// # Errors
     /// Returns an error if the topology or the faults do not fit the cluster.
-    pub fn conditions(&self, seed: Seed, detailed: bool) -> Result<Conditions, CellError> {
-        let broadcasts = (0..self.broadcasts).map(|index| Broadcast {
-            at: self.start + self.every * index,
-            origin: self.origin,
-        });
-        let neighbors = match &self.topology {
-            CellTopology::Shape(Shape::Total) => None,
-            CellTopology::File { neighbors, .. } => Some(neighbors.clone()),
-            CellTopology::Shape(shape) => {
-                let mut rng = seed.fork("topology");
-                let topology = shape.build(self.nodes as usize, &mut rng)?;
-                Some(Arc::new(Adjacency::from(&topology)))
-            }
-        };
-        let mut faults = match &self.faults {
-            None => None,
-            Some((name, file)) => {
-                let participants = Participants {
-                    nodes: node_ids(self.nodes),
-                    services: Vec::new(),
-                    time_limit: self.horizon,
-                };
-                let plan = faults::resolve(file, &participants, seed.child("faults"))?;
-                let mut faults = plan.schedule.faults.iter();
-                if let Some(fault) = faults.rfind(|fault| !fault.reactive.is_static()) {
-                    let (file, fault) = (name.clone(), fault.name.clone());
-                    return Err(CellError::ReactiveFault { file, fault });
-                }
-                Some(plan)
-            }
-        };
+    pub(crate) fn conditions(&self, seed: Seed, detail: Detail) -> Result<Conditions, CellError> {
+        let neighbors = self.draw_neighbors(seed)?;
+        let mut faults = self.draw_faults(seed)?;
+
         let immune = self.draw_immune(neighbors.as_deref(), seed);
         if !immune.is_empty() {
             let plan = faults.get_or_insert_default();
             plan.schedule.faults.push(immunity_fault(immune));
         }
+
+        let broadcasts = (0..self.broadcasts)
+            .map(|index| Broadcast {
+                at: self.start + self.every * index,
+                origin: self.origin,
+            })
+            .collect();
+        let load_window = match detail {
+            Detail::Basic => None,
+            Detail::Full => Some(self.round),
+        };
+
         Ok(Conditions {
             neighbors,
-            broadcasts: broadcasts.collect(),
-            synchronized: self.synchronized,
+            broadcasts,
+            synchronized: self.clocks == ClockMode::Synchronized,
             loss: self.loss,
             uplink: self.uplink,
             payload: self.payload,
@@ -330,40 +376,91 @@ impl Cell {
             horizon: self.horizon,
             max_events: MAX_EVENTS,
             max_in_flight: self.max_in_flight(),
-            until_reached_all: self.until_reached_all,
+            until_reached_all: self.until == Until::ReachedAll,
             idle: self.idle,
-            load_window: detailed.then_some(self.round),
+            load_window,
             ..Conditions::new(self.nodes, self.latency)
         })
     }
 
+    /// Builds the neighbor graph of a trial. Returns `None` for the complete graph.
+    fn draw_neighbors(&self, seed: Seed) -> Result<Option<Arc<Adjacency>>, CellError> {
+        match &self.topology {
+            CellTopology::Shape(Shape::Total) => Ok(None),
+            CellTopology::File { neighbors, .. } => Ok(Some(Arc::clone(neighbors))),
+            CellTopology::Shape(shape) => {
+                let mut rng = seed.fork("topology");
+                let topology = shape.build(self.nodes as usize, &mut rng)?;
+                Ok(Some(Arc::new(Adjacency::from(&topology))))
+            }
+        }
+    }
+
+    /// Makes the random choices of the fault schedule, if the cell has one.
+    fn draw_faults(&self, seed: Seed) -> Result<Option<faults::Plan>, CellError> {
+        let Some(file) = &self.faults else {
+            return Ok(None);
+        };
+
+        let participants = Participants {
+            nodes: node_ids(self.nodes),
+            services: Vec::new(),
+            time_limit: self.horizon,
+        };
+        let plan = faults::resolve(&file.spec, &participants, seed.child("faults"))?;
+
+        let scheduled = &plan.schedule.faults;
+        if let Some(fault) = scheduled.iter().rfind(|fault| !fault.reactive.is_static()) {
+            return Err(CellError::ReactiveFault {
+                file: file.name.clone(),
+                fault: fault.name.clone(),
+            });
+        }
+        Ok(Some(plan))
+    }
+
+    /// Returns the number of nodes that make up `fraction` of the cluster.
+    fn count_nodes(&self, fraction: f64) -> usize {
+        (fraction * f64::from(self.nodes)).round() as usize
+    }
+
     /// Chooses the immune nodes: first the hubs, then random nodes. A fixed origin is never immune.
     fn draw_immune(&self, neighbors: Option<&Adjacency>, seed: Seed) -> Vec<usize> {
-        let count = |fraction: f64| (fraction * f64::from(self.nodes)).round() as usize;
-        let (hubs, others) = (count(self.immune_hubs), count(self.immune));
-        if hubs + others == 0 {
+        let hubs = self.count_nodes(self.immune_hubs);
+        let total = hubs + self.count_nodes(self.immune);
+        if total == 0 {
             return Vec::new();
         }
-        let nodes = (0..self.nodes).map(Peer);
-        let mut nodes: Vec<Peer> = nodes
+
+        let mut rng = seed.fork("immune");
+        let mut candidates: Vec<Peer> = (0..self.nodes)
+            .map(Peer)
             .filter(|&node| self.origin != Origin::Node(node))
             .collect();
-        let mut rng = seed.fork("immune");
-        nodes.shuffle(&mut rng);
-        if let Some(neighbors) = neighbors.filter(|_| hubs > 0) {
-            nodes.sort_by_key(|&node| std::cmp::Reverse(neighbors.neighbors(node).len()));
-            let others = hubs.min(nodes.len());
-            nodes[others..].shuffle(&mut rng);
+        candidates.shuffle(&mut rng);
+
+        // In a complete graph all degrees are equal, so any node is a hub.
+        if let Some(graph) = neighbors
+            && hubs > 0
+        {
+            // The sort is stable, so the shuffle above breaks ties between equal degrees.
+            candidates.sort_by_key(|&node| Reverse(graph.neighbors(node).len()));
+            let first_non_hub = hubs.min(candidates.len());
+            candidates[first_non_hub..].shuffle(&mut rng);
         }
-        nodes.truncate(hubs + others);
-        let mut immune: Vec<usize> = nodes.into_iter().map(Peer::index).collect();
+
+        let mut immune: Vec<usize> = candidates
+            .into_iter()
+            .take(total)
+            .map(Peer::index)
+            .collect();
         immune.sort_unstable();
         immune
     }
 
     /// Returns the quantities by which the cell's metrics are normalized.
     #[must_use]
-    pub fn scale(&self) -> Scale {
+    pub(crate) fn scale(&self) -> Scale {
         Scale {
             nodes: self.nodes,
             rumors: self.broadcasts,
@@ -376,7 +473,7 @@ impl Cell {
     /// # Errors
     /// Returns an error if the strategy is invalid, if the topology or the faults do not fit the
     /// cluster, or if the cell is too large.
-    pub fn check(&self) -> Result<(), CellError> {
+    pub(crate) fn check(&self) -> Result<(), CellError> {
         let pairs = u64::from(self.nodes) * u64::from(self.broadcasts);
         if pairs > MAX_NODE_RUMOR_PAIRS {
             return Err(CellError::TooLarge(pairs));
@@ -384,7 +481,9 @@ impl Cell {
         if self.horizon > MAX_HORIZON {
             return Err(CellError::HorizonTooLong(self.horizon));
         }
-        typed::create_nodes(&self.strategy, &self.conditions(Seed(0), false)?)?;
+
+        let conditions = self.conditions(Seed(0), Detail::Basic)?;
+        typed::create_nodes(&self.strategy, &conditions)?;
         Ok(())
     }
 }

@@ -63,11 +63,8 @@ impl Cluster {
     /// `0.0..=1.0`.
     pub fn new(strategy: &str, conditions: &Conditions) -> Result<Cluster, SpecError> {
         let nodes = typed::create_nodes(strategy, conditions)?;
-        Ok(Cluster::from_parts(
-            nodes,
-            AnyTransport::fastest(conditions),
-            conditions,
-        ))
+        let transport = AnyTransport::fastest(conditions);
+        Ok(Cluster::from_parts(nodes, transport, conditions))
     }
 
     /// Creates a cluster from its nodes and transport.
@@ -76,36 +73,15 @@ impl Cluster {
         transport: AnyTransport,
         conditions: &Conditions,
     ) -> Cluster {
-        let (count, broadcasts) = (conditions.nodes, &conditions.broadcasts);
-        assert!(count > 0, "a cluster needs at least one node");
-        assert!(
-            broadcasts.is_sorted_by_key(|broadcast| broadcast.at),
-            "broadcasts must be sorted by time"
-        );
-        let exists = |broadcast: &Broadcast| match broadcast.origin {
-            Origin::Node(node) => node.0 < count,
-            Origin::Random => true,
-        };
-        assert!(
-            broadcasts.iter().all(exists),
-            "the origin of a broadcast does not exist"
-        );
-        if let Some(neighbors) = &conditions.neighbors {
-            assert_eq!(
-                neighbors.nodes(),
-                count,
-                "the graph does not match the cluster size"
-            );
-        }
-        let idle = conditions.idle;
+        conditions.assert_consistent();
         Cluster {
             simulation: Simulation {
                 members: Members::new(nodes, conditions),
-                broadcasts: broadcasts.clone(),
+                broadcasts: conditions.broadcasts.clone(),
                 next_broadcast: 0,
                 origins: Seed(0).rng(),
                 horizon: Time::ZERO + conditions.horizon,
-                idle: idle.map_or(u64::MAX, |timeout| (Time::ZERO + timeout).0),
+                idle_ns: conditions.idle.map(|timeout| (Time::ZERO + timeout).0),
             },
             transport,
         }
@@ -134,7 +110,7 @@ struct Simulation {
     origins: Rng,
     horizon: Time,
     /// The time without rumor traffic after which a trial ends, in nanoseconds.
-    idle: u64,
+    idle_ns: Option<u64>,
 }
 
 impl Simulation {
@@ -142,24 +118,32 @@ impl Simulation {
         self.members.reset(seed, self.broadcasts.len());
         transport.reset(seed);
         self.next_broadcast = 0;
-        let has_random_origin = |broadcast: &Broadcast| broadcast.origin == Origin::Random;
-        if self.broadcasts.iter().any(has_random_origin) {
+        if self
+            .broadcasts
+            .iter()
+            .any(|broadcast| broadcast.origin == Origin::Random)
+        {
             self.origins = seed.fork("origins");
         }
+
         // Start all nodes before any of them learns its neighbors.
-        for event in [MemberInput::Start, MemberInput::Neighbors] {
-            let (mut next, size) = (0, self.members.shared.size);
-            while let Some(node) = self.members.handle(next..size, event) {
-                transport.send(&mut self.members, node);
-                next = node.0 + 1;
-            }
+        self.notify_all(transport, MemberInput::Start);
+        self.notify_all(transport, MemberInput::Neighbors);
+
+        let end_reason = self.run_to_end(transport);
+        self.members
+            .counters
+            .finish(self.members.shared.now, end_reason);
+        &self.members.counters.trial
+    }
+
+    /// Passes `input` to every node in order, and applies the effects.
+    fn notify_all(&mut self, transport: &mut impl Transport, input: MemberInput) {
+        let mut remaining = 0..self.members.shared.size;
+        while let Some(node) = self.members.handle(remaining.clone(), input) {
+            transport.send(&mut self.members, node);
+            remaining.start = node.0 + 1;
         }
-        let end = self.run_to_end(transport);
-        let Members {
-            counters, shared, ..
-        } = &mut self.members;
-        counters.finish(shared.now, end);
-        &counters.trial
     }
 
     fn send(&mut self, transport: &mut impl Transport, node: Peer) {
@@ -170,55 +154,77 @@ impl Simulation {
 
     /// Processes events until the cluster is quiescent or a stop condition is met.
     fn run_to_end(&mut self, transport: &mut impl Transport) -> EndReason {
-        loop {
-            let members = &mut self.members;
-            if members.counters.finished {
-                return members.counters.end_reason();
-            }
-            let fault = transport.next_fault_time();
-            let broadcast = self.broadcasts.get(self.next_broadcast);
-            let broadcast = broadcast.map_or(Time::MAX, |broadcast| Time::ZERO + broadcast.at);
-            let message = transport.next_due();
-            let timer = members.timers.next_due().unwrap_or(Time::MAX);
-            let next = fault.min(broadcast).min(message).min(timer);
+        while !self.members.counters.finished {
+            let fault_due = transport.next_fault_time();
+            let broadcast_due = self.next_broadcast_time();
+            let message_due = transport.next_due();
+            let timer_due = self.members.timers.next_due().unwrap_or(Time::MAX);
+            let next = fault_due.min(broadcast_due).min(message_due).min(timer_due);
+
             if next == Time::MAX {
                 return EndReason::Quiescent;
             }
             if next > self.horizon {
                 return EndReason::Horizon;
             }
-            let is_idle = next.0 - members.counters.last_activity.0 > self.idle;
-            if is_idle && self.next_broadcast == self.broadcasts.len() {
+            if self.is_idle_at(next) {
                 return EndReason::Quiescent;
             }
-            members.shared.now = next;
-            if fault == next {
-                transport.apply_faults(members);
-            } else if broadcast == next {
+
+            // The order of these branches is the order of simultaneous events.
+            self.members.shared.now = next;
+            if fault_due == next {
+                transport.apply_faults(&mut self.members);
+            } else if broadcast_due == next {
                 self.broadcast(transport);
-            } else if message == next {
-                transport.deliver(members);
-            } else if let Some((_, timer)) = members.timers.pop(next)
+            } else if message_due == next {
+                transport.deliver(&mut self.members);
+            } else if let Some((_, timer)) = self.members.timers.pop(next)
                 && transport.admit_timer(timer)
             {
-                members.fire(timer);
+                self.members.fire(timer);
                 self.send(transport, timer.node);
+            }
+        }
+        self.members.counters.end_reason()
+    }
+
+    /// Returns the time of the next broadcast, or [`Time::MAX`] if none remains.
+    fn next_broadcast_time(&self) -> Time {
+        match self.broadcasts.get(self.next_broadcast) {
+            Some(broadcast) => Time::ZERO + broadcast.at,
+            None => Time::MAX,
+        }
+    }
+
+    /// Returns `true` if no broadcast remains and the idle timeout expires before `time`.
+    fn is_idle_at(&self, time: Time) -> bool {
+        let Some(timeout) = self.idle_ns else {
+            return false;
+        };
+        let silence = time.0 - self.members.counters.last_activity.0;
+        silence > timeout && self.next_broadcast == self.broadcasts.len()
+    }
+
+    /// Draws a node of the audience by rejection sampling.
+    fn random_origin(&mut self) -> Peer {
+        loop {
+            let node = Peer(self.origins.random_range(0..self.members.shared.size));
+            if self.members.counters.in_audience(node) {
+                return node;
             }
         }
     }
 
+    /// Performs the next broadcast.
     fn broadcast(&mut self, transport: &mut impl Transport) {
-        let members = &mut self.members;
         let origin = match self.broadcasts[self.next_broadcast].origin {
             Origin::Node(node) => node,
-            Origin::Random => loop {
-                let node = Peer(self.origins.random_range(0..members.shared.size));
-                if members.counters.in_audience(node) {
-                    break node;
-                }
-            },
+            Origin::Random => self.random_origin(),
         };
         self.next_broadcast += 1;
+
+        let members = &mut self.members;
         let rumor = members.counters.record_broadcast(members.shared.now);
         match transport.offer_broadcast(origin, rumor) {
             Admission::Accepted => {

@@ -68,26 +68,38 @@ impl Conditions {
             load_window: None,
         }
     }
-}
 
-impl Conditions {
+    /// Panics if the fields contradict each other or their documentation.
+    pub(super) fn assert_consistent(&self) {
+        assert!(self.nodes > 0, "a cluster needs at least one node");
+        assert!(
+            self.broadcasts.is_sorted_by_key(|broadcast| broadcast.at),
+            "broadcasts must be sorted by time"
+        );
+
+        for broadcast in &self.broadcasts {
+            if let Origin::Node(node) = broadcast.origin {
+                assert!(
+                    node.0 < self.nodes,
+                    "the origin of a broadcast does not exist"
+                );
+            }
+        }
+
+        if let Some(neighbors) = &self.neighbors {
+            assert_eq!(
+                neighbors.nodes(),
+                self.nodes,
+                "the graph does not match the cluster size"
+            );
+        }
+    }
+
     /// Returns `true` if message sizes are needed, for metrics or for a bandwidth limit.
     pub(super) fn needs_sizes(&self) -> bool {
-        let is_bandwidth_limit = |fault: &LinkFault| matches!(fault, LinkFault::Bandwidth(_));
-        let limited = self.faults.as_ref().is_some_and(|plan| {
-            let actions = plan.schedule.faults.iter().map(|fault| &fault.action);
-            let mut link_faults = actions.filter_map(|action| match action {
-                Action::Link { fault, .. } => Some(fault),
-                Action::Process { .. } => None,
-            });
-            link_faults.any(is_bandwidth_limit)
-                || plan
-                    .network
-                    .permanent
-                    .iter()
-                    .any(|permanent| is_bandwidth_limit(&permanent.fault))
-        });
-        self.load_window.is_some() || self.uplink.is_some() || limited
+        self.load_window.is_some()
+            || self.uplink.is_some()
+            || self.faults.as_deref().is_some_and(limits_bandwidth)
     }
 
     /// Returns `true` if `fault` keeps its nodes down or paused past the horizon, which removes
@@ -100,6 +112,26 @@ impl Conditions {
         let end_time = fault.duration.map(|duration| fault.at + duration);
         forever || end_time.is_none_or(|end| end > self.horizon)
     }
+}
+
+/// Returns `true` if a scheduled or permanent fault of `plan` limits the bandwidth of a link.
+fn limits_bandwidth(plan: &Plan) -> bool {
+    let scheduled = plan
+        .schedule
+        .faults
+        .iter()
+        .filter_map(|fault| match &fault.action {
+            Action::Link { fault, .. } => Some(fault),
+            Action::Process { .. } => None,
+        });
+    let permanent = plan
+        .network
+        .permanent
+        .iter()
+        .map(|permanent| &permanent.fault);
+    scheduled
+        .chain(permanent)
+        .any(|fault| matches!(fault, LinkFault::Bandwidth(_)))
 }
 
 /// A client request that starts a rumor.

@@ -4,13 +4,17 @@
 //! when a node first learns it, which is rare among deliveries. Only node load is counted on every
 //! delivery, and only if it was requested.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use swelkie_nodes::strategy::Rumor;
 use swelkie_protocol::{Peer, Seed, Time};
 
 use super::conditions::Conditions;
-use super::trial::{COVERAGE_PERCENTS, EndReason, Reach, Trial, TrialTraffic};
+use super::trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
+
+/// The goal of a rumor that has passed every milestone. No count of nodes reaches it.
+const NO_GOAL: u32 = u32::MAX;
 
 /// The running measurements of a trial.
 #[derive(Clone, Debug)]
@@ -33,8 +37,8 @@ pub(crate) struct Counters {
     /// Hop counts, indexed by rumor and then node. Unreached entries are stale from earlier trials.
     hops: Vec<u16>,
     load: Vec<Load>,
-    /// The load window in nanoseconds, or 0 if neither load nor hops are measured.
-    window_ns: u64,
+    /// The load window in nanoseconds, or `None` if neither load nor hops are measured.
+    window_ns: Option<NonZeroU64>,
 }
 
 /// A message with one or more destinations.
@@ -56,7 +60,7 @@ struct RumorProgress {
     reached: u32,
     /// The number of nodes at which the next milestone is reached.
     goal: u32,
-    /// The index of the next milestone in [`COVERAGE_PERCENTS`].
+    /// The index of the next milestone in [`Milestone::ALL`].
     milestone: u8,
     last_hop: u16,
     last_delivery: Time,
@@ -71,11 +75,14 @@ struct Load {
 
 impl Counters {
     pub(crate) fn new(conditions: &Conditions) -> Counters {
-        let Conditions {
-            load_window, nodes, ..
-        } = conditions;
         let rumors = conditions.broadcasts.len();
-        let nodes = *nodes as usize;
+        let window_ns = conditions.load_window.map(nonzero_nanos);
+        // Hops and load take memory per node, so they are allocated only if they are measured.
+        let measured_nodes = match window_ns {
+            Some(_) => conditions.nodes as usize,
+            None => 0,
+        };
+
         Counters {
             trial: Trial {
                 seed: Seed(0),
@@ -95,16 +102,9 @@ impl Counters {
             until_reached_all: conditions.until_reached_all,
             rumors: Vec::with_capacity(rumors),
             incomplete_rumors: 0,
-            hops: vec![
-                0;
-                if load_window.is_some() {
-                    nodes * rumors
-                } else {
-                    0
-                }
-            ],
-            load: vec![Load::default(); if load_window.is_some() { nodes } else { 0 }],
-            window_ns: load_window.map_or(0, |duration| nanos(duration).max(1)),
+            hops: vec![0; measured_nodes * rumors],
+            load: vec![Load::default(); measured_nodes],
+            window_ns,
         }
     }
 
@@ -117,6 +117,7 @@ impl Counters {
         trial.rumors.resize(rumors, Reach::default());
         trial.traffic = TrialTraffic::default();
         trial.peak_load = 0;
+
         self.stopped.clear();
         self.finished = false;
         self.last_activity = Time::ZERO;
@@ -131,7 +132,7 @@ impl Counters {
         let rumor = Rumor(self.rumors.len() as u32);
         self.rumors.push(RumorProgress {
             reached: 0,
-            goal: nodes_for_milestone(self.trial.audience, 0),
+            goal: Milestone::ALL[0].nodes(self.trial.audience),
             milestone: 0,
             last_hop: 0,
             last_delivery: now,
@@ -155,7 +156,7 @@ impl Counters {
     /// Records that `node` learned a rumor from the node `from`.
     pub(crate) fn record_delivered(&mut self, now: Time, node: Peer, from: Peer, rumor: Rumor) {
         self.trial.traffic.learned += 1;
-        let hop = if self.window_ns > 0 {
+        let hop = if self.window_ns.is_some() {
             self.hops[self.hop_index(from, rumor)].saturating_add(1)
         } else {
             0
@@ -164,10 +165,11 @@ impl Counters {
     }
 
     fn learn(&mut self, now: Time, node: Peer, rumor: Rumor, hop: u16) {
-        if self.window_ns > 0 {
+        if self.window_ns.is_some() {
             let index = self.hop_index(node, rumor);
             self.hops[index] = hop;
         }
+
         let progress = &mut self.rumors[rumor.index()];
         progress.reached += 1;
         progress.last_hop = progress.last_hop.max(hop);
@@ -182,32 +184,39 @@ impl Counters {
     fn record_milestones(&mut self, now: Time, rumor: Rumor) {
         let progress = &mut self.rumors[rumor.index()];
         let reach = &mut self.trial.rumors[rumor.index()];
+
+        // In a small cluster, one delivery can pass several milestones.
         while progress.reached >= progress.goal {
             reach.times[usize::from(progress.milestone)] = Some(now.since(reach.start));
             progress.milestone += 1;
-            if usize::from(progress.milestone) == COVERAGE_PERCENTS.len() {
-                progress.goal = u32::MAX;
+
+            let Some(next) = Milestone::ALL.get(usize::from(progress.milestone)) else {
+                progress.goal = NO_GOAL;
                 self.complete();
                 return;
-            }
-            progress.goal =
-                nodes_for_milestone(self.trial.audience, usize::from(progress.milestone));
+            };
+            progress.goal = next.nodes(self.trial.audience);
         }
     }
 
+    /// Stops waiting for one rumor.
     fn complete(&mut self) {
         self.incomplete_rumors -= 1;
         self.finished |= self.incomplete_rumors == 0 && self.until_reached_all;
     }
 
+    fn is_stopped(&self, node: Peer) -> bool {
+        self.stopped.get(node.index()) == Some(&true)
+    }
+
     /// Returns `true` if `node` is in the audience, or if the audience is empty.
     pub(crate) fn in_audience(&self, node: Peer) -> bool {
-        self.stopped.get(node.index()) != Some(&true) || self.trial.audience == 0
+        !self.is_stopped(node) || self.trial.audience == 0
     }
 
     /// Records that `node` lost a rumor when it was killed.
     pub(crate) fn record_forgotten(&mut self, node: Peer, rumor: Rumor) {
-        if self.stopped.get(node.index()) != Some(&true) {
+        if !self.is_stopped(node) {
             self.rumors[rumor.index()].reached -= 1;
             self.recompute_milestones(rumor);
         }
@@ -215,12 +224,16 @@ impl Counters {
 
     /// Removes a permanently stopped node from the audience. `known` are the rumors it had.
     pub(crate) fn remove_from_audience(&mut self, node: Peer, known: impl Iterator<Item = Rumor>) {
-        self.stopped.resize(self.trial.nodes as usize, false);
-        if std::mem::replace(&mut self.stopped[node.index()], true) {
+        if self.is_stopped(node) {
             return;
         }
+        self.stopped.resize(self.trial.nodes as usize, false);
+        self.stopped[node.index()] = true;
         self.trial.audience -= 1;
-        known.for_each(|rumor| self.rumors[rumor.index()].reached -= 1);
+
+        for rumor in known {
+            self.rumors[rumor.index()].reached -= 1;
+        }
         for rumor in 0..self.rumors.len() as u32 {
             self.recompute_milestones(Rumor(rumor));
         }
@@ -234,52 +247,62 @@ impl Counters {
         let audience = self.trial.audience;
         let progress = &mut self.rumors[rumor.index()];
         let reach = &mut self.trial.rumors[rumor.index()];
-        let before = usize::from(progress.milestone);
-        let milestones = 0..COVERAGE_PERCENTS.len();
-        let met = milestones
-            .filter(|&milestone| nodes_for_milestone(audience, milestone) <= progress.reached);
-        let after = met.count();
-        reach.times[after..].fill(None);
-        reach.times[before.min(after)..after].fill(Some(progress.last_delivery.since(reach.start)));
-        progress.milestone = after as u8;
-        let complete = |milestones| milestones == COVERAGE_PERCENTS.len();
-        progress.goal = match complete(after) {
-            true => u32::MAX,
-            false => nodes_for_milestone(audience, after),
-        };
-        match (complete(before), complete(after)) {
-            (true, false) => self.incomplete_rumors += 1,
-            (false, true) => self.complete(),
-            _ => {}
+
+        let met_before = usize::from(progress.milestone);
+        let met_now = Milestone::ALL
+            .iter()
+            .filter(|milestone| milestone.nodes(audience) <= progress.reached)
+            .count();
+
+        reach.times[met_now..].fill(None);
+        if met_now > met_before {
+            let last_delivery = progress.last_delivery.since(reach.start);
+            reach.times[met_before..met_now].fill(Some(last_delivery));
+        }
+        progress.milestone = met_now as u8;
+        progress.goal = Milestone::ALL
+            .get(met_now)
+            .map_or(NO_GOAL, |next| next.nodes(audience));
+
+        let was_complete = met_before == Milestone::ALL.len();
+        let is_complete = met_now == Milestone::ALL.len();
+        if was_complete && !is_complete {
+            self.incomplete_rumors += 1;
+        } else if is_complete && !was_complete {
+            self.complete();
         }
     }
 
     /// Records that a message was sent.
     pub(crate) fn record_sent(&mut self, now: Time, multicast: &Multicast) {
-        let (count, rumors) = (u64::from(multicast.count), multicast.rumors);
+        let count = u64::from(multicast.count);
         let traffic = &mut self.trial.traffic;
         traffic.sent += count;
-        traffic.copies += u64::from(rumors) * count;
+        traffic.copies += u64::from(multicast.rumors) * count;
         traffic.bytes += u64::from(multicast.bytes) * count;
-        let settled = traffic.received + traffic.dropped;
-        self.finished |= traffic.sent > self.max_events;
-        self.finished |= traffic.sent.saturating_sub(settled) > self.max_in_flight;
-        if rumors > 0 {
+        if multicast.rumors > 0 {
             traffic.rumor_messages += count;
             self.last_activity = now;
         }
+
+        // A duplicated message is sent once but received twice, hence the saturation.
+        let in_flight = traffic
+            .sent
+            .saturating_sub(traffic.received + traffic.dropped);
+        self.finished |= traffic.sent > self.max_events;
+        self.finished |= in_flight > self.max_in_flight;
     }
 
     /// Records that `nodes` received a message.
     pub(crate) fn record_received(&mut self, now: Time, nodes: &[Peer]) {
         self.trial.traffic.received += nodes.len() as u64;
-        if self.window_ns > 0 {
-            self.record_load(now, nodes);
+        if let Some(window_ns) = self.window_ns {
+            self.record_load((now.0 / window_ns) as u32, nodes);
         }
     }
 
-    fn record_load(&mut self, now: Time, nodes: &[Peer]) {
-        let window = (now.0 / self.window_ns) as u32;
+    /// Counts one message for each of `nodes` in the load window with index `window`.
+    fn record_load(&mut self, window: u32, nodes: &[Peer]) {
         let peak = &mut self.trial.peak_load;
         for node in nodes {
             let load = &mut self.load[node.index()];
@@ -325,12 +348,7 @@ impl Counters {
     }
 }
 
-/// Returns the number of nodes needed for a milestone. At least 1, even for an empty audience.
-fn nodes_for_milestone(nodes: u32, milestone: usize) -> u32 {
-    let needed = (u64::from(nodes) * u64::from(COVERAGE_PERCENTS[milestone])).div_ceil(100);
-    needed.max(1) as u32
-}
-
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+fn nonzero_nanos(duration: Duration) -> NonZeroU64 {
+    let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+    NonZeroU64::new(nanos).unwrap_or(NonZeroU64::MIN)
 }

@@ -9,16 +9,16 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use swelkie_lab::{Cluster, Conditions};
+//! use swelkie_lab::{Cluster, Conditions, Milestone};
 //! use swelkie_network::Latency;
 //! use swelkie_protocol::Seed;
 //!
-// On a complete graph, flooding reaches every node in one hop.
+//! // On a complete graph, flooding reaches every node in one hop.
 //! let conditions = Conditions::new(100, Latency::constant(Duration::from_millis(100)));
 //! let mut cluster = Cluster::new("flood", &conditions).expect("the strategy exists");
 //! let trial = cluster.run(Seed(7));
 //! assert!(trial.reached_all());
-//! assert_eq!(trial.rumors[0].times[3], Some(Duration::from_millis(100)));
+//! assert_eq!(trial.rumors[0].time_to(Milestone::P100), Some(Duration::from_millis(100)));
 //! ```
 
 mod adjacency;
@@ -45,4 +45,4 @@ mod typed;
 pub use adjacency::Adjacency;
 pub use cluster::Cluster;
 pub use conditions::{Broadcast, Conditions, Origin};
-pub use trial::{COVERAGE_PERCENTS, EndReason, Reach, Trial, TrialTraffic};
+pub use trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};

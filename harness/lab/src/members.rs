@@ -126,7 +126,9 @@ pub(crate) struct Members {
 
 impl Members {
     pub(crate) fn new(nodes: Box<dyn Nodes>, conditions: &Conditions) -> Members {
-        let (size, rumors) = (conditions.nodes, conditions.broadcasts.len() as u32);
+        let size = conditions.nodes;
+        let rumors = conditions.broadcasts.len() as u32;
+
         Members {
             nodes,
             shared: Shared {
@@ -159,6 +161,7 @@ impl Members {
         if !self.synchronized {
             shared.clocks = Clocks::Skewed(seed);
         }
+
         nodes.reset(shared.size);
         self.counters.reset(seed, rumors);
         self.timers.clear();
@@ -194,14 +197,14 @@ impl Members {
         let received = self.nodes.receive(&mut self.shared, dests, message);
         let (delivered_to, remaining) = dests.split_at(received.count);
         self.counters.record_received(self.shared.now, delivered_to);
-        let active_node = delivered_to
-            .last()
-            .copied()
-            .filter(|_| received.has_effects);
-        if let Some(node) = active_node {
+
+        if received.has_effects
+            && let Some(&node) = delivered_to.last()
+        {
             self.count_delivered(node, received.from);
+            return (Some(node), remaining);
         }
-        (active_node, remaining)
+        (None, remaining)
     }
 
     /// Passes a client's broadcast to `node`.

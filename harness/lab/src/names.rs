@@ -19,8 +19,9 @@ impl NumberedNames {
     /// Creates names for the given numbers of peers and rumors.
     #[must_use]
     pub(crate) fn new(peers: u32, rumors: u32) -> NumberedNames {
-        let key = |rumor: u32| Seed(0).child(&rumor.to_string()).0;
-        let keys: Vec<u64> = (0..rumors).map(key).collect();
+        let keys: Vec<u64> = (0..rumors)
+            .map(|rumor| Seed(0).child(&rumor.to_string()).0)
+            .collect();
         let mut by_key: Vec<(u64, Rumor)> = keys.iter().copied().zip((0..).map(Rumor)).collect();
         by_key.sort_unstable();
         NumberedNames {
@@ -58,7 +59,7 @@ impl Names for NumberedNames {
     fn find(&self, key: u64) -> Option<Rumor> {
         let index = self
             .by_key
-            .binary_search_by_key(&key, |entry| entry.0)
+            .binary_search_by_key(&key, |&(key, _)| key)
             .ok()?;
         Some(self.by_key[index].1)
     }

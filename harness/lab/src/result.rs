@@ -32,7 +32,7 @@ pub struct CellResult {
     /// The quantities by which metrics are normalized.
     pub scale: Scale,
     /// The expected values, as written in the experiment.
-    pub expect: BTreeMap<Metric, String>,
+    pub expect: BTreeMap<Metric, ExpectedValue>,
     /// The aggregated measurements.
     pub measurements: Measurements,
 }
@@ -45,7 +45,7 @@ pub struct Comparison {
     /// The estimate with its 99.9% interval, or `None` if no trial measured the metric.
     pub estimate: Option<Estimate>,
     /// The expected value, as written in the experiment.
-    pub expected: String,
+    pub expected: ExpectedValue,
     /// The result of the comparison.
     pub agreement: Agreement,
 }
@@ -54,17 +54,20 @@ impl CellResult {
     /// Creates the result of `cell` from the measurements of its trials.
     #[must_use]
     pub fn new(cell: &Cell, seed: Seed, measurements: Measurements) -> CellResult {
-        let expect = cell.expect.iter();
+        let expect = cell
+            .expect
+            .iter()
+            .map(|expectation| (expectation.metric, expectation.expected.clone()))
+            .collect();
+
         CellResult {
             version: VERSION,
-            key: key(cell, seed, measurements.reaching(0).trials),
+            key: key(cell, seed, measurements.trials()),
             labels: cell.labels.clone(),
             strategy: cell.strategy.clone(),
             conditions: cell.named_conditions(),
             scale: cell.scale(),
-            expect: expect
-                .map(|expectation| (expectation.metric, expectation.expected.to_string()))
-                .collect(),
+            expect,
             measurements,
         }
     }
@@ -72,7 +75,13 @@ impl CellResult {
     /// Returns the number of trials.
     #[must_use]
     pub fn trials(&self) -> u64 {
-        self.measurements.reaching(0).trials
+        self.measurements.trials()
+    }
+
+    /// Returns the value of the condition or strategy parameter called `name`.
+    pub(crate) fn condition(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.conditions.iter().find(|(key, _)| key == name)?;
+        Some(value)
     }
 
     /// Estimates a metric. Returns `None` if no trial measured it.
@@ -84,21 +93,24 @@ impl CellResult {
     /// Compares each expected value with the 99.9% interval of its metric.
     #[must_use]
     pub fn comparisons(&self) -> Vec<Comparison> {
-        let compare = |(metric, expected): (&Metric, &String)| {
-            let estimate = self.estimate(*metric, Confidence::P999);
-            let agreement = match (expected.parse::<ExpectedValue>(), &estimate) {
-                (Ok(expected), Some(estimate)) => expected.check(estimate),
-                (Err(error), _) => Agreement::Inconclusive(error.to_string()),
-                (_, None) => Agreement::Inconclusive("no trial measured this metric".to_owned()),
-            };
-            Comparison {
-                metric: *metric,
-                estimate,
-                expected: expected.clone(),
-                agreement,
-            }
+        self.expect
+            .iter()
+            .map(|(&metric, expected)| self.compare(metric, expected))
+            .collect()
+    }
+
+    fn compare(&self, metric: Metric, expected: &ExpectedValue) -> Comparison {
+        let estimate = self.estimate(metric, Confidence::P999);
+        let agreement = match &estimate {
+            Some(estimate) => expected.check(estimate),
+            None => Agreement::Inconclusive("no trial measured this metric".to_owned()),
         };
-        self.expect.iter().map(compare).collect()
+        Comparison {
+            metric,
+            estimate,
+            expected: expected.clone(),
+            agreement,
+        }
     }
 }
 

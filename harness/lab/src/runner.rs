@@ -11,7 +11,7 @@ use swelkie_protocol::Seed;
 
 use super::Cluster;
 use super::cell::{Cell, CellError};
-use super::measure::Measurements;
+use super::measure::{Detail, Measurements};
 use super::result::CellResult;
 
 /// The number of trials per cell that also measure hops, bytes and load.
@@ -19,6 +19,12 @@ const DETAILED_TRIALS: u64 = 256;
 
 /// A cell is abandoned if this many initial trials all end in a message storm.
 const STORM_PROBE_TRIALS: u64 = 3;
+
+/// The number of batches per thread. With several, threads that finish early take over more work.
+const BATCHES_PER_THREAD: u64 = 8;
+
+/// The maximum number of trials in a batch. Cancellation and progress happen between batches.
+const MAX_BATCH_SIZE: u64 = 8192;
 
 /// The parallelism, cancellation flag and progress callback of a run.
 #[derive(Clone, Copy)]
@@ -43,8 +49,8 @@ pub fn run_cell(
     control: Control,
 ) -> Result<Option<CellResult>, CellError> {
     let probe_count = STORM_PROBE_TRIALS.min(trial_count);
-    let run_range = |range| run_trials(cell, seed, range, DETAILED_TRIALS, control);
-    let Some(mut measurements) = run_range(0..probe_count)? else {
+    let probe = run_trials(cell, seed, 0..probe_count, DETAILED_TRIALS, control)?;
+    let Some(mut measurements) = probe else {
         return Ok(None);
     };
     if measurements.storms == probe_count {
@@ -53,7 +59,15 @@ pub fn run_cell(
             nodes: cell.nodes,
         });
     }
-    let Some(rest) = run_range(probe_count..trial_count)? else {
+
+    let Some(rest) = run_trials(
+        cell,
+        seed,
+        probe_count..trial_count,
+        DETAILED_TRIALS,
+        control,
+    )?
+    else {
         return Ok(None);
     };
     measurements.merge(&rest);
@@ -62,73 +76,108 @@ pub fn run_cell(
 
 /// Runs a range of trials of a cell. Returns `None` if the run was canceled.
 ///
-/// Trials numbered below `detailed` also measure hops, bytes and load.
+/// Trials numbered below `detailed_trials` also measure hops, bytes and load.
 ///
 /// # Errors
 /// Returns an error if a trial's topology or faults do not fit the cluster.
-pub fn run_trials(
+pub(crate) fn run_trials(
     cell: &Cell,
     seed: Seed,
     trials: Range<u64>,
-    detailed: u64,
+    detailed_trials: u64,
     control: Control,
 ) -> Result<Option<Measurements>, CellError> {
-    let seed = seed.child(&cell.key());
     let count = trials.end - trials.start;
-    let batch_size = (count / 8 / control.jobs as u64).clamp(1, 8192);
-    let next = AtomicU64::new(trials.start);
-    let work = || -> Result<Option<Measurements>, CellError> {
-        let mut sum = Measurements::default();
-        while !control.stop.load(Ordering::Relaxed) {
-            let first = next.fetch_add(batch_size, Ordering::Relaxed);
-            if first >= trials.end {
-                return Ok(Some(sum));
-            }
-            let chunk = first..trials.end.min(first + batch_size);
-            (control.progress)(chunk.end - chunk.start);
-            sum.merge(&run_sequentially(cell, seed, chunk, detailed)?);
-        }
-        Ok(None)
+    let jobs = control.jobs as u64;
+    let queue = TrialQueue {
+        cell,
+        cell_seed: seed.child(&cell.key()),
+        next: AtomicU64::new(trials.start),
+        end: trials.end,
+        batch_size: (count / BATCHES_PER_THREAD / jobs).clamp(1, MAX_BATCH_SIZE),
+        detailed_trials,
+        control,
     };
+
     thread::scope(|scope| {
-        // If a thread cannot be spawned, the remaining threads do its work.
-        let spawn = |_| thread::Builder::new().spawn_scoped(scope, work).ok();
-        let workers: Vec<_> = (1..count.min(control.jobs as u64))
-            .map_while(spawn)
+        // This thread is also a worker. If a thread cannot be spawned, the others do its work.
+        let workers: Vec<_> = (1..count.min(jobs))
+            .map_while(|_| {
+                thread::Builder::new()
+                    .spawn_scoped(scope, || queue.work())
+                    .ok()
+            })
             .collect();
-        let mut sum = work()?;
+
+        let mut total = queue.work()?;
         for worker in workers {
             let partial = worker
                 .join()
                 .unwrap_or_else(|payload| panic::resume_unwind(payload))?;
-            match (&mut sum, partial) {
-                (Some(sum), Some(partial)) => sum.merge(&partial),
+            match (&mut total, partial) {
+                (Some(total), Some(partial)) => total.merge(&partial),
                 _ => return Ok(None),
             }
         }
-        Ok(sum)
+        Ok(total)
     })
 }
 
-fn run_sequentially(
-    cell: &Cell,
-    seed: Seed,
-    trials: Range<u64>,
-    detailed: u64,
-) -> Result<Measurements, CellError> {
-    let mut measurements = Measurements::default();
-    // The previous cluster, which is reused if the next trial has the same conditions.
-    let mut last: Option<(bool, Cluster)> = None;
-    for trial in trials {
-        let (seed, detailed) = (seed.child(&trial.to_string()), trial < detailed);
-        let reusable =
-            last.take_if(|(was_detailed, _)| *was_detailed == detailed && !cell.is_random());
-        let mut cluster = match reusable {
-            Some((_, cluster)) => cluster,
-            None => Cluster::new(&cell.strategy, &cell.conditions(seed, detailed)?)?,
-        };
-        measurements.add(cluster.run(seed), detailed);
-        last = Some((detailed, cluster));
+/// The trials of a cell, which threads claim in batches.
+struct TrialQueue<'a> {
+    cell: &'a Cell,
+    cell_seed: Seed,
+    /// The number of the first trial that no thread has claimed.
+    next: AtomicU64,
+    end: u64,
+    batch_size: u64,
+    /// Trials with a lower number are run with [`Detail::Full`].
+    detailed_trials: u64,
+    control: Control<'a>,
+}
+
+impl TrialQueue<'_> {
+    /// Runs batches until none remain. Returns their sum, or `None` if the run was canceled.
+    fn work(&self) -> Result<Option<Measurements>, CellError> {
+        let mut total = Measurements::default();
+        while !self.control.stop.load(Ordering::Relaxed) {
+            let first = self.next.fetch_add(self.batch_size, Ordering::Relaxed);
+            if first >= self.end {
+                return Ok(Some(total));
+            }
+
+            let batch = first..self.end.min(first + self.batch_size);
+            (self.control.progress)(batch.end - batch.start);
+            total.merge(&self.run_batch(batch)?);
+        }
+        Ok(None)
     }
-    Ok(measurements)
+
+    fn run_batch(&self, trials: Range<u64>) -> Result<Measurements, CellError> {
+        let cell = self.cell;
+        let mut measurements = Measurements::default();
+        let mut previous: Option<(Detail, Cluster)> = None;
+
+        for trial in trials {
+            let seed = self.cell_seed.child(&trial.to_string());
+            let detail = if trial < self.detailed_trials {
+                Detail::Full
+            } else {
+                Detail::Basic
+            };
+
+            // Building a cluster allocates, so reuse the previous one if the conditions are the same.
+            let mut cluster = match previous.take() {
+                Some((previous_detail, cluster))
+                    if previous_detail == detail && !cell.is_random() =>
+                {
+                    cluster
+                }
+                _ => Cluster::new(&cell.strategy, &cell.conditions(seed, detail)?)?,
+            };
+            measurements.add(cluster.run(seed), detail);
+            previous = Some((detail, cluster));
+        }
+        Ok(measurements)
+    }
 }

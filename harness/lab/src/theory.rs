@@ -8,45 +8,52 @@
 /// The largest cluster for which probabilities are computed exactly.
 const MAX_EXACT_NODES: u32 = 1000;
 
+/// The number of halvings in the search for a share, which gives about nine decimal places.
+const BISECTION_STEPS: u32 = 30;
+
+/// States of the Markov chain with at most this probability are skipped.
+const NEGLIGIBLE: f64 = 1e-20;
+
 /// Returns the smallest fanout that reaches all nodes with probability `target`, or `None` if even
 /// sending to all nodes does not.
 #[must_use]
 pub(crate) fn min_fanout(nodes: u32, target: f64, loss: f64) -> Option<u32> {
     let others = nodes - 1;
-    let arriving = |fanout: u32| f64::from(fanout) / f64::from(others) * (1.0 - loss);
-    let reaches = |fanout: u32| match nodes <= MAX_EXACT_NODES {
-        true => p_reach_all_by_fanout(nodes as usize, fanout as usize, loss) >= target,
-        false => p_reach_all_asymptotic(nodes, arriving(fanout)) >= target,
-    };
+    let estimate = (1..others).find(|&fanout| {
+        p_reach_all_asymptotic(nodes, arriving_share(nodes, fanout, loss)) >= target
+    });
+
     // The asymptotic estimate is off by at most one. Refine it with exact values.
-    let mut fanout =
-        (1..others).find(|&fanout| p_reach_all_asymptotic(nodes, arriving(fanout)) >= target);
-    let fanout = fanout.get_or_insert(others);
-    while *fanout > 1 && reaches(*fanout - 1) {
-        *fanout -= 1;
+    let mut lowest = estimate.unwrap_or(others);
+    while lowest > 1 && p_reach_all_by_fanout(nodes, lowest - 1, loss) >= target {
+        lowest -= 1;
     }
-    (*fanout..=others).find(|&fanout| reaches(fanout))
+    (lowest..=others).find(|&fanout| p_reach_all_by_fanout(nodes, fanout, loss) >= target)
 }
 
 /// Returns the smallest per-peer forwarding probability that reaches all nodes with probability
 /// `target`, or `None` if it would exceed 1.
 #[must_use]
 pub(crate) fn min_share(nodes: u32, target: f64, loss: f64) -> Option<f64> {
-    let p_reach_all = |share: f64| match nodes <= MAX_EXACT_NODES {
-        true => p_reach_all_by_share(nodes as usize, share),
-        false => p_reach_all_asymptotic(nodes, share),
-    };
-    let (mut low, mut high) = (0.0, 1.0);
-    for _ in 0..30 {
+    let mut low = 0.0;
+    let mut high = 1.0;
+    for _ in 0..BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
-        if p_reach_all(middle) < target {
+        if p_reach_all_by_share(nodes, middle) < target {
             low = middle;
         } else {
             high = middle;
         }
     }
+
     // A lost message is equivalent to one that was not sent.
-    Some(high / (1.0 - loss)).filter(|share| *share <= 1.0)
+    let share = high / (1.0 - loss);
+    (share <= 1.0).then_some(share)
+}
+
+/// Returns the probability that a given peer receives one of a node's `fanout` messages.
+fn arriving_share(nodes: u32, fanout: u32, loss: f64) -> f64 {
+    f64::from(fanout) / f64::from(nodes - 1) * (1.0 - loss)
 }
 
 fn p_reach_all_asymptotic(nodes: u32, share: f64) -> f64 {
@@ -54,27 +61,41 @@ fn p_reach_all_asymptotic(nodes: u32, share: f64) -> f64 {
     (-others * (1.0 - share).powf(others)).exp()
 }
 
-/// Returns ln k! for each k in `0..=max`.
-fn ln_factorials(max: usize) -> Vec<f64> {
-    let mut sum = 0.0;
-    let ln = |k: usize| {
-        sum += (k.max(1) as f64).ln();
-        sum
-    };
-    (0..=max).map(ln).collect()
+/// A table of ln k!, for binomial coefficients that would overflow a float.
+struct LnFactorials(Vec<f64>);
+
+impl LnFactorials {
+    fn up_to(max: usize) -> LnFactorials {
+        let mut table = vec![0.0];
+        for k in 1..=max {
+            table.push(table[k - 1] + (k as f64).ln());
+        }
+        LnFactorials(table)
+    }
+
+    /// Returns the logarithm of the binomial coefficient "n choose k".
+    fn ln_choose(&self, n: usize, k: usize) -> f64 {
+        self.0[n] - self.0[k] - self.0[n - k]
+    }
 }
 
 /// Returns the probability of reaching all nodes if each node forwards to each peer with
 /// probability `share`. This equals the probability that the random graph G(n, p) is connected
 /// (Gilbert, Ann. Math. Statist. 30 (1959), p. 1141).
-fn p_reach_all_by_share(nodes: usize, share: f64) -> f64 {
-    let ln = ln_factorials(nodes);
+fn p_reach_all_by_share(nodes: u32, share: f64) -> f64 {
+    if nodes > MAX_EXACT_NODES {
+        return p_reach_all_asymptotic(nodes, share);
+    }
+    let nodes = nodes as usize;
+    let factorials = LnFactorials::up_to(nodes);
     let ln_missed = (1.0 - share).ln();
+
+    // The probability that the graph is connected, by number of nodes.
     let mut connected = vec![0.0, 1.0];
     for n in 2..=nodes {
         // The first node's component has k nodes, and no link to the other n − k.
         let disconnected = (1..n).map(|k| {
-            let ln_ways = ln[n - 1] - ln[k - 1] - ln[n - k];
+            let ln_ways = factorials.ln_choose(n - 1, k - 1);
             connected[k] * (ln_ways + (k * (n - k)) as f64 * ln_missed).exp()
         });
         connected.push(1.0 - disconnected.sum::<f64>());
@@ -86,52 +107,91 @@ fn p_reach_all_by_share(nodes: usize, share: f64) -> f64 {
 ///
 /// The order of forwarding does not affect which nodes are reached. Nodes can therefore forward one
 /// at a time, which gives a Markov chain whose state is the number of infected nodes.
-fn p_reach_all_by_fanout(nodes: usize, fanout: usize, loss: f64) -> f64 {
-    let others = nodes - 1;
-    let ln = ln_factorials(nodes);
-    let choose = |n: usize, k: usize| ln[n] - ln[k] - ln[n - k];
-    // The distribution of the number of a node's messages that are not lost.
-    let arriving: Vec<f64> = (0..=fanout)
-        .map(|k| {
-            let chance = (1.0 - loss).powi(k as i32) * loss.powi((fanout - k) as i32);
-            choose(fanout, k).exp() * chance
+fn p_reach_all_by_fanout(nodes: u32, fanout: u32, loss: f64) -> f64 {
+    if nodes > MAX_EXACT_NODES {
+        return p_reach_all_asymptotic(nodes, arriving_share(nodes, fanout, loss));
+    }
+    let nodes = nodes as usize;
+    let fanout = fanout as usize;
+
+    // `gains[infected - 1][gain]` is the transition probability of the chain.
+    let forwarding = Forwarding::new(nodes, fanout, loss);
+    let gains: Vec<Vec<f64>> = (1..=nodes)
+        .map(|infected| {
+            (0..=fanout)
+                .map(|gain| forwarding.p_gain(infected, gain))
+                .collect()
         })
         .collect();
-    // The probability that one node's messages infect exactly `gain` more nodes.
-    let p_gain = |infected: usize, gain: usize| -> f64 {
-        let (susceptible, infected_peers) = (nodes - infected, infected - 1);
-        let possible = (gain..=fanout)
-            .filter(|&received| gain <= susceptible && received - gain <= infected_peers);
-        let terms = possible
-            .filter(|&received| arriving[received] > 0.0)
-            .map(|received| {
-                let ln_ways = choose(susceptible, gain) + choose(infected_peers, received - gain)
-                    - choose(others, received);
-                arriving[received] * ln_ways.exp()
-            });
-        terms.sum()
-    };
-    let gains: Vec<Vec<f64>> = (1..=nodes)
-        .map(|infected| (0..=fanout).map(|gain| p_gain(infected, gain)).collect())
-        .collect();
+
+    // The probability of each number of infected nodes. At first, only the origin is infected.
     let mut distribution = vec![0.0; nodes + 1];
     distribution[1] = 1.0;
     for forwarded in 0..nodes {
         // The epidemic dies out once every infected node has forwarded.
         distribution[forwarded] = 0.0;
+
         let mut next = vec![0.0; nodes + 1];
-        for (infected, p) in distribution.iter().enumerate().filter(|(_, p)| **p > 1e-20) {
-            for (gain, q) in gains[infected - 1]
-                .iter()
-                .enumerate()
-                .filter(|(_, q)| **q > 0.0)
-            {
-                next[infected + gain] += p * q;
+        for (infected, &p_state) in distribution.iter().enumerate() {
+            if p_state <= NEGLIGIBLE {
+                continue;
+            }
+            for (gain, &p_gain) in gains[infected - 1].iter().enumerate() {
+                if p_gain > 0.0 {
+                    next[infected + gain] += p_state * p_gain;
+                }
             }
         }
         distribution = next;
     }
     distribution[nodes]
+}
+
+/// One node's forwarding of a rumor to a fixed number of distinct random peers.
+struct Forwarding {
+    nodes: usize,
+    factorials: LnFactorials,
+    /// The binomial distribution of the number of messages that are not lost.
+    arriving: Vec<f64>,
+}
+
+impl Forwarding {
+    fn new(nodes: usize, fanout: usize, loss: f64) -> Forwarding {
+        let factorials = LnFactorials::up_to(nodes);
+        let arriving = (0..=fanout)
+            .map(|k| {
+                let chance = (1.0 - loss).powi(k as i32) * loss.powi((fanout - k) as i32);
+                factorials.ln_choose(fanout, k).exp() * chance
+            })
+            .collect();
+        Forwarding {
+            nodes,
+            factorials,
+            arriving,
+        }
+    }
+
+    /// Returns the probability of infecting exactly `gain` more nodes when `infected` are infected.
+    fn p_gain(&self, infected: usize, gain: usize) -> f64 {
+        let susceptible = self.nodes - infected;
+        let infected_peers = infected - 1;
+        if gain > susceptible {
+            return 0.0;
+        }
+
+        // For a given number of arriving messages, the gain is hypergeometric.
+        let mut probability = 0.0;
+        for (received, &p_received) in self.arriving.iter().enumerate().skip(gain) {
+            let redundant = received - gain;
+            if redundant <= infected_peers && p_received > 0.0 {
+                let ln_ways = self.factorials.ln_choose(susceptible, gain)
+                    + self.factorials.ln_choose(infected_peers, redundant)
+                    - self.factorials.ln_choose(self.nodes - 1, received);
+                probability += p_received * ln_ways.exp();
+            }
+        }
+        probability
+    }
 }
 
 #[cfg(test)]

@@ -4,8 +4,45 @@ use std::time::Duration;
 
 use swelkie_protocol::{Peer, Seed, Time};
 
-/// The coverage levels, in percent of the audience, for which [`Reach::times`] has entries.
-pub const COVERAGE_PERCENTS: [u32; 4] = [50, 90, 99, 100];
+/// A coverage level whose time is recorded for each rumor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Milestone {
+    /// Half of the audience.
+    P50,
+    /// 90% of the audience.
+    P90,
+    /// 99% of the audience.
+    P99,
+    /// The whole audience.
+    P100,
+}
+
+impl Milestone {
+    /// All milestones, in ascending order.
+    pub const ALL: [Milestone; 4] = [
+        Milestone::P50,
+        Milestone::P90,
+        Milestone::P99,
+        Milestone::P100,
+    ];
+
+    /// Returns the coverage in percent of the audience.
+    #[must_use]
+    pub fn percent(self) -> u32 {
+        match self {
+            Milestone::P50 => 50,
+            Milestone::P90 => 90,
+            Milestone::P99 => 99,
+            Milestone::P100 => 100,
+        }
+    }
+
+    /// Returns the number of nodes that meets the milestone. At least 1, even for an empty audience.
+    pub(crate) fn nodes(self, audience: u32) -> u32 {
+        let needed = (u64::from(audience) * u64::from(self.percent())).div_ceil(100);
+        needed.max(1) as u32
+    }
+}
 
 /// The measurements of one simulated cluster with one seed.
 #[derive(Clone, Debug)]
@@ -55,14 +92,22 @@ pub struct Reach {
     pub origin: Option<Peer>,
     /// The number of audience nodes that have the rumor at the end, including the origin.
     pub reached: u32,
-    /// The time from the broadcast until each of [`COVERAGE_PERCENTS`], rounded up to a whole node,
+    /// The time from the broadcast until each of [`Milestone::ALL`], rounded up to a whole node,
     /// was reached and then maintained. `None` if the final coverage is lower.
-    pub times: [Option<Duration>; COVERAGE_PERCENTS.len()],
+    pub times: [Option<Duration>; Milestone::ALL.len()],
     /// The time from the broadcast until the last node learned the rumor.
     pub last_delivery: Duration,
     /// The maximum number of hops over which a node first received the rumor. The origin is at hop
     /// 0. Zero if hops were not measured.
     pub last_hop: u16,
+}
+
+impl Reach {
+    /// Returns the time from the broadcast until `milestone`, or `None` if the final coverage is lower.
+    #[must_use]
+    pub fn time_to(&self, milestone: Milestone) -> Option<Duration> {
+        self.times[milestone as usize]
+    }
 }
 
 /// The message counts of a trial. All but `bytes` are always measured.
@@ -92,16 +137,17 @@ impl Trial {
     /// Returns `true` if every rumor reached the whole audience.
     #[must_use]
     pub fn reached_all(&self) -> bool {
-        let is_complete = |rumor: &Reach| rumor.times[COVERAGE_PERCENTS.len() - 1].is_some();
-        self.rumors.iter().all(is_complete)
+        self.rumors
+            .iter()
+            .all(|rumor| rumor.time_to(Milestone::P100).is_some())
     }
 
     /// Returns the lowest coverage of any rumor, in percent, rounded down.
     #[must_use]
     pub(crate) fn min_coverage_percent(&self) -> u8 {
         let audience = u64::from(self.audience.max(1));
-        let percent = |rumor: &Reach| (100 * u64::from(rumor.reached) / audience) as u8;
-        self.rumors.iter().map(percent).min().unwrap_or(0)
+        let fewest = self.rumors.iter().map(|rumor| rumor.reached).min();
+        (100 * u64::from(fewest.unwrap_or(0)) / audience) as u8
     }
 
     /// Iterates over the rumors that a node accepted.

@@ -26,12 +26,14 @@ pub(crate) fn create_nodes(
     conditions: &Conditions,
 ) -> Result<Box<dyn Nodes>, SpecError> {
     struct Factory<'a>(&'a Conditions);
+
     impl Visitor for Factory<'_> {
         type Output = Box<dyn Nodes>;
         fn visit<S: Strategy + 'static>(self, config: S::Config) -> Box<dyn Nodes> {
             Box::new(TypedNodes::<S>::new(config, self.0))
         }
     }
+
     registry::visit(strategy, Factory(conditions))
 }
 
@@ -86,45 +88,47 @@ impl<S: Strategy> TypedNodes<S> {
 
     /// Stores the messages that `from` sent, and moves their handles and its records to `shared`.
     fn publish_effects(&mut self, shared: &mut Shared, from: Peer) {
-        let payloads = &mut self.payloads;
         // There is usually one multicast, for which `drain` would cost more than everything else.
-        payloads.multicasts.reverse();
-        while let Some(multicast) = payloads.multicasts.pop() {
-            let (message, copies) = (multicast.message, multicast.count);
-            let rumor_count = message.rumor_count() as u32;
-            let mut bytes = 0;
-            if shared.measure_sizes {
-                let text = wire::encode(&message, &shared.names);
-                let payload = rumor_count.saturating_mul(shared.payload);
-                bytes = payload.saturating_add(text.len() as u32);
-            }
-            let stored = SharedMessage {
-                message,
+        self.payloads.multicasts.reverse();
+        while let Some(multicast) = self.payloads.multicasts.pop() {
+            let rumors = multicast.message.rumor_count() as u32;
+            let bytes = if shared.measure_sizes {
+                let json = wire::encode(&multicast.message, &shared.names);
+                rumors
+                    .saturating_mul(shared.payload)
+                    .saturating_add(json.len() as u32)
+            } else {
+                0
+            };
+
+            let handle = self.store(SharedMessage {
+                message: multicast.message,
                 from,
-                copies,
-            };
-            // The cast cannot overflow, because 2³² messages would not fit in memory.
-            let handle = match self.free.pop() {
-                Some(handle) => {
-                    self.messages[handle as usize] = stored;
-                    handle
-                }
-                None => {
-                    self.messages.push(stored);
-                    self.messages.len() as u32 - 1
-                }
-            };
+                copies: multicast.count,
+            });
             shared.messages.push(Multicast {
                 message: handle,
-                count: copies,
-                rumors: rumor_count,
+                count: multicast.count,
+                rumors,
                 bytes,
             });
         }
-        for record in &payloads.records {
+
+        for record in &self.payloads.records {
             shared.records.push(wire::encode(record, &shared.names));
         }
-        payloads.records.clear();
+        self.payloads.records.clear();
+    }
+
+    /// Stores a message, in a free slot if there is one, and returns its handle.
+    fn store(&mut self, message: SharedMessage<S::Message>) -> u32 {
+        if let Some(handle) = self.free.pop() {
+            self.messages[handle as usize] = message;
+            return handle;
+        }
+        self.messages.push(message);
+        // The cast cannot overflow, because 2³² messages would not fit in memory.
+        self.messages.len() as u32 - 1
     }
 }
 
@@ -143,16 +147,10 @@ impl<S: Strategy> Nodes for TypedNodes<S> {
         nodes: Range<u32>,
         event: MemberInput,
     ) -> Option<Peer> {
-        let (size, adjacency) = (shared.size, self.neighbors.as_deref());
-        let no_neighbors = Neighbors::Listed(&[]);
-        let parts = context_parts(
-            shared,
-            &self.config,
-            &mut self.payloads,
-            Peer(0),
-            no_neighbors,
-        );
-        let mut context = SharedContext::new(parts);
+        let size = shared.size;
+        let adjacency = self.neighbors.as_deref();
+        let mut context = shared_context(shared, &self.config, &mut self.payloads);
+
         for node in nodes.map(Peer) {
             let cx = context.for_node(node, neighbors(adjacency, node, size));
             let strategy = &mut self.nodes[node.index()];
@@ -172,12 +170,13 @@ impl<S: Strategy> Nodes for TypedNodes<S> {
 
     fn restart(&mut self, shared: &mut Shared, node: Peer, records: &[String]) {
         self.nodes[node.index()] = S::new(&self.config);
-        for record in records {
+        for json in records {
             let mut names = shared.names.clone();
-            let record = wire::decode(record, &mut names);
-            let record = record.expect("a strategy can decode its own records");
+            let record =
+                wire::decode(json, &mut names).expect("a strategy can decode its own records");
             self.call(shared, node, |strategy, cx| strategy.on_record(record, cx));
         }
+
         self.call(shared, node, |strategy, cx| {
             strategy.start(cx);
             strategy.on_neighbors(cx);
@@ -187,11 +186,13 @@ impl<S: Strategy> Nodes for TypedNodes<S> {
 
     fn receive(&mut self, shared: &mut Shared, dests: &[Peer], message: u32) -> Received {
         let stored = &mut self.messages[message as usize];
-        let (from, mut count, mut has_effects) = (stored.from, 0, false);
-        let (size, adjacency) = (shared.size, self.neighbors.as_deref());
-        let no_neighbors = Neighbors::Listed(&[]);
-        let parts = context_parts(shared, &self.config, &mut self.payloads, from, no_neighbors);
-        let mut context = SharedContext::new(parts);
+        let from = stored.from;
+        let size = shared.size;
+        let adjacency = self.neighbors.as_deref();
+        let mut context = shared_context(shared, &self.config, &mut self.payloads);
+
+        let mut count = 0;
+        let mut has_effects = false;
         for &node in dests {
             let cx = context.for_node(node, neighbors(adjacency, node, size));
             self.nodes[node.index()].on_receive(from, &stored.message, cx);
@@ -201,6 +202,7 @@ impl<S: Strategy> Nodes for TypedNodes<S> {
                 break;
             }
         }
+
         stored.copies -= count as u32;
         if stored.copies == 0 {
             self.free.push(message);
@@ -238,6 +240,22 @@ fn neighbors(adjacency: Option<&Adjacency>, node: Peer, size: u32) -> Neighbors<
         None => Neighbors::Others { except: node, size },
         Some(adjacency) => Neighbors::Listed(adjacency.neighbors(node)),
     }
+}
+
+/// Creates a context for calling many nodes in a row, which is cheaper than one context per call.
+fn shared_context<'a, S: Strategy>(
+    shared: &'a mut Shared,
+    config: &'a S::Config,
+    payloads: &'a mut Payloads<S>,
+) -> SharedContext<'a, S> {
+    // `SharedContext::for_node` replaces the node and its neighbors before each call.
+    SharedContext::new(context_parts(
+        shared,
+        config,
+        payloads,
+        Peer(0),
+        Neighbors::Listed(&[]),
+    ))
 }
 
 fn context_parts<'a, S: Strategy>(

@@ -3,12 +3,19 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 use super::number::format_trimmed;
 use super::{Estimate, format_margin, format_significant};
 
+/// The relative floating-point error that comparisons allow for, so that a difference of exactly
+/// half a unit agrees.
+pub(crate) const FLOAT_TOLERANCE: f64 = 1e-9;
+
 /// A decimal number whose last digit gives its precision, as in a published table: `.037`, `5.8e-4`
 /// or `12.30`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub struct ExpectedValue {
     text: String,
     value: f64,
@@ -47,41 +54,51 @@ impl ExpectedValue {
     /// identical trials, cannot rule anything out.
     #[must_use]
     pub fn check(&self, estimate: &Estimate) -> Agreement {
-        let max_half_width = (self.value.abs() / 5.0).max(self.unit);
-        let Estimate {
-            value,
-            interval,
-            trials,
-        } = *estimate;
-        if trials == 0 || value.is_nan() {
+        if estimate.trials == 0 || estimate.value.is_nan() {
             return Agreement::Inconclusive("no trials yet".to_owned());
         }
-        // Allow for floating-point error, so that a difference of exactly half a unit agrees.
-        let slack = 1e-9 * self.unit;
-        let within = interval
-            .widened(self.unit / 2.0 + slack)
-            .contains(self.value);
-        let half_width = interval.half_width();
-        if within && half_width <= max_half_width * (1.0 + 1e-9) {
-            let margin = (interval.high - self.value).max(self.value - interval.low);
-            return Agreement::Agrees(match format_margin(margin) {
-                margin if margin == "0" => "exactly".to_owned(),
-                margin => format!("to ±{margin}"),
-            });
+
+        let rounding = self.unit / 2.0 + FLOAT_TOLERANCE * self.unit;
+        if estimate.interval.widened(rounding).contains(self.value) {
+            self.check_precision(estimate)
+        } else {
+            self.explain_mismatch(estimate)
         }
-        if within {
+    }
+
+    /// Decides whether an estimate that covers this value is precise enough to confirm it.
+    fn check_precision(&self, estimate: &Estimate) -> Agreement {
+        let interval = estimate.interval;
+        let half_width = interval.half_width();
+        let max_half_width = (self.value.abs() / 5.0).max(self.unit);
+        if half_width > max_half_width * (1.0 + FLOAT_TOLERANCE) {
             return Agreement::Inconclusive(format!(
-                "the margin is ±{} after {trials} trials, but ±{} is required; run more trials",
+                "the margin is ±{} after {} trials, but ±{} is required; run more trials",
                 format_margin(half_width),
+                estimate.trials,
                 format_margin(max_half_width)
             ));
         }
-        if half_width <= 0.0 {
+
+        let margin = (interval.high - self.value).max(self.value - interval.low);
+        if margin == 0.0 {
+            Agreement::Agrees("exactly".to_owned())
+        } else {
+            Agreement::Agrees(format!("to ±{}", format_margin(margin)))
+        }
+    }
+
+    /// Decides whether an estimate that misses this value rules it out.
+    fn explain_mismatch(&self, estimate: &Estimate) -> Agreement {
+        let interval = estimate.interval;
+        if interval.half_width() <= 0.0 {
             return Agreement::Inconclusive(format!(
-                "all {trials} trials gave {}, so the variance is unknown; run more trials",
-                format_trimmed(value)
+                "all {} trials gave {}, so the variance is unknown; run more trials",
+                estimate.trials,
+                format_trimmed(estimate.value)
             ));
         }
+
         let (side, bound) = if self.value < interval.low {
             ("below", interval.low)
         } else {
@@ -122,28 +139,46 @@ impl FromStr for ExpectedValue {
     }
 }
 
+impl From<ExpectedValue> for String {
+    fn from(expected: ExpectedValue) -> String {
+        expected.text
+    }
+}
+
+impl TryFrom<String> for ExpectedValue {
+    type Error = ParseExpectedValueError;
+
+    fn try_from(text: String) -> Result<ExpectedValue, ParseExpectedValueError> {
+        text.parse()
+    }
+}
+
 /// Parses `[-]digits[.digits][e exponent]`. Stricter than `f64::from_str`: rejects `1.` and `nan`.
 fn parse_decimal(text: &str) -> Option<ExpectedValue> {
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i32>().ok()?),
         None => (text, 0),
     };
+
     let unsigned = mantissa.strip_prefix('-').unwrap_or(mantissa);
     let (integer, decimals) = unsigned.split_once('.').unwrap_or((unsigned, ""));
-    let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-    if !is_digits(integer)
-        || !is_digits(decimals)
-        || (unsigned.contains('.') && decimals.is_empty())
-        || unsigned.is_empty()
-    {
+    let all_digits = integer
+        .bytes()
+        .chain(decimals.bytes())
+        .all(|byte| byte.is_ascii_digit());
+    if !all_digits || unsigned.is_empty() || unsigned.ends_with('.') {
         return None;
     }
-    let places = i32::try_from(decimals.len()).ok()?;
+
+    // Parsing gives the float nearest to the power of ten, which `powi` does not guarantee.
+    let unit_exponent = exponent.checked_sub(i32::try_from(decimals.len()).ok()?)?;
+    let unit: f64 = format!("1e{unit_exponent}").parse().ok()?;
     let value: f64 = text.parse().ok()?;
-    let unit: f64 = format!("1e{}", exponent.checked_sub(places)?)
-        .parse()
-        .ok()?;
-    (value.is_finite() && unit.is_normal()).then(|| ExpectedValue {
+    if !value.is_finite() || !unit.is_normal() {
+        return None;
+    }
+
+    Some(ExpectedValue {
         text: text.to_owned(),
         value,
         unit,

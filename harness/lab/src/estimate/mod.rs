@@ -20,8 +20,10 @@ mod number;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use expected::FLOAT_TOLERANCE;
 pub use expected::{Agreement, ExpectedValue, ParseExpectedValueError};
-pub use number::{format_margin, format_significant};
+use number::format_margin;
+pub use number::format_significant;
 
 /// A point estimate with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]

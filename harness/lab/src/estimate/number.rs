@@ -29,7 +29,7 @@ pub fn format_significant(value: f64, digits: u32) -> String {
 
 /// Formats a margin of error with two significant digits, rounding up so it is never understated.
 #[must_use]
-pub fn format_margin(margin: f64) -> String {
+pub(super) fn format_margin(margin: f64) -> String {
     if margin == 0.0 || !margin.is_finite() {
         return margin.to_string();
     }
@@ -55,6 +55,7 @@ impl fmt::Display for Estimate {
         if half_width == 0.0 {
             return write!(f, "{} [no variance]", format_trimmed(self.value));
         }
+
         let notation = Notation::for_magnitude(self.value.abs().max(self.interval.high.abs()));
         let places = places_for(half_width, 2);
         let low = rounded(self.interval.low, places, f64::floor);
@@ -77,6 +78,7 @@ impl Estimate {
         if self.value.is_nan() || !half_width.is_finite() || half_width == 0.0 {
             return self.to_string();
         }
+
         let notation = Notation::for_magnitude(self.value.abs().max(half_width));
         let places = places_for(half_width, 2);
         let margin = rounded(half_width, places, f64::ceil);
@@ -146,8 +148,10 @@ fn rounded(value: f64, places: i32, direction: fn(f64) -> f64) -> f64 {
 
 /// Formats `value` to the absolute precision of `places` decimal places, in either notation.
 fn format_places(value: f64, places: i32, notation: Notation) -> String {
+    if value == 0.0 {
+        return "0".to_owned();
+    }
     match notation {
-        _ if value == 0.0 => "0".to_owned(),
         Notation::Plain => format!("{value:.*}", usize::try_from(places).unwrap_or(0)),
         Notation::Exponent(exponent) => {
             let mantissa = value / 10_f64.powi(exponent);

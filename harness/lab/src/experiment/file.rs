@@ -108,14 +108,22 @@ impl Block {
     /// Returns the axes of the matrix: the conditions, then the variables. Those that this block
     /// does not set come from `defaults`.
     pub(super) fn axes<'a>(&'a self, defaults: &'a Block) -> Vec<(&'a str, &'a Values)> {
-        let conditions = self.conditions().into_iter().zip(defaults.conditions());
-        let conditions = conditions.filter_map(|((key, value), (_, default))| {
-            Some((key, value.as_ref().or(default.as_ref())?))
-        });
-        let variables: BTreeMap<&str, &Values> = (defaults.vary.iter().chain(&self.vary))
+        let mut axes = Vec::new();
+        for ((key, own), (_, default)) in self.conditions().into_iter().zip(defaults.conditions()) {
+            if let Some(values) = own.as_ref().or(default.as_ref()) {
+                axes.push((key, values));
+            }
+        }
+
+        // A variable of this block replaces the default of the same name.
+        let variables: BTreeMap<&str, &Values> = defaults
+            .vary
+            .iter()
+            .chain(&self.vary)
             .map(|(name, values)| (name.as_str(), values))
             .collect();
-        conditions.chain(variables).collect()
+        axes.extend(variables);
+        axes
     }
 }
 
@@ -168,7 +176,8 @@ pub struct Values(Vec<Spanned<String>>);
 impl Values {
     /// Creates values that do not come from a file. Returns `None` if `texts` is empty.
     pub fn new(texts: impl IntoIterator<Item = impl Into<String>>) -> Option<Values> {
-        let values: Vec<_> = (texts.into_iter())
+        let values: Vec<_> = texts
+            .into_iter()
             .map(|text| Spanned::new(0..0, text.into()))
             .collect();
         (!values.is_empty()).then_some(Values(values))

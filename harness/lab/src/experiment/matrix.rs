@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use swelkie_protocol::diagnostic::Spanned;
 
 use super::file::{Block, Values};
-use crate::cell::Cell;
+use crate::cell::STRATEGY;
+use crate::threshold::TARGET;
 
 /// One value for each condition and variable.
 pub(crate) type Combination = BTreeMap<String, Spanned<String>>;
@@ -14,44 +15,58 @@ pub(crate) type Combination = BTreeMap<String, Spanned<String>>;
 pub(crate) fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
     let mut product = vec![Combination::new()];
     for &(name, values) in axes {
-        product = product
-            .iter()
-            .flat_map(|prefix| {
-                values.as_slice().iter().map(move |value| {
-                    let mut combination = prefix.clone();
-                    combination.insert(name.to_owned(), value.clone());
-                    combination
-                })
-            })
-            .collect();
+        let mut extended = Vec::new();
+        for prefix in &product {
+            for value in values.as_slice() {
+                let mut combination = prefix.clone();
+                combination.insert(name.to_owned(), value.clone());
+                extended.push(combination);
+            }
+        }
+        product = extended;
     }
     product
 }
 
-/// Labels each cell with the values that are not the same in all cells.
-pub(super) fn label<'a>(cells: impl Iterator<Item = (&'a mut Cell, &'a Combination)>) {
-    let cells: Vec<_> = cells.collect();
-    let mut varying: Vec<&str> = Vec::new();
-    for name in cells.iter().flat_map(|&(_, values)| values.keys()) {
-        let first = cells[0].1.get(name);
-        let differs = cells.iter().any(|(_, values)| values.get(name) != first);
-        if differs && !varying.contains(&name.as_str()) {
-            varying.push(name);
+/// Labels the cells of an experiment with the values that are not the same in all of them.
+pub(super) struct Labeler<'a> {
+    /// The names of those values, in order of first appearance.
+    varying: Vec<&'a str>,
+}
+
+impl<'a> Labeler<'a> {
+    pub(super) fn new(combinations: &'a [Combination]) -> Labeler<'a> {
+        let mut varying: Vec<&str> = Vec::new();
+        for name in combinations.iter().flat_map(Combination::keys) {
+            let first = combinations[0].get(name);
+            let differs = combinations.iter().any(|values| values.get(name) != first);
+            if differs && !varying.contains(&name.as_str()) {
+                varying.push(name);
+            }
         }
-    }
-    // A strategy label already shows the values of its variables.
-    if varying.contains(&"strategy") {
-        let conditions = Block::default().conditions().map(|(key, _)| key);
-        varying.retain(|name| conditions.contains(name) || *name == "target");
-    }
-    for (cell, values) in cells {
-        let label = |&name: &&str| match name {
-            "strategy" => Some((name.to_owned(), cell.strategy.clone())),
-            _ => Some((name.to_owned(), values.get(name)?.get_ref().clone())),
-        };
-        cell.labels = varying.iter().filter_map(label).collect();
-        if cell.labels.is_empty() {
-            cell.labels = vec![("strategy".to_owned(), cell.strategy.clone())];
+
+        // A strategy label already shows the values of its variables.
+        if varying.contains(&STRATEGY) {
+            let conditions = Block::default().conditions().map(|(key, _)| key);
+            varying.retain(|name| conditions.contains(name) || *name == TARGET);
         }
+        Labeler { varying }
+    }
+
+    /// Returns the labels of the cell with `values`. `strategy` has its variables substituted.
+    pub(super) fn labels(&self, strategy: &str, values: &Combination) -> Vec<(String, String)> {
+        let mut labels = Vec::new();
+        for &name in &self.varying {
+            if name == STRATEGY {
+                labels.push((name.to_owned(), strategy.to_owned()));
+            } else if let Some(value) = values.get(name) {
+                labels.push((name.to_owned(), value.get_ref().clone()));
+            }
+        }
+
+        if labels.is_empty() {
+            labels.push((STRATEGY.to_owned(), strategy.to_owned()));
+        }
+        labels
     }
 }

@@ -5,9 +5,10 @@
 //! values, which the measurements are checked against.
 //!
 //! ```text
-//!   experiment.toml ─► file ─► load ─► cells ─► runner ─► results ─► store, table, html
+//!   experiment.toml ─► file ─► expand ─► cells ─► runner ─► results ─► store, table, html
 //! ```
 
+mod expand;
 mod file;
 pub mod html;
 mod load;
@@ -23,17 +24,20 @@ mod values;
 use std::num::NonZeroU64;
 use std::path::Path;
 
-use crate::cell::Cell;
-use crate::threshold::Search;
 use swelkie_protocol::Seed;
 use swelkie_protocol::diagnostic::{Diagnostic, Source, Spanned};
 
+use crate::cell::Cell;
+use crate::threshold::Search;
 use file::ExperimentFile;
 pub use file::{Block, SearchBlock, Values};
 use load::Loader;
 
 /// The default number of trials per cell.
 const DEFAULT_TRIALS: u64 = 10_000;
+
+/// The factor by which `--full` multiplies the number of trials.
+const FULL_TRIALS_FACTOR: u64 = 10;
 
 /// A parsed experiment file. See the [module documentation](self).
 #[derive(Clone, Debug)]
@@ -67,6 +71,7 @@ impl Experiment {
         let path = path.as_ref();
         let source = Source::new(&path.to_string_lossy(), text);
         let mut file: ExperimentFile = source.parse_toml()?;
+
         let mut default_block = file.defaults;
         // Without other blocks, `[defaults]` is the only block of cells.
         if file.cells.is_empty() && file.threshold.is_empty() {
@@ -75,6 +80,7 @@ impl Experiment {
         }
         let defaults = default_block.map(Spanned::into_inner).unwrap_or_default();
         let loader = Loader::new(path, source, defaults);
+
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         Ok(Experiment {
             title: file.title.unwrap_or_else(|| name.to_string()),
@@ -83,8 +89,8 @@ impl Experiment {
             source: file.source,
             trials: file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get),
             seed: Seed(file.seed),
-            cells: loader.cells(&file.cells)?,
-            searches: loader.searches(&file.threshold)?,
+            cells: expand::cells(&loader, &file.cells)?,
+            searches: expand::searches(&loader, &file.threshold)?,
         })
     }
 
@@ -107,7 +113,7 @@ impl Experiment {
             trials: 0,
             seed: Seed(0),
             cells: Vec::new(),
-            searches: Loader::default().searches(&[Spanned::new(0..0, block)])?,
+            searches: expand::searches(&Loader::default(), &[Spanned::new(0..0, block)])?,
         })
     }
 
@@ -122,6 +128,3 @@ impl Experiment {
         }
     }
 }
-
-/// The factor by which `--full` multiplies the number of trials.
-const FULL_TRIALS_FACTOR: u64 = 10;

@@ -9,6 +9,7 @@
 //! A cell is never split, and its trials depend only on the cell. The merged results are therefore
 //! identical to those of an unsharded run.
 
+use std::cmp::Reverse;
 use std::fmt;
 use std::str::FromStr;
 
@@ -44,8 +45,11 @@ impl Shard {
     #[must_use]
     pub fn assign(cells: &[Cell], count: usize) -> Vec<Shard> {
         let mut by_cost: Vec<usize> = (0..cells.len()).collect();
-        let cost = |cell: &Cell| u64::from(cell.nodes) * u64::from(cell.broadcasts);
-        by_cost.sort_by_key(|&cell_index| std::cmp::Reverse(cost(&cells[cell_index])));
+        by_cost.sort_by_key(|&cell_index| {
+            let cell = &cells[cell_index];
+            Reverse(u64::from(cell.nodes) * u64::from(cell.broadcasts))
+        });
+
         let mut shards = vec![Shard { count, index: 1 }; cells.len()];
         for (rank, cell_index) in by_cost.into_iter().enumerate() {
             let offset = rank % count;
@@ -59,8 +63,9 @@ impl Shard {
     #[must_use]
     pub fn select(self, cells: Vec<Cell>) -> Vec<Cell> {
         let shards = Shard::assign(&cells, self.count);
-        let assigned = cells.into_iter().zip(shards);
-        assigned
+        cells
+            .into_iter()
+            .zip(shards)
             .filter_map(|(cell, shard)| (shard == self).then_some(cell))
             .collect()
     }
@@ -82,14 +87,17 @@ impl FromStr for Shard {
     type Err = ParseShardError;
 
     fn from_str(text: &str) -> Result<Shard, ParseShardError> {
-        let shard = text.split_once('/').and_then(|(index, count)| {
-            let (index, count) = (index.parse().ok()?, count.parse().ok()?);
-            (1..=count)
-                .contains(&index)
-                .then_some(Shard { count, index })
-        });
-        shard.ok_or_else(|| ParseShardError(text.to_owned()))
+        parse_shard(text).ok_or_else(|| ParseShardError(text.to_owned()))
     }
+}
+
+fn parse_shard(text: &str) -> Option<Shard> {
+    let (index, count) = text.split_once('/')?;
+    let shard = Shard {
+        count: count.parse().ok()?,
+        index: index.parse().ok()?,
+    };
+    (1..=shard.count).contains(&shard.index).then_some(shard)
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ experiments! {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{}; to run a file, use `swelkie lab FILE`",
-    unknown("experiment", .0, FILES.iter().map(|file| file.0).chain(["all"]))
+    unknown("experiment", .0, FILES.iter().map(|(name, _)| *name).chain(["all"]))
 )]
 pub struct UnknownExperiment(String);
 
@@ -43,8 +43,10 @@ pub fn list() -> impl Iterator<Item = (&'static str, String)> {
 /// # Errors
 /// Returns an error if there is no such experiment.
 pub fn find(name: &str) -> Result<Experiment, UnknownExperiment> {
-    let file = FILES.iter().find(|file| file.0 == name);
-    file.map(parse)
+    FILES
+        .iter()
+        .find(|(shipped, _)| *shipped == name)
+        .map(parse)
         .ok_or_else(|| UnknownExperiment(name.to_owned()))
 }
 

@@ -3,15 +3,17 @@
 //! Results are keyed by their inputs. Repeating an interrupted command therefore resumes it, and
 //! editing an experiment reruns only the cells that changed. A truncated last line is discarded.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::result::{CellResult, VERSION};
 use crate::threshold::Threshold;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 /// A result that can be stored in a [`ResultStore`].
 pub trait Record: Serialize + DeserializeOwned {
@@ -62,20 +64,18 @@ impl<R: Record> ResultStore<R> {
     /// version.
     pub fn open(directory: &Path) -> io::Result<ResultStore<R>> {
         let path = directory.join(R::FILE);
-        let with_context = |error: io::Error| {
-            let display = path.display();
-            let text = format!(
-                "cannot store results in {display}: {error}; choose another directory with --out"
+        let (mut file, text) = open_and_read(directory, &path).map_err(|error| {
+            let message = format!(
+                "cannot store results in {}: {error}; choose another directory with --out",
+                path.display()
             );
-            io::Error::new(error.kind(), text)
-        };
-        std::fs::create_dir_all(directory).map_err(with_context)?;
-        let mut options = OpenOptions::new();
-        options.read(true).append(true).create(true);
-        let mut file = options.open(&path).map_err(with_context)?;
-        let mut text = Vec::new();
-        file.read_to_end(&mut text).map_err(with_context)?;
-        let (results, complete_len) = parse(&path, &text)?;
+            io::Error::new(error.kind(), message)
+        })?;
+
+        let results = parse(&path, &text)?;
+
+        // Discard the line that an interrupted run left incomplete.
+        let complete_len = complete_lines_len(&text);
         if complete_len < text.len() {
             file.set_len(complete_len as u64)?;
             file.seek(SeekFrom::End(0))?;
@@ -88,11 +88,11 @@ impl<R: Record> ResultStore<R> {
     /// # Errors
     /// Returns an error if the file cannot be read, is malformed, or has a newer version.
     pub fn read(directory: &Path) -> io::Result<BTreeMap<String, R>> {
-        let path: PathBuf = directory.join(R::FILE);
+        let path = directory.join(R::FILE);
         let text = std::fs::read(&path).map_err(|error| {
             io::Error::new(error.kind(), format!("{}: {error}", path.display()))
         })?;
-        parse(&path, &text).map(|(results, _)| results)
+        parse(&path, &text)
     }
 
     /// Returns the result for `key`, if it existed when the store was opened.
@@ -112,46 +112,68 @@ impl<R: Record> ResultStore<R> {
     }
 }
 
-/// Parses a result file. Returns the last result for each key, and the length in bytes of the
-/// complete lines. Results of older versions are skipped.
-///
-/// An incomplete last line must look like the start of a result. Otherwise the file may belong to
-/// another program and must not be truncated.
-fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<(BTreeMap<String, R>, usize)> {
-    let complete_len = text.iter().rposition(|&byte| byte == b'\n');
-    let complete_len = complete_len.map_or(0, |index| index + 1);
-    let incomplete = &text[complete_len..];
-    let is_partial_result =
-        incomplete.starts_with(RESULT_PREFIX) || RESULT_PREFIX.starts_with(incomplete);
-    let lines = if is_partial_result {
-        &text[..complete_len]
-    } else {
-        text
-    };
+/// Opens `path` in `directory` for appending, creates both if necessary, and reads the file.
+fn open_and_read(directory: &Path, path: &Path) -> io::Result<(File, Vec<u8>)> {
+    std::fs::create_dir_all(directory)?;
+    let mut file = OpenOptions::new()
+        .read(true)
+        .append(true)
+        .create(true)
+        .open(path)?;
+    let mut text = Vec::new();
+    file.read_to_end(&mut text)?;
+    Ok((file, text))
+}
+
+/// Returns the length of `text` up to and including its last newline.
+fn complete_lines_len(text: &[u8]) -> usize {
+    text.iter()
+        .rposition(|&byte| byte == b'\n')
+        .map_or(0, |index| index + 1)
+}
+
+/// Parses a result file and returns the last result for each key.
+fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<BTreeMap<String, R>> {
+    // An incomplete last line is ignored only if it looks like the start of a result. Otherwise the
+    // file may belong to another program and must not be truncated.
+    let (complete, rest) = text.split_at(complete_lines_len(text));
+    let is_partial_result = rest.starts_with(RESULT_PREFIX) || RESULT_PREFIX.starts_with(rest);
+    let lines = if is_partial_result { complete } else { text };
+
     let mut results = BTreeMap::new();
     for (number, line) in (1..).zip(lines.split(|&byte| byte == b'\n')) {
         if line.is_empty() {
             continue;
         }
-        let line_error = |problem: String| {
-            let display = path.display();
+        let parsed = parse_line::<R>(line).map_err(|problem| {
             io::Error::other(format!(
-                "{display}: line {number} {problem}; move the file or choose another \
-                 directory with --out"
+                "{}: line {number} {problem}; move the file or choose another directory with --out",
+                path.display()
             ))
-        };
-        let malformed = |error| line_error(format!("is not a lab result: {error}"));
-        // Read the version first, because other versions may have different fields.
-        let Versioned { version } = serde_json::from_slice(line).map_err(malformed)?;
-        if version > VERSION {
-            return Err(line_error(format!(
-                "has version {version}, but this program writes version {VERSION}"
-            )));
-        }
-        if version == VERSION {
-            let result: R = serde_json::from_slice(line).map_err(malformed)?;
+        })?;
+        if let Some(result) = parsed {
             results.insert(result.key().to_owned(), result);
         }
     }
-    Ok((results, complete_len))
+    Ok(results)
+}
+
+/// A problem with one line of a result file.
+#[derive(Debug, thiserror::Error)]
+enum LineError {
+    #[error("is not a lab result: {0}")]
+    Malformed(#[from] serde_json::Error),
+    #[error("has version {0}, but this program writes version {VERSION}")]
+    NewerVersion(u32),
+}
+
+/// Parses one result. Returns `None` if it has an older version, which cannot be reused.
+fn parse_line<R: Record>(line: &[u8]) -> Result<Option<R>, LineError> {
+    // Read the version first, because other versions may have different fields.
+    let Versioned { version } = serde_json::from_slice(line)?;
+    match version.cmp(&VERSION) {
+        Ordering::Less => Ok(None),
+        Ordering::Equal => Ok(Some(serde_json::from_slice(line)?)),
+        Ordering::Greater => Err(LineError::NewerVersion(version)),
+    }
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::io::{self, Write};
 
+use crate::Milestone;
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::Metric;
@@ -15,29 +16,29 @@ use crate::threshold::{Candidates, Threshold};
 /// partial-coverage metrics are added, because they are more informative.
 #[must_use]
 pub fn default_metrics(results: &[CellResult]) -> Vec<Metric> {
-    let any = |metric: Metric, predicate: fn(f64) -> bool| {
-        let estimates = results
-            .iter()
-            .map(|cell| cell.estimate(metric, Confidence::P95));
-        estimates
-            .flatten()
-            .any(|estimate| predicate(estimate.value))
-    };
-    let often_partial = any(Metric::Reached(3), |fraction| fraction < 0.5);
-    let metrics = [
-        (Metric::Reached(3), true),
-        (Metric::Reached(0), often_partial),
-        (Metric::Coverage, often_partial),
-        (Metric::Rounds(3), any(Metric::Rounds(3), |_| true)),
-        (Metric::MessagesPerNode, true),
-        (Metric::BytesPerBroadcast, true),
-        (
-            Metric::Rejected,
-            any(Metric::Rejected, |fraction| fraction > 0.0),
-        ),
-    ];
-    let selected = metrics.into_iter().filter(|metric| metric.1);
-    selected.map(|metric| metric.0).collect()
+    let reached_all = Metric::Reached(Milestone::P100);
+    let rounds = Metric::Rounds(Milestone::P100);
+
+    let mut metrics = vec![reached_all];
+    if measured_values(results, reached_all).any(|fraction| fraction < 0.5) {
+        metrics.extend([Metric::Reached(Milestone::P50), Metric::Coverage]);
+    }
+    if measured_values(results, rounds).next().is_some() {
+        metrics.push(rounds);
+    }
+    metrics.extend([Metric::MessagesPerNode, Metric::BytesPerBroadcast]);
+    if measured_values(results, Metric::Rejected).any(|fraction| fraction > 0.0) {
+        metrics.push(Metric::Rejected);
+    }
+    metrics
+}
+
+/// Iterates over the point estimates of `metric` in the cells that measured it.
+pub(super) fn measured_values(results: &[CellResult], metric: Metric) -> impl Iterator<Item = f64> {
+    results
+        .iter()
+        .filter_map(move |result| result.estimate(metric, Confidence::P95))
+        .map(|estimate| estimate.value)
 }
 
 /// The placeholder for a metric without data.
@@ -79,10 +80,14 @@ fn label_names<'a>(label_sets: impl Iterator<Item = &'a Labels>) -> Vec<String> 
 
 /// Returns the value for each of `names`, or an empty string if `labels` lacks it.
 fn label_values(names: &[String], labels: &Labels) -> Vec<String> {
-    let value = |name: &String| labels.iter().find(|label| label.0 == *name);
-    let values = names.iter().map(|name| value(name).map(|label| &label.1));
-    values
-        .map(|value| value.cloned().unwrap_or_default())
+    names
+        .iter()
+        .map(
+            |name| match labels.iter().find(|(label, _)| label == name) {
+                Some((_, value)) => value.clone(),
+                None => String::new(),
+            },
+        )
         .collect()
 }
 
@@ -97,19 +102,22 @@ pub fn metrics(results: &[CellResult], metrics: &[Metric]) -> Table {
     let mut headers = names.clone();
     headers.extend(metrics.iter().map(Metric::to_string));
     headers.push("trials".to_owned());
-    let row = |result: &CellResult| {
+
+    let mut rows = Vec::new();
+    for result in results {
         let mut row = label_values(&names, &result.labels);
-        row.extend(metrics.iter().map(|&metric| {
-            let estimate = result.estimate(metric, Confidence::P95);
-            estimate.map_or(NO_DATA.to_owned(), |estimate| {
-                format_estimate(metric, &estimate)
-            })
-        }));
+        for &metric in metrics {
+            row.push(match result.estimate(metric, Confidence::P95) {
+                Some(estimate) => format_estimate(metric, &estimate),
+                None => NO_DATA.to_owned(),
+            });
+        }
         row.push(result.trials().to_string());
-        row
-    };
+        rows.push(row);
+    }
+
     Table {
-        rows: results.iter().map(row).collect(),
+        rows,
         headers,
         text_columns: names.len(),
     }
@@ -138,6 +146,7 @@ pub fn comparisons(results: &[CellResult]) -> Table {
         "trials",
         "",
     ]));
+
     let mut rows = Vec::new();
     for result in results {
         for comparison in result.comparisons() {
@@ -145,7 +154,7 @@ pub fn comparisons(results: &[CellResult]) -> Table {
             let mut row = label_values(&names, &result.labels);
             row.extend([
                 comparison.metric.to_string(),
-                comparison.expected.clone(),
+                comparison.expected.to_string(),
                 estimate.map_or(NO_DATA.to_owned(), ToString::to_string),
                 result.trials().to_string(),
                 verdict(&comparison.agreement),
@@ -153,6 +162,7 @@ pub fn comparisons(results: &[CellResult]) -> Table {
             rows.push(row);
         }
     }
+
     Table {
         rows,
         headers,
@@ -181,43 +191,57 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
         .map(|threshold| threshold.parameter.as_str())
         .collect();
     parameters.dedup();
+
     let mut headers = names.clone();
     headers.extend(owned(["nodes", "target"]));
     headers.push(parameters.join(" or "));
-    headers.extend(owned(["% of peers", "P(reached-all)", "theory"]));
-    headers.push("trials".to_owned());
+    headers.extend(owned(["% of peers", "P(reached-all)", "theory", "trials"]));
     if has_expectations {
         headers.extend(owned(["expected", ""]));
     }
-    let row = |threshold: &Threshold| {
+
+    let mut rows = Vec::new();
+    for threshold in thresholds {
         let mut row = label_values(&names, &threshold.labels);
-        let value = |value: f64| match threshold.candidates {
-            Candidates::Counts(_) => value.to_string(),
-            Candidates::Fractions(_) => format_significant(value, 4),
-        };
-        let percent =
-            |value: f64| format_significant(threshold.fraction_of_peers(value) * 100.0, 3) + "%";
-        let estimate = threshold.upper_bound_estimate();
-        row.extend([
-            threshold.nodes.to_string(),
-            threshold.target.to_string(),
-            threshold.to_string(),
-            threshold.values()[1].map_or(NO_DATA.to_owned(), percent),
-            estimate.map_or(NO_DATA.to_owned(), |estimate| estimate.to_string()),
-            threshold.theory.map_or(NO_DATA.to_owned(), value),
-            threshold.trials.to_string(),
-        ]);
+        row.extend(threshold_columns(threshold));
         if has_expectations {
-            row.push(threshold.expect.clone().unwrap_or_default());
+            row.push(format_optional(threshold.expect.as_ref()));
             row.push(threshold.check().as_ref().map_or(String::new(), verdict));
         }
-        row
-    };
+        rows.push(row);
+    }
+
     Table {
-        rows: thresholds.iter().map(row).collect(),
+        rows,
         headers,
         text_columns: names.len(),
     }
+}
+
+/// Formats the columns from `nodes` to `trials` of the table of thresholds.
+fn threshold_columns(threshold: &Threshold) -> [String; 7] {
+    let [_, upper_bound] = threshold.values();
+    let percent_of_peers = upper_bound.map(|value| {
+        let percent = threshold.fraction_of_peers(value) * 100.0;
+        format!("{}%", format_significant(percent, 3))
+    });
+    let reached_all = threshold
+        .upper_bound_estimate()
+        .map(|estimate| estimate.to_string());
+    let theory = threshold.theory.map(|value| match threshold.candidates {
+        Candidates::Counts(_) => value.to_string(),
+        Candidates::Fractions(_) => format_significant(value, 4),
+    });
+
+    [
+        threshold.nodes.to_string(),
+        threshold.target.to_string(),
+        threshold.to_string(),
+        percent_of_peers.unwrap_or_else(|| NO_DATA.to_owned()),
+        reached_all.unwrap_or_else(|| NO_DATA.to_owned()),
+        theory.unwrap_or_else(|| NO_DATA.to_owned()),
+        threshold.trials.to_string(),
+    ]
 }
 
 /// Writes all metrics as CSV, with one row per cell and metric, and one column per condition.
@@ -229,21 +253,18 @@ pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
     let mut csv = csv::Writer::from_writer(out);
     let headers = owned(["metric", "value", "low", "high", "trials"]);
     csv.write_record(names.iter().chain(&headers))?;
+
     for result in results {
         for metric in Metric::all() {
             let Some(estimate) = result.estimate(metric, Confidence::P95) else {
                 continue;
             };
-            let finite = |bound: f64| Some(bound).filter(|bound| bound.is_finite());
-            let interval = estimate.interval;
             let mut row = label_values(&names, &result.conditions);
-            row.push(metric.to_string());
             row.extend([
+                metric.to_string(),
                 estimate.value.to_string(),
-                format_optional(finite(interval.low)),
-            ]);
-            row.extend([
-                format_optional(finite(interval.high)),
+                format_bound(estimate.interval.low),
+                format_bound(estimate.interval.high),
                 estimate.trials.to_string(),
             ]);
             csv.write_record(row)?;
@@ -252,7 +273,16 @@ pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
     csv.flush()
 }
 
-fn format_optional(value: Option<f64>) -> String {
+/// Formats a bound of an interval for CSV. An infinite bound is an empty field.
+fn format_bound(bound: f64) -> String {
+    if bound.is_finite() {
+        bound.to_string()
+    } else {
+        String::new()
+    }
+}
+
+fn format_optional(value: Option<impl ToString>) -> String {
     value.map_or(String::new(), |value| value.to_string())
 }
 
@@ -273,8 +303,12 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         "theory",
         "trials",
     ])?;
+
     for threshold in thresholds {
         let [low, high] = threshold.values();
+        let reached_all = threshold
+            .upper_bound_estimate()
+            .map(|estimate| estimate.value);
         csv.write_record([
             threshold.strategy.clone(),
             threshold.parameter.clone(),
@@ -282,11 +316,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
             threshold.target.to_string(),
             format_optional(low),
             format_optional(high),
-            format_optional(
-                threshold
-                    .upper_bound_estimate()
-                    .map(|estimate| estimate.value),
-            ),
+            format_optional(reached_all),
             format_optional(threshold.theory),
             threshold.trials.to_string(),
         ])?;

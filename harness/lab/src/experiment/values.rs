@@ -1,5 +1,6 @@
 //! Parsing of one combination of values into a [`Cell`].
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,13 +14,17 @@ use swelkie_workloads::topology::{self, Shape, Topology};
 
 use super::load::Loader;
 use super::matrix::Combination;
-use crate::cell::{Cell, CellError, CellTopology, node_ids};
+use crate::cell::{Cell, CellError, CellTopology, ClockMode, ScheduleFile, Until, node_ids};
 use crate::{Adjacency, Origin};
 
 /// The maximum number of nodes, and of broadcasts, in a trial.
 const MAX_COUNT: u32 = 10_000_000;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
+
+const DEFAULT_NODES: u32 = 25;
+const DEFAULT_BROADCAST_INTERVAL: Duration = Duration::from_millis(10);
+const DEFAULT_HORIZON: Duration = Duration::from_secs(600);
 
 /// A parser for one combination of a block. Its errors point at the offending value.
 pub(crate) struct CellParser<'a> {
@@ -40,35 +45,37 @@ impl<'a> CellParser<'a> {
 
     /// Parses the values into a cell without labels or expected values.
     pub(super) fn cell(&self) -> Result<Cell, Diagnostic> {
-        let nodes = self.count("nodes")?.unwrap_or(25);
-        let latency = self.quantity("latency", |text| Latency::parse(text, Some(Unit::Millis)))?;
-        let latency = latency.unwrap_or(Latency::constant(MILLISECOND));
+        let nodes = self.count("nodes")?.unwrap_or(DEFAULT_NODES);
+        let latency = self
+            .quantity("latency", |text| Latency::parse(text, Some(Unit::Millis)))?
+            .unwrap_or(Latency::constant(MILLISECOND));
         // By default, a round is one hop.
         let hop = match latency.mean {
             Duration::ZERO => MILLISECOND,
             mean => mean,
         };
+
         Ok(Cell {
             strategy: self.strategy()?,
             nodes,
             topology: self.topology(nodes)?,
             latency,
-            synchronized: self.choice("clocks", ["unsynchronized", "synchronized"])?
-                == "synchronized",
+            clocks: self.choice("clocks", ClockMode::Unsynchronized, ClockMode::Synchronized)?,
             loss: self.fraction("loss")?,
             immune: self.fraction("immune")?,
             immune_hubs: self.fraction("immune-hubs")?,
             uplink: self.quantity("uplink", parse_rate)?,
-            payload: (self.quantity("payload", parse_size)?)
-                .map_or(0, |size| u32::try_from(size).unwrap_or(u32::MAX)),
+            payload: self.payload()?,
             faults: self.faults()?,
             origin: self.origin(nodes)?,
             broadcasts: self.count("broadcasts")?.unwrap_or(1),
-            every: self.duration("every")?.unwrap_or(10 * MILLISECOND),
+            every: self
+                .duration("every")?
+                .unwrap_or(DEFAULT_BROADCAST_INTERVAL),
             start: self.duration("start")?.unwrap_or_default(),
-            until_reached_all: self.choice("until", ["quiescent", "reached-all"])? == "reached-all",
+            until: self.choice("until", Until::Quiescent, Until::ReachedAll)?,
             idle: self.duration("idle")?,
-            horizon: (self.duration("horizon")?).unwrap_or(Duration::from_secs(600)),
+            horizon: self.duration("horizon")?.unwrap_or(DEFAULT_HORIZON),
             round: self.duration("round")?.unwrap_or(hop),
             full: false,
             labels: Vec::new(),
@@ -103,7 +110,9 @@ impl<'a> CellParser<'a> {
             return self.loader.error(self.block.clone(), message);
         };
         let hint = self.loader.inheritance_hint(&value.span(), &self.block);
-        (self.loader.error(value.span(), message)).with_suggestion(hint)
+        self.loader
+            .error(value.span(), message)
+            .with_suggestion(hint)
     }
 
     /// Creates an error that says what was expected instead of the value of `key`.
@@ -121,18 +130,22 @@ impl<'a> CellParser<'a> {
         }
     }
 
-    /// Parses one of two keywords. The first is the default.
-    fn choice(
-        &self,
-        key: &str,
-        keywords @ [first, second]: [&'a str; 2],
-    ) -> Result<&'a str, Diagnostic> {
-        let value = self.get(key).unwrap_or(first);
-        if !keywords.contains(&value) {
+    /// Parses the keyword of one of two choices.
+    fn choice<T: Display>(&self, key: &str, default: T, alternative: T) -> Result<T, Diagnostic> {
+        let Some(value) = self.get(key) else {
+            return Ok(default);
+        };
+
+        let first = default.to_string();
+        let second = alternative.to_string();
+        if value == first {
+            Ok(default)
+        } else if value == second {
+            Ok(alternative)
+        } else {
             let error = self.invalid(key, &format!("`{first}` or `{second}`"));
-            return Err(error.with_suggestion(did_you_mean(value, keywords)));
+            Err(error.with_suggestion(did_you_mean(value, [first.as_str(), second.as_str()])))
         }
-        Ok(value)
     }
 
     fn quantity<T>(
@@ -157,20 +170,26 @@ impl<'a> CellParser<'a> {
         Ok(fraction.unwrap_or(0.0))
     }
 
+    fn payload(&self) -> Result<u32, Diagnostic> {
+        let size = self.quantity("payload", parse_size)?.unwrap_or(0);
+        Ok(u32::try_from(size).unwrap_or(u32::MAX))
+    }
+
     /// Returns the strategy with each `{name}` replaced by the value of that variable.
     fn strategy(&self) -> Result<String, Diagnostic> {
-        let error = |message: &str| self.error("strategy", message);
-        let mut rest = self.get("strategy").ok_or_else(|| {
-            error("missing key `strategy`").with_help("add one, such as `strategy = \"flood\"`")
-        })?;
+        let Some(mut rest) = self.get("strategy") else {
+            let error = self.error("strategy", "missing key `strategy`");
+            return Err(error.with_help("add one, such as `strategy = \"flood\"`"));
+        };
+
         let mut strategy = String::new();
-        while let Some((before, after)) = rest.split_once('{') {
-            let (name, after) = after
-                .split_once('}')
-                .ok_or_else(|| error("unclosed `{` in the strategy"))?;
-            let value = self
-                .get(name)
-                .ok_or_else(|| error(&format!("`{name}` is not defined under `vary`")))?;
+        while let Some((before, opened)) = rest.split_once('{') {
+            let Some((name, after)) = opened.split_once('}') else {
+                return Err(self.error("strategy", "unclosed `{` in the strategy"));
+            };
+            let Some(value) = self.get(name) else {
+                return Err(self.error("strategy", format!("`{name}` is not defined under `vary`")));
+            };
             strategy.extend([before, value]);
             rest = after;
         }
@@ -197,6 +216,7 @@ impl<'a> CellParser<'a> {
             let shape = name.parse::<Shape>().map(CellTopology::Shape);
             return shape.map_err(|error| self.error("topology", error.to_string()));
         }
+
         let text = self.read("topology", name)?;
         let graph = Topology::from_json(&text, &node_ids(nodes)).map_err(|error| {
             let message = format!("the topology {name} does not fit {nodes} nodes: {error}");
@@ -209,13 +229,16 @@ impl<'a> CellParser<'a> {
         })
     }
 
-    fn faults(&self) -> Result<Option<(String, Arc<faults::ScheduleSpec>)>, Diagnostic> {
+    fn faults(&self) -> Result<Option<ScheduleFile>, Diagnostic> {
         let Some(name) = self.get("faults").filter(|&name| name != "none") else {
             return Ok(None);
         };
         let text = self.read("faults", name)?;
         let schedule = faults::parse(&self.loader.path(name).to_string_lossy(), &text)?;
-        Ok(Some((name.to_owned(), Arc::new(schedule))))
+        Ok(Some(ScheduleFile {
+            name: name.to_owned(),
+            spec: Arc::new(schedule),
+        }))
     }
 
     /// Reads the file `name`, which is the value of `key`.

@@ -14,6 +14,13 @@ use statrs::function::gamma::ln_gamma;
 #[cfg(test)]
 mod tests;
 
+/// The relative precision of the bounds of a proportion's interval.
+const BISECTION_PRECISION: f64 = 1e-12;
+
+/// The degrees of freedom from which the normal quantile replaces Student's t. The two are then
+/// practically equal, and the t quantile is slow to compute.
+const NORMAL_DEGREES_OF_FREEDOM: f64 = 1000.0;
+
 /// A confidence level, stored as α: the probability that an interval misses the true value.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Confidence(pub f64);
@@ -112,9 +119,12 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
     if successes == 0 {
         return 0.0;
     }
-    let (mut low, mut high) = (0.0, successes as f64 / trials as f64);
+
+    // The probability grows with `p`, so bisect between zero and the observed fraction.
     let ln_at_least = ln_at_least(successes, trials);
-    while high - low > 1e-12 * high {
+    let mut low = 0.0;
+    let mut high = successes as f64 / trials as f64;
+    while high - low > BISECTION_PRECISION * high {
         let middle = f64::midpoint(low, high);
         if ln_at_least(middle) < tail.ln() {
             low = middle;
@@ -127,33 +137,51 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
 
 /// Returns a function from `p` to the log probability of at least `successes` successes. It is
 /// valid for `p` below `successes / trials`.
-///
-/// Evaluates the continued fraction of the incomplete beta function (DLMF 8.17.22) with Lentz's
-/// method. The library implementation stops after a fixed number of steps, which is too few for
-/// large trial counts.
 fn ln_at_least(successes: u64, trials: u64) -> impl Fn(f64) -> f64 {
-    let (a, b) = (successes as f64, (trials - successes) as f64 + 1.0);
-    let beta = ln_gamma(a) + ln_gamma(b) - ln_gamma(a + b);
+    let a = successes as f64;
+    let b = (trials - successes) as f64 + 1.0;
+    let ln_beta = ln_gamma(a) + ln_gamma(b) - ln_gamma(a + b);
     move |p| {
-        let away_from_zero = |x: f64| if x.abs() < 1e-300 { 1e-300 } else { x };
-        let mut c = 1.0;
-        let mut d = 1.0 / away_from_zero(1.0 - (a + b) * p / (a + 1.0));
-        let mut fraction = d;
-        for m in (1..1_000_000).map(f64::from) {
-            let even = m * (b - m) * p / ((a + 2.0 * m - 1.0) * (a + 2.0 * m));
-            let odd = -(a + m) * (a + b + m) * p / ((a + 2.0 * m) * (a + 2.0 * m + 1.0));
-            let before = fraction;
-            for coefficient in [even, odd] {
-                d = 1.0 / away_from_zero(1.0 + coefficient * d);
-                c = away_from_zero(1.0 + coefficient / c);
-                fraction *= c * d;
-            }
-            if (fraction / before - 1.0).abs() < 1e-14 {
-                break;
-            }
-        }
-        a * p.ln() + b * (-p).ln_1p() - a.ln() - beta + fraction.ln()
+        let fraction = beta_continued_fraction(a, b, p);
+        a * p.ln() + b * (-p).ln_1p() - a.ln() - ln_beta + fraction.ln()
     }
+}
+
+/// Evaluates the continued fraction of the incomplete beta function Iₚ(a, b) (DLMF 8.17.22) with
+/// Lentz's method.
+///
+/// The implementation in `statrs` stops after a fixed number of steps, which is too few for large
+/// trial counts.
+fn beta_continued_fraction(a: f64, b: f64, p: f64) -> f64 {
+    const MAX_STEPS: i32 = 1_000_000;
+    const PRECISION: f64 = 1e-14;
+
+    // The ratios between successive numerators and denominators of the convergents.
+    let mut numerator_ratio = 1.0;
+    let mut denominator_ratio = 1.0 / away_from_zero(1.0 - (a + b) * p / (a + 1.0));
+    let mut fraction = denominator_ratio;
+
+    for m in (1..MAX_STEPS).map(f64::from) {
+        let even = m * (b - m) * p / ((a + 2.0 * m - 1.0) * (a + 2.0 * m));
+        let odd = -(a + m) * (a + b + m) * p / ((a + 2.0 * m) * (a + 2.0 * m + 1.0));
+
+        let previous = fraction;
+        for coefficient in [even, odd] {
+            denominator_ratio = 1.0 / away_from_zero(1.0 + coefficient * denominator_ratio);
+            numerator_ratio = away_from_zero(1.0 + coefficient / numerator_ratio);
+            fraction *= numerator_ratio * denominator_ratio;
+        }
+        if (fraction / previous - 1.0).abs() < PRECISION {
+            break;
+        }
+    }
+    fraction
+}
+
+/// Replaces a value that is too close to zero to divide by.
+fn away_from_zero(value: f64) -> f64 {
+    const TINY: f64 = 1e-300;
+    if value.abs() < TINY { TINY } else { value }
 }
 
 /// The count, sum and sum of squares of an integer sample.
@@ -204,14 +232,18 @@ impl Moments {
         if count < 2 {
             return None;
         }
+
         // Center the squares on the integer part of the mean in exact arithmetic, which avoids
         // catastrophic cancellation. Intermediate sums may wrap, but the result does not.
-        let (floor_mean, remainder) = (self.sum.div_euclid(count), self.sum.rem_euclid(count));
+        let floor_mean = self.sum.div_euclid(count);
         let squares = self.squares.cast_signed();
         let centered_squares = squares
             .wrapping_sub(floor_mean.wrapping_mul(self.sum).wrapping_mul(2))
             .wrapping_add(floor_mean.wrapping_mul(floor_mean).wrapping_mul(count));
-        let (count, remainder) = (self.count as f64, remainder as f64);
+
+        // Correct for the fractional part of the mean, `remainder / count`.
+        let remainder = self.sum.rem_euclid(count) as f64;
+        let count = self.count as f64;
         Some((centered_squares as f64 - remainder * (remainder / count)) / (count - 1.0))
     }
 
@@ -224,13 +256,17 @@ impl Moments {
         let Some(variance) = self.variance() else {
             return Interval::UNBOUNDED;
         };
-        let (mean, degrees_of_freedom) = (self.mean(), self.count as f64 - 1.0);
-        // With many trials, the t quantile is slow to compute and practically equals the normal
-        // one.
+
+        let degrees_of_freedom = self.count as f64 - 1.0;
+        let probability = 1.0 - alpha / 2.0;
         let quantile = match StudentsT::new(0.0, 1.0, degrees_of_freedom) {
-            Ok(student) if degrees_of_freedom < 1000.0 => student.inverse_cdf(1.0 - alpha / 2.0),
-            _ => Normal::standard().inverse_cdf(1.0 - alpha / 2.0),
+            Ok(student) if degrees_of_freedom < NORMAL_DEGREES_OF_FREEDOM => {
+                student.inverse_cdf(probability)
+            }
+            _ => Normal::standard().inverse_cdf(probability),
         };
+
+        let mean = self.mean();
         let half_width = quantile * (variance.max(0.0) / self.count as f64).sqrt();
         Interval {
             low: mean - half_width,

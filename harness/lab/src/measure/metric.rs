@@ -6,16 +6,14 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::unknown;
 
-use crate::COVERAGE_PERCENTS;
+use crate::Milestone;
 
 /// A quantity that is estimated from the trials of a cell.
-///
-/// The `usize` in a variant is an index into [`COVERAGE_PERCENTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub enum Metric {
     /// The fraction of trials in which every rumor ended with at least this coverage.
-    Reached(usize),
+    Reached(Milestone),
     /// The fraction of broadcasts that no node accepted.
     Rejected,
     /// The fraction of nodes that had a rumor at the end.
@@ -23,9 +21,9 @@ pub enum Metric {
     /// The fraction of nodes that lacked a rumor at the end.
     Residue,
     /// Milliseconds until a rumor had this coverage, in the trials where it did.
-    Time(usize),
+    Time(Milestone),
     /// Rounds until a rumor had this coverage, in the trials where it did.
-    Rounds(usize),
+    Rounds(Milestone),
     /// Milliseconds until the last delivery.
     LastTime,
     /// Rounds until the last delivery.
@@ -51,22 +49,22 @@ pub enum Metric {
 /// All metrics with their names and descriptions, in display order.
 const METRICS: [(Metric, &str, &str); 25] = [
     (
-        Metric::Reached(3),
+        Metric::Reached(Milestone::P100),
         "reached-all",
         "fraction of trials that reached all nodes",
     ),
     (
-        Metric::Reached(2),
+        Metric::Reached(Milestone::P99),
         "reached-99",
         "fraction of trials that reached at least 99% of nodes",
     ),
     (
-        Metric::Reached(1),
+        Metric::Reached(Milestone::P90),
         "reached-90",
         "fraction of trials that reached at least 90% of nodes",
     ),
     (
-        Metric::Reached(0),
+        Metric::Reached(Milestone::P50),
         "reached-50",
         "fraction of trials that reached at least 50% of nodes",
     ),
@@ -81,19 +79,43 @@ const METRICS: [(Metric, &str, &str); 25] = [
         "residue",
         "fraction of nodes never reached",
     ),
-    (Metric::Time(0), "time-50", "ms until 50% coverage"),
-    (Metric::Time(1), "time-90", "ms until 90% coverage"),
-    (Metric::Time(2), "time-99", "ms until 99% coverage"),
     (
-        Metric::Time(3),
+        Metric::Time(Milestone::P50),
+        "time-50",
+        "ms until 50% coverage",
+    ),
+    (
+        Metric::Time(Milestone::P90),
+        "time-90",
+        "ms until 90% coverage",
+    ),
+    (
+        Metric::Time(Milestone::P99),
+        "time-99",
+        "ms until 99% coverage",
+    ),
+    (
+        Metric::Time(Milestone::P100),
         "time-100",
         "ms until full coverage, in trials that reached it",
     ),
-    (Metric::Rounds(0), "rounds-50", "rounds until 50% coverage"),
-    (Metric::Rounds(1), "rounds-90", "rounds until 90% coverage"),
-    (Metric::Rounds(2), "rounds-99", "rounds until 99% coverage"),
     (
-        Metric::Rounds(3),
+        Metric::Rounds(Milestone::P50),
+        "rounds-50",
+        "rounds until 50% coverage",
+    ),
+    (
+        Metric::Rounds(Milestone::P90),
+        "rounds-90",
+        "rounds until 90% coverage",
+    ),
+    (
+        Metric::Rounds(Milestone::P99),
+        "rounds-99",
+        "rounds until 99% coverage",
+    ),
+    (
+        Metric::Rounds(Milestone::P100),
         "rounds-100",
         "rounds until full coverage, in trials that reached it",
     ),
@@ -143,26 +165,29 @@ const METRICS: [(Metric, &str, &str); 25] = [
 
 impl Metric {
     /// Iterates over all metrics in display order.
-    pub fn all() -> impl Iterator<Item = Metric> {
-        debug_assert_eq!(COVERAGE_PERCENTS, [50, 90, 99, 100]);
-        METRICS.iter().map(|entry| entry.0)
+    pub fn all() -> impl Iterator<Item = Metric> + Clone {
+        METRICS.iter().map(|(metric, _, _)| *metric)
     }
 
     /// Returns the name used in files and tables.
     #[must_use]
     pub fn name(self) -> &'static str {
-        self.entry().1
+        let (_, name, _) = self.entry();
+        name
     }
 
     /// Returns a short description.
     #[must_use]
     pub fn description(self) -> &'static str {
-        self.entry().2
+        let (_, _, description) = self.entry();
+        description
     }
 
     fn entry(self) -> &'static (Metric, &'static str, &'static str) {
-        let entry = METRICS.iter().find(|entry| entry.0 == self);
-        entry.expect("every metric is in the table")
+        METRICS
+            .iter()
+            .find(|(metric, _, _)| *metric == self)
+            .expect("every metric is in the table")
     }
 }
 
@@ -188,16 +213,15 @@ impl TryFrom<String> for Metric {
 
 /// A name that no [`Metric`] has.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", unknown("metric", .0, METRICS.iter().map(|entry| entry.1)))]
+#[error("{}", unknown("metric", .0, Metric::all().map(Metric::name)))]
 pub struct UnknownMetric(String);
 
 impl FromStr for Metric {
     type Err = UnknownMetric;
 
     fn from_str(name: &str) -> Result<Metric, UnknownMetric> {
-        let found = METRICS.iter().find(|entry| entry.1 == name);
-        found
-            .map(|entry| entry.0)
+        Metric::all()
+            .find(|metric| metric.name() == name)
             .ok_or_else(|| UnknownMetric(name.to_owned()))
     }
 }

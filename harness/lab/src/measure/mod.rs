@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::estimate::Estimate;
 use super::interval::{Confidence, Interval, Moments, Proportion};
-use super::{COVERAGE_PERCENTS, EndReason, Trial};
+use super::{EndReason, Milestone, Trial};
 
 pub use metric::{Metric, UnknownMetric};
 
@@ -22,7 +22,19 @@ const BILLION: f64 = 1e9;
 /// Ratios, which may be large, are recorded in millionths.
 const MILLION: f64 = 1e6;
 
-/// An index into [`Measurements::sums`].
+/// Times are recorded in nanoseconds, and reported in milliseconds.
+const MILLIS_PER_NANO: f64 = 1e-6;
+
+/// The measurements that a trial takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// Coverage, times and message counts.
+    Basic,
+    /// Also hops, bytes and load, which slow a trial down.
+    Full,
+}
+
+/// A per-trial value that is summed over trials.
 #[derive(Clone, Copy)]
 enum Sum {
     /// The fraction of broadcasts that no node accepted.
@@ -38,12 +50,30 @@ enum Sum {
     Bytes,
     Redundancy,
     Load,
-    /// The first of one entry per [`COVERAGE_PERCENTS`]: the nanoseconds until that coverage, in
-    /// the trials that reached it.
-    Time,
+    /// Nanoseconds until a milestone, in the trials that reached it.
+    Time(Milestone),
 }
 
-const SUMS: usize = Sum::Time as usize + COVERAGE_PERCENTS.len();
+impl Sum {
+    const COUNT: usize = Sum::Time(Milestone::P100).index() + 1;
+
+    /// Returns the position in [`Measurements::sums`], which is part of the stored format.
+    const fn index(self) -> usize {
+        match self {
+            Sum::Rejected => 0,
+            Sum::Coverage => 1,
+            Sum::LastDelivery => 2,
+            Sum::Hops => 3,
+            Sum::Sent => 4,
+            Sum::RumorMessages => 5,
+            Sum::Copies => 6,
+            Sum::Bytes => 7,
+            Sum::Redundancy => 8,
+            Sum::Load => 9,
+            Sum::Time(milestone) => 10 + milestone as usize,
+        }
+    }
+}
 
 /// The aggregated measurements of a cell. See the [module documentation](self).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -52,7 +82,7 @@ pub struct Measurements {
     pub reached: BTreeMap<u8, u64>,
     /// The number of trials that ended in a message storm.
     pub storms: u64,
-    sums: [Moments; SUMS],
+    sums: [Moments; Sum::COUNT],
 }
 
 /// The quantities by which metrics are normalized.
@@ -67,41 +97,44 @@ pub struct Scale {
 }
 
 impl Measurements {
-    /// Adds a trial. Hops, bytes and load are recorded only if the trial was `detailed`.
-    pub fn add(&mut self, trial: &Trial, detailed: bool) {
-        *self
-            .reached
-            .entry(trial.min_coverage_percent())
-            .or_default() += 1;
+    /// Adds a trial that was run with the given `detail`.
+    pub(crate) fn add(&mut self, trial: &Trial, detail: Detail) {
+        let coverage_percent = trial.min_coverage_percent();
+        *self.reached.entry(coverage_percent).or_default() += 1;
         self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
-        let mut record = |sum: Sum, value: i64| self.sums[sum as usize].record(value);
-        record(Sum::Rejected, billionths(trial.rejected_fraction()));
-        record(Sum::Coverage, billionths(trial.coverage()));
-        if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| Some(rumor.last_delivery))) {
-            record(Sum::LastDelivery, mean);
+        self.record(Sum::Rejected, billionths(trial.rejected_fraction()));
+        self.record(Sum::Coverage, billionths(trial.coverage()));
+
+        if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| rumor.last_delivery)) {
+            self.record(Sum::LastDelivery, mean);
         }
-        let traffic = &trial.traffic;
-        record(Sum::Sent, clamp_count(traffic.sent));
-        record(Sum::RumorMessages, clamp_count(traffic.rumor_messages));
-        record(Sum::Copies, clamp_count(traffic.copies));
-        if let Some(redundancy) = trial.redundancy() {
-            let max = Moments::MAX_VALUE as f64;
-            record(
-                Sum::Redundancy,
-                (redundancy * MILLION).round().min(max) as i64,
-            );
-        }
-        if detailed {
-            let hops = trial.accepted().map(|rumor| rumor.last_hop).max();
-            record(Sum::Hops, i64::from(hops.unwrap_or(0)));
-            record(Sum::Bytes, clamp_count(traffic.bytes));
-            record(Sum::Load, i64::from(trial.peak_load));
-        }
-        for index in 0..COVERAGE_PERCENTS.len() {
-            if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| rumor.times[index])) {
-                self.sums[Sum::Time as usize + index].record(mean);
+        for milestone in Milestone::ALL {
+            let times = trial
+                .accepted()
+                .filter_map(|rumor| rumor.time_to(milestone));
+            if let Some(mean) = mean_nanos(times) {
+                self.record(Sum::Time(milestone), mean);
             }
         }
+
+        let traffic = &trial.traffic;
+        self.record(Sum::Sent, clamp_count(traffic.sent));
+        self.record(Sum::RumorMessages, clamp_count(traffic.rumor_messages));
+        self.record(Sum::Copies, clamp_count(traffic.copies));
+        if let Some(redundancy) = trial.redundancy() {
+            self.record(Sum::Redundancy, millionths(redundancy));
+        }
+
+        if detail == Detail::Full {
+            let hops = trial.accepted().map(|rumor| rumor.last_hop).max();
+            self.record(Sum::Hops, i64::from(hops.unwrap_or(0)));
+            self.record(Sum::Bytes, clamp_count(traffic.bytes));
+            self.record(Sum::Load, i64::from(trial.peak_load));
+        }
+    }
+
+    fn record(&mut self, sum: Sum, value: i64) {
+        self.sums[sum.index()].record(value);
     }
 
     /// Adds the measurements of other trials of the same cell.
@@ -115,14 +148,24 @@ impl Measurements {
         }
     }
 
-    /// Returns the proportion of trials in which every rumor reached at least `percent` coverage.
+    /// Returns the number of trials.
     #[must_use]
-    pub fn reaching(&self, percent: u32) -> Proportion {
-        let matching = self.reached.iter();
-        let matching = matching.filter(|(reached, _)| u32::from(**reached) >= percent);
+    pub fn trials(&self) -> u64 {
+        self.reached.values().sum()
+    }
+
+    /// Returns the proportion of trials in which every rumor reached `milestone`.
+    #[must_use]
+    pub fn reaching(&self, milestone: Milestone) -> Proportion {
+        let successes = self
+            .reached
+            .iter()
+            .filter(|(percent, _)| u32::from(**percent) >= milestone.percent())
+            .map(|(_, trials)| trials)
+            .sum();
         Proportion {
-            successes: matching.map(|(_, trials)| trials).sum(),
-            trials: self.reached.values().sum(),
+            successes,
+            trials: self.trials(),
         }
     }
 
@@ -137,41 +180,52 @@ impl Measurements {
         let per_rumor = 1.0 / f64::from(scale.rumors);
         let per_node = per_rumor / f64::from(scale.nodes);
         let per_round = 1.0 / scale.round as f64;
+
+        // Most metrics are the mean of a sum, multiplied by a unit.
         let (sum, unit) = match metric {
-            Metric::Reached(index) => {
-                let reaching = self.reaching(COVERAGE_PERCENTS[index]);
-                return Some(Estimate::proportion(reaching, confidence));
+            Metric::Reached(milestone) => {
+                return Some(Estimate::proportion(self.reaching(milestone), confidence));
             }
             Metric::Residue => {
-                let coverage = self.estimate(Metric::Coverage, scale, confidence)?;
-                let Interval { low, high } = coverage.interval;
-                return Some(Estimate {
-                    value: 1.0 - coverage.value,
-                    interval: Interval {
-                        low: 1.0 - high,
-                        high: 1.0 - low,
-                    },
-                    trials: coverage.trials,
-                });
+                return self
+                    .estimate(Metric::Coverage, scale, confidence)
+                    .map(complement);
             }
-            Metric::Rejected => (Sum::Rejected as usize, 1.0 / BILLION),
-            Metric::Coverage => (Sum::Coverage as usize, 1.0 / BILLION),
-            Metric::Time(index) => (Sum::Time as usize + index, 1e-6),
-            Metric::Rounds(index) => (Sum::Time as usize + index, per_round),
-            Metric::LastTime => (Sum::LastDelivery as usize, 1e-6),
-            Metric::LastRound => (Sum::LastDelivery as usize, per_round),
-            Metric::Hops => (Sum::Hops as usize, 1.0),
-            Metric::MessagesPerNode => (Sum::Sent as usize, per_node),
-            Metric::RumorMessagesPerNode => (Sum::RumorMessages as usize, per_node),
-            Metric::CopiesPerNode => (Sum::Copies as usize, per_node),
-            Metric::MessagesPerBroadcast => (Sum::Sent as usize, per_rumor),
-            Metric::BytesPerBroadcast => (Sum::Bytes as usize, per_rumor),
-            Metric::Redundancy => (Sum::Redundancy as usize, 1.0 / MILLION),
-            Metric::PeakLoad => (Sum::Load as usize, 1.0),
+            Metric::Rejected => (Sum::Rejected, 1.0 / BILLION),
+            Metric::Coverage => (Sum::Coverage, 1.0 / BILLION),
+            Metric::Time(milestone) => (Sum::Time(milestone), MILLIS_PER_NANO),
+            Metric::Rounds(milestone) => (Sum::Time(milestone), per_round),
+            Metric::LastTime => (Sum::LastDelivery, MILLIS_PER_NANO),
+            Metric::LastRound => (Sum::LastDelivery, per_round),
+            Metric::Hops => (Sum::Hops, 1.0),
+            Metric::MessagesPerNode => (Sum::Sent, per_node),
+            Metric::RumorMessagesPerNode => (Sum::RumorMessages, per_node),
+            Metric::CopiesPerNode => (Sum::Copies, per_node),
+            Metric::MessagesPerBroadcast => (Sum::Sent, per_rumor),
+            Metric::BytesPerBroadcast => (Sum::Bytes, per_rumor),
+            Metric::Redundancy => (Sum::Redundancy, 1.0 / MILLION),
+            Metric::PeakLoad => (Sum::Load, 1.0),
         };
-        let moments = self.sums[sum];
+
+        let moments = self.sums[sum.index()];
         (moments.count > 0).then(|| Estimate::mean(moments, unit, confidence))
     }
+}
+
+/// Returns the estimate of one minus a fraction.
+fn complement(fraction: Estimate) -> Estimate {
+    Estimate {
+        value: 1.0 - fraction.value,
+        interval: Interval {
+            low: 1.0 - fraction.interval.high,
+            high: 1.0 - fraction.interval.low,
+        },
+        trials: fraction.trials,
+    }
+}
+
+fn millionths(ratio: f64) -> i64 {
+    (ratio * MILLION).round().min(Moments::MAX_VALUE as f64) as i64
 }
 
 fn billionths(fraction: f64) -> i64 {
@@ -182,10 +236,11 @@ fn clamp_count(count: u64) -> i64 {
     count.min(Moments::MAX_VALUE).cast_signed()
 }
 
-/// Returns the mean of the durations that are present, in nanoseconds.
-fn mean_nanos(durations: impl Iterator<Item = Option<Duration>>) -> Option<i64> {
-    let (mut sum, mut count) = (0u128, 0u128);
-    for duration in durations.flatten() {
+/// Returns the mean of `durations` in nanoseconds, or `None` if there are none.
+fn mean_nanos(durations: impl Iterator<Item = Duration>) -> Option<i64> {
+    let mut sum = 0u128;
+    let mut count = 0u128;
+    for duration in durations {
         sum += duration.as_nanos();
         count += 1;
     }

@@ -42,12 +42,15 @@ pub enum CandidatesError {
     #[error("`resolution` applies only to fractions, and `{0}` is an integer")]
     ResolutionForCount(String),
     /// The resolution is out of range.
-    #[error("`resolution` is {0}: expected a step from {MIN_STEP} to 0.5")]
+    #[error("`resolution` is {0}: expected a step from {MIN_STEP} to {MAX_STEP}")]
     Resolution(f64),
 }
 
 /// The smallest allowed step between fractions.
 const MIN_STEP: f64 = 1e-6;
+
+/// The largest allowed step between fractions, which leaves two candidates.
+const MAX_STEP: f64 = 0.5;
 
 impl Candidates {
     /// Returns the candidates for `parameter` of `strategy` in a cluster of `nodes` nodes. `step`
@@ -65,32 +68,18 @@ impl Candidates {
         if nodes < 2 {
             return Err(CandidatesError::TooFewNodes);
         }
-        let name = strategy.split(':').next().unwrap_or(strategy).trim();
-        let entry = registry::resolve(name)?;
-        let is_count = |kind| matches!(kind, Kind::Count | Kind::Number);
-        let is_numeric = |kind| is_count(kind) || kind == Kind::Fraction;
-        let numeric = entry.parameters.iter().filter(|spec| is_numeric(spec.kind));
-        if numeric.clone().next().is_none() {
-            return Err(CandidatesError::NoNumericParameters(name.to_owned()));
+
+        if numeric_parameter_kind(strategy, parameter)? != Kind::Fraction {
+            return match step {
+                Some(_) => Err(CandidatesError::ResolutionForCount(parameter.to_owned())),
+                None => Ok(Candidates::Counts(nodes - 1)),
+            };
         }
-        let Some(spec) = numeric.clone().find(|spec| spec.name == parameter) else {
-            return Err(CandidatesError::UnknownParameter {
-                strategy: name.to_owned(),
-                parameter: parameter.to_owned(),
-                known: numeric.map(|spec| spec.name).collect(),
-            });
-        };
+
         match step {
-            Some(_) if is_count(spec.kind) => {
-                Err(CandidatesError::ResolutionForCount(parameter.to_owned()))
-            }
-            Some(step) if !(MIN_STEP..=0.5).contains(&step) => {
-                Err(CandidatesError::Resolution(step))
-            }
-            _ if is_count(spec.kind) => Ok(Candidates::Counts(nodes - 1)),
-            step => Ok(Candidates::Fractions(
-                step.unwrap_or_else(|| default_step(nodes)),
-            )),
+            Some(step) if (MIN_STEP..=MAX_STEP).contains(&step) => Ok(Candidates::Fractions(step)),
+            Some(step) => Err(CandidatesError::Resolution(step)),
+            None => Ok(Candidates::Fractions(default_step(nodes))),
         }
     }
 
@@ -135,6 +124,29 @@ impl fmt::Display for Candidates {
             Candidates::Counts(max) => write!(f, "1..{max}"),
             Candidates::Fractions(step) => write!(f, "{step}..1"),
         }
+    }
+}
+
+/// Returns the kind of `parameter`, which must be a numeric parameter of `strategy`.
+fn numeric_parameter_kind(strategy: &str, parameter: &str) -> Result<Kind, CandidatesError> {
+    // The parameters still contain the placeholder, so only the name can be resolved.
+    let name = strategy.split(':').next().unwrap_or(strategy).trim();
+    let numeric: Vec<_> = registry::resolve(name)?
+        .parameters
+        .iter()
+        .filter(|spec| matches!(spec.kind, Kind::Count | Kind::Number | Kind::Fraction))
+        .collect();
+    if numeric.is_empty() {
+        return Err(CandidatesError::NoNumericParameters(name.to_owned()));
+    }
+
+    match numeric.iter().find(|spec| spec.name == parameter) {
+        Some(spec) => Ok(spec.kind),
+        None => Err(CandidatesError::UnknownParameter {
+            strategy: name.to_owned(),
+            parameter: parameter.to_owned(),
+            known: numeric.iter().map(|spec| spec.name).collect(),
+        }),
     }
 }
 

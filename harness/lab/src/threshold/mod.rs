@@ -27,7 +27,7 @@ use super::cell::{Cell, CellError};
 use super::estimate::ExpectedValue;
 use super::interval::{Confidence, Interval, Proportion};
 use super::runner::{self, Control};
-use super::theory;
+use super::{Milestone, theory};
 
 pub use candidates::{Candidates, CandidatesError};
 pub use result::Threshold;
@@ -49,6 +49,9 @@ pub struct Search {
     pub expect: Option<ExpectedValue>,
 }
 
+/// The name of the target probability among the labels of a search.
+pub(crate) const TARGET: &str = "target";
+
 /// The number of intervals assumed by the Bonferroni correction.
 const MAX_INTERVALS: f64 = 200.0;
 /// The confidence level of each individual interval.
@@ -57,13 +60,21 @@ const INTERVAL_CONFIDENCE: Confidence = Confidence(0.001 / MAX_INTERVALS);
 /// The number of trials before a candidate's interval is first examined.
 const INITIAL_TRIALS: u64 = 1000;
 
+/// The factor by which the trials of an undecided candidate grow.
+const TRIALS_GROWTH: u64 = 4;
+
 /// Returns the default limit on trials per candidate: about ten seconds on one core, at most
 /// 100,000 trials, but always at least twice [`min_trials`].
 #[must_use]
 pub(crate) fn default_trials(nodes: u32, target: f64) -> u64 {
+    const MESSAGE_BUDGET: f64 = 1e9;
+    const MAX_TRIALS: f64 = 100_000.0;
+
+    // Near the threshold, each node sends about ln n + 7 messages.
     let nodes = f64::from(nodes);
-    let trials = 1e9 / (nodes * (nodes.ln() + 7.0));
-    (trials.min(100_000.0) as u64).max(2 * min_trials(target))
+    let messages_per_trial = nodes * (nodes.ln() + 7.0);
+    let affordable = (MESSAGE_BUDGET / messages_per_trial).min(MAX_TRIALS) as u64;
+    affordable.max(2 * min_trials(target))
 }
 
 /// Returns the number of consecutive successes needed to establish a probability of `target`.
@@ -72,14 +83,22 @@ pub(crate) fn min_trials(target: f64) -> u64 {
     ((INTERVAL_CONFIDENCE.0 / 2.0).ln() / target.ln()).ceil() as u64
 }
 
-/// The reason why a search ended early: an error, or `None` if it was canceled.
-type Aborted = Option<CellError>;
+/// Returns the text that stands for `parameter` in a strategy, such as `{fanout}`.
+pub(crate) fn placeholder(parameter: &str) -> String {
+    format!("{{{parameter}}}")
+}
+
+/// The reason why a search ended early.
+enum Aborted {
+    Canceled,
+    Failed(CellError),
+}
 
 impl Search {
     /// Returns the cell for the candidate with the given index.
     #[must_use]
     pub(crate) fn candidate_cell(&self, candidate: usize) -> Cell {
-        let placeholder = format!("{{{}}}", self.parameter);
+        let placeholder = placeholder(&self.parameter);
         let value = self.candidates.format(candidate);
         Cell {
             strategy: self.cell.strategy.replace(&placeholder, &value),
@@ -108,32 +127,61 @@ impl Search {
     pub fn run(&self, seed: Seed, control: Control) -> Result<Option<Threshold>, CellError> {
         match self.find(seed, control) {
             Ok(threshold) => Ok(Some(threshold)),
-            Err(None) => Ok(None),
-            Err(Some(error)) => Err(error),
+            Err(Aborted::Canceled) => Ok(None),
+            Err(Aborted::Failed(error)) => Err(error),
         }
     }
 
     fn find(&self, seed: Seed, control: Control) -> Result<Threshold, Aborted> {
+        // The trials of each candidate. The second search reuses those of the first.
         let mut results: BTreeMap<usize, Proportion> = BTreeMap::new();
-        // Runs a candidate until its interval excludes the target or the trial limit is reached.
-        let mut interval = |candidate: usize| loop {
-            let observed = results.entry(candidate).or_default();
-            let interval = observed.interval(INTERVAL_CONFIDENCE);
-            if observed.trials > 0
-                && (!interval.contains(self.target) || observed.trials >= self.trials)
-            {
-                return Ok::<Interval, Aborted>(interval);
-            }
-            let until = (4 * observed.trials).max(INITIAL_TRIALS).min(self.trials);
-            let trials = observed.trials..until;
-            let batch =
-                runner::run_trials(&self.candidate_cell(candidate), seed, trials, 0, control);
-            *observed += batch.map_err(Some)?.ok_or(None)?.reaching(100);
-        };
         let count = self.candidates.len();
-        let low = exponential_search(0, count, |index| Ok(interval(index)?.high >= self.target))?;
-        let high = exponential_search(low, count, |index| Ok(interval(index)?.low > self.target))?;
-        Ok(Threshold::new(self, seed, [low, high], &results))
+
+        let first_possible = exponential_search(0, count, |candidate| {
+            let observed = results.entry(candidate).or_default();
+            let interval = self.measure(candidate, observed, seed, control)?;
+            Ok(interval.high >= self.target)
+        })?;
+        let first_certain = exponential_search(first_possible, count, |candidate| {
+            let observed = results.entry(candidate).or_default();
+            let interval = self.measure(candidate, observed, seed, control)?;
+            Ok(interval.low > self.target)
+        })?;
+
+        Ok(Threshold::new(
+            self,
+            seed,
+            [first_possible, first_certain],
+            &results,
+        ))
+    }
+
+    /// Adds trials of `candidate` to `observed` until its interval excludes the target or the trial
+    /// limit is reached. Returns that interval.
+    fn measure(
+        &self,
+        candidate: usize,
+        observed: &mut Proportion,
+        seed: Seed,
+        control: Control,
+    ) -> Result<Interval, Aborted> {
+        let cell = self.candidate_cell(candidate);
+        loop {
+            let interval = observed.interval(INTERVAL_CONFIDENCE);
+            let is_final = !interval.contains(self.target) || observed.trials >= self.trials;
+            if observed.trials > 0 && is_final {
+                return Ok(interval);
+            }
+
+            let total = (TRIALS_GROWTH * observed.trials)
+                .max(INITIAL_TRIALS)
+                .min(self.trials);
+            // Only coverage matters, so none of the trials is detailed.
+            let batch = runner::run_trials(&cell, seed, observed.trials..total, 0, control)
+                .map_err(Aborted::Failed)?
+                .ok_or(Aborted::Canceled)?;
+            *observed += batch.reaching(Milestone::P100);
+        }
     }
 
     /// Returns the theoretical threshold, if there is one. Theory covers a single broadcast with
@@ -141,7 +189,7 @@ impl Search {
     #[must_use]
     pub fn theory(&self) -> Option<f64> {
         let (name, settings) = registry::settings(&self.candidate_cell(0).strategy).ok()?;
-        let (cell, target) = (&self.cell, self.target);
+        let cell = &self.cell;
         let is_plain_sampling = name == "sample"
             && settings.choice("among") == "others"
             && settings.choice("back") == "yes"
@@ -149,11 +197,15 @@ impl Search {
             && cell.immune == 0.0
             && cell.immune_hubs == 0.0
             && cell.broadcasts == 1;
+        if !is_plain_sampling {
+            return None;
+        }
+
         match self.parameter.as_str() {
-            "fanout" if is_plain_sampling && settings.fraction("share") == 0.0 => {
-                theory::min_fanout(cell.nodes, target, cell.loss).map(f64::from)
+            "fanout" if settings.fraction("share") == 0.0 => {
+                theory::min_fanout(cell.nodes, self.target, cell.loss).map(f64::from)
             }
-            "share" if is_plain_sampling => theory::min_share(cell.nodes, target, cell.loss),
+            "share" => theory::min_share(cell.nodes, self.target, cell.loss),
             _ => None,
         }
     }
@@ -166,8 +218,10 @@ fn exponential_search(
     to: usize,
     mut predicate: impl FnMut(usize) -> Result<bool, Aborted>,
 ) -> Result<usize, Aborted> {
-    let (mut low, mut high) = (from, to);
+    let mut low = from;
+    let mut high = to;
     while low < high {
+        // Double the distance from `from` until an index satisfies the predicate, then bisect.
         let middle = if high == to {
             (2 * low - from).min(high - 1)
         } else {

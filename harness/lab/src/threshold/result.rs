@@ -6,8 +6,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
-use super::{Candidates, Search};
-use crate::estimate::{Agreement, Estimate, ExpectedValue};
+use super::{Candidates, Search, TARGET};
+use crate::estimate::{Agreement, Estimate, ExpectedValue, FLOAT_TOLERANCE};
 use crate::interval::{Confidence, Proportion};
 use crate::result::VERSION;
 
@@ -38,7 +38,7 @@ pub struct Threshold {
     /// The required probability of reaching all nodes.
     pub target: f64,
     /// The expected threshold, as written in the experiment.
-    pub expect: Option<String>,
+    pub expect: Option<ExpectedValue>,
     /// The theoretical threshold, if there is one.
     pub theory: Option<f64>,
     /// The indices of the smallest and largest candidates that could be the threshold. An index
@@ -53,18 +53,19 @@ pub struct Threshold {
 /// Formats as `7`, `16…17`, `23 or more, or none`, or `none`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let ([low, high], count) = (self.range, self.candidates.len());
-        match (low < count, high < count) {
-            (false, _) => f.write_str("none"),
-            (true, false) => write!(f, "{} or more, or none", self.candidates.format(low)),
-            _ if low == high => f.write_str(&self.candidates.format(low)),
-            _ => write!(
-                f,
-                "{}…{}",
-                self.candidates.format(low),
-                self.candidates.format(high)
-            ),
+        let [low, high] = self.range;
+        let count = self.candidates.len();
+        if low >= count {
+            return f.write_str("none");
         }
+
+        f.write_str(&self.candidates.format(low))?;
+        if high >= count {
+            f.write_str(" or more, or none")?;
+        } else if high != low {
+            write!(f, "…{}", self.candidates.format(high))?;
+        }
+        Ok(())
     }
 }
 
@@ -77,23 +78,20 @@ impl Threshold {
         range: [usize; 2],
         results: &BTreeMap<usize, Proportion>,
     ) -> Threshold {
-        let is_extra_label = |label: &&(String, String)| label.0 != "nodes" && label.0 != "target";
+        // The number of nodes and the target have their own columns.
+        let mut labels = search.cell.labels.clone();
+        labels.retain(|(name, _)| name != "nodes" && name != TARGET);
+
         Threshold {
             version: VERSION,
             key: search.key(seed),
-            labels: search
-                .cell
-                .labels
-                .iter()
-                .filter(is_extra_label)
-                .cloned()
-                .collect(),
+            labels,
             strategy: search.cell.strategy.clone(),
             parameter: search.parameter.clone(),
             candidates: search.candidates,
             nodes: search.cell.nodes,
             target: search.target,
-            expect: search.expect.as_ref().map(ExpectedValue::to_string),
+            expect: search.expect.clone(),
             theory: search.theory(),
             range,
             upper_bound_trials: results.get(&range[1]).copied(),
@@ -132,30 +130,31 @@ impl Threshold {
     /// digit. A wide range is inconclusive.
     #[must_use]
     pub fn check(&self) -> Option<Agreement> {
-        let expected_text = self.expect.as_ref()?;
-        let expected: ExpectedValue = expected_text.parse().ok()?;
+        let expected = self.expect.as_ref()?;
         let [low, high] = self.values().map(|value| value.unwrap_or(f64::INFINITY));
-        let (within, narrow) = match self.candidates {
-            Candidates::Counts(_) => (
-                (low..=high).contains(&expected.value()),
-                self.range[1] - self.range[0] <= MAX_COUNT_STEPS,
-            ),
-            // The smallest sufficient candidate is up to one step above the true threshold.
+
+        let plausible = match self.candidates {
+            Candidates::Counts(_) => low..=high,
             Candidates::Fractions(step) => {
-                let slack = expected.unit() / 2.0 * (1.0 + 1e-9);
-                (
-                    (low - step - slack..=high + slack).contains(&expected.value()),
-                    high - low <= 2.0 * MAX_RELATIVE_MARGIN * expected.value(),
-                )
+                // The smallest sufficient candidate is up to one step above the true threshold.
+                let rounding = expected.unit() / 2.0 * (1.0 + FLOAT_TOLERANCE);
+                low - step - rounding..=high + rounding
             }
         };
-        Some(match (within, narrow) {
-            (false, _) => Agreement::Disagrees(format!("{expected_text} is ruled out: {self}")),
-            (true, false) => {
-                Agreement::Inconclusive(format!("the range {self} is too wide; run more trials"))
-            }
-            (true, true) if low == high => Agreement::Agrees("exactly".to_owned()),
-            (true, true) => Agreement::Agrees(format!("within {self}")),
-        })
+        let is_narrow = match self.candidates {
+            Candidates::Counts(_) => self.range[1] - self.range[0] <= MAX_COUNT_STEPS,
+            Candidates::Fractions(_) => high - low <= 2.0 * MAX_RELATIVE_MARGIN * expected.value(),
+        };
+
+        let agreement = if !plausible.contains(&expected.value()) {
+            Agreement::Disagrees(format!("{expected} is ruled out: {self}"))
+        } else if !is_narrow {
+            Agreement::Inconclusive(format!("the range {self} is too wide; run more trials"))
+        } else if low == high {
+            Agreement::Agrees("exactly".to_owned())
+        } else {
+            Agreement::Agrees(format!("within {self}"))
+        };
+        Some(agreement)
     }
 }

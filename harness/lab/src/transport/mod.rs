@@ -18,13 +18,12 @@ use swelkie_network::FaultId;
 use swelkie_nodes::strategy::Rumor;
 use swelkie_protocol::{Peer, Seed, Time};
 
-use super::conditions::Conditions;
 use super::members::{MemberTimer, Members};
 
 pub(crate) use network::NetworkTransport;
 pub(crate) use rounds::Rounds;
 
-/// The permanent fault that implements [`Conditions::loss`].
+/// The permanent fault that implements [`Conditions::loss`](crate::Conditions::loss).
 const LOSS: FaultId = FaultId(u32::MAX);
 
 /// A message transport. See the [module documentation](self) for the contract.
@@ -47,19 +46,15 @@ pub(crate) trait Transport {
     }
 
     /// Starts and ends the faults that are due now.
-    fn apply_faults(&mut self, members: &mut Members) {
-        let _ = members;
-    }
+    fn apply_faults(&mut self, _members: &mut Members) {}
 
     /// Offers a client's broadcast to `node`.
-    fn offer_broadcast(&mut self, node: Peer, rumor: Rumor) -> Admission {
-        let _ = (node, rumor);
+    fn offer_broadcast(&mut self, _node: Peer, _rumor: Rumor) -> Admission {
         Admission::Accepted
     }
 
     /// Returns `true` if `timer` may fire now. Otherwise the timer is deferred or discarded.
-    fn admit_timer(&mut self, timer: MemberTimer) -> bool {
-        let _ = timer;
+    fn admit_timer(&mut self, _timer: MemberTimer) -> bool {
         true
     }
 }
@@ -78,17 +73,16 @@ pub(crate) enum Admission {
 /// The outgoing bandwidth limit of each node. A node transmits one message at a time.
 #[derive(Clone, Debug)]
 struct Uplink {
-    /// The transmission time per byte, or 0 if bandwidth is unlimited.
+    /// The transmission time per byte.
     nanos_per_byte: f64,
     /// For each node, the time at which it finishes its queued transmissions.
     busy_until: Vec<Time>,
 }
 
 impl Uplink {
-    fn new(conditions: &Conditions) -> Uplink {
-        let nodes = conditions.uplink.map_or(0, |_| conditions.nodes);
+    fn new(nodes: u32, bytes_per_second: f64) -> Uplink {
         Uplink {
-            nanos_per_byte: conditions.uplink.map_or(0.0, |rate| 1e9 / rate),
+            nanos_per_byte: 1e9 / bytes_per_second,
             busy_until: vec![Time::ZERO; nodes as usize],
         }
     }
@@ -99,9 +93,7 @@ impl Uplink {
 
     /// Queues a message and returns the time at which its transmission ends.
     fn transmit(&mut self, now: Time, from: Peer, bytes: u32) -> Time {
-        let Some(busy_until) = self.busy_until.get_mut(from.index()) else {
-            return now;
-        };
+        let busy_until = &mut self.busy_until[from.index()];
         let transmission_time = (f64::from(bytes) * self.nanos_per_byte).round() as u64;
         *busy_until = Time(now.max(*busy_until).0.saturating_add(transmission_time));
         *busy_until

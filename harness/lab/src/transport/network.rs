@@ -23,7 +23,7 @@ use crate::members::{MemberTimer, Members};
 #[derive(Debug)]
 pub(crate) struct NetworkTransport {
     /// Messages queued on an uplink are sent even if the node is killed, as with a real socket.
-    uplink: Uplink,
+    uplink: Option<Uplink>,
     plan: Plan,
     /// The starts and ends of all faults, in order.
     steps: Vec<(u64, FaultEdge, usize)>,
@@ -54,6 +54,15 @@ pub(super) struct NodeState {
     pub deferred: VecDeque<DeferredInput>,
     /// The records that the node stored, as JSON, oldest first.
     pub store: Vec<String>,
+}
+
+/// The consequences of a kill, apart from the loss of the node's volatile state.
+#[derive(Clone, Copy, Debug)]
+struct Kill {
+    /// `true` if the node never restarts.
+    forever: bool,
+    /// `true` if the node's stored records are lost.
+    wipe: bool,
 }
 
 /// An input for a paused node.
@@ -89,25 +98,41 @@ impl NetworkTransport {
             client_latency: Latency::ZERO,
         };
         let mut network = Network::new(settings, Seed(0));
+
         if conditions.loss > 0.0 {
-            let (from, to) = (EndpointSet::nodes(layout), EndpointSet::nodes(layout));
-            let loss = LinkFault::Loss(conditions.loss);
-            network.start_fault(Time::ZERO, LOSS, Links::Between { from, to }, loss);
+            let links = Links::Between {
+                from: EndpointSet::nodes(layout),
+                to: EndpointSet::nodes(layout),
+            };
+            network.start_fault(Time::ZERO, LOSS, links, LinkFault::Loss(conditions.loss));
         }
-        let first = plan.schedule.faults.len();
-        for (index, permanent_fault) in plan.network.permanent.iter().enumerate() {
-            let id = FaultId((first + index) as u32);
-            let (links, fault) = (permanent_fault.links.clone(), permanent_fault.fault.clone());
-            network.start_fault(Time::ZERO, id, links, fault);
+
+        // The id of a scheduled fault is its index. Permanent faults take the ids after those.
+        let first_id = plan.schedule.faults.len();
+        for (index, permanent) in plan.network.permanent.iter().enumerate() {
+            let id = FaultId((first_id + index) as u32);
+            network.start_fault(
+                Time::ZERO,
+                id,
+                permanent.links.clone(),
+                permanent.fault.clone(),
+            );
         }
-        let faults = plan.schedule.faults.iter();
-        let permanent = faults.map(|fault| conditions.stops_permanently(fault));
+
+        let permanent = plan
+            .schedule
+            .faults
+            .iter()
+            .map(|fault| conditions.stops_permanently(fault))
+            .collect();
         NetworkTransport {
             network,
-            uplink: Uplink::new(conditions),
+            uplink: conditions
+                .uplink
+                .map(|rate| Uplink::new(conditions.nodes, rate)),
             steps: plan.schedule.steps(),
             next_step: 0,
-            permanent: permanent.collect(),
+            permanent,
             plan,
             states: vec![NodeState::default(); conditions.nodes as usize],
             packets: 0,
@@ -132,7 +157,10 @@ impl Transport for NetworkTransport {
             self.network.end_fault(Time::ZERO, FaultId(index as u32));
         }
         self.network.reset(seed);
-        self.uplink.reset();
+
+        if let Some(uplink) = &mut self.uplink {
+            uplink.reset();
+        }
         self.next_step = 0;
         self.packets = 0;
         self.states.fill_with(NodeState::default);
@@ -153,6 +181,8 @@ impl Transport for NetworkTransport {
         let state = self.state(from);
         state.store.append(&mut shared.records);
         let incarnation = state.incarnation;
+
+        // The destinations of all multicasts are stored consecutively.
         let mut dests = shared.effects.dests.iter();
         for multicast in &shared.messages {
             counters.record_sent(now, multicast);
@@ -165,7 +195,11 @@ impl Transport for NetworkTransport {
                     payload: multicast.message,
                 };
                 self.packets += 1;
-                let departure = self.uplink.transmit(now, from, multicast.bytes);
+
+                let departure = match &mut self.uplink {
+                    Some(uplink) => uplink.transmit(now, from, multicast.bytes),
+                    None => now,
+                };
                 match self.network.send(departure, packet) {
                     SendOutcome::Queued => {}
                     SendOutcome::Duplicated(_) => nodes.adjust_copies(multicast.message, 1),
@@ -188,7 +222,8 @@ impl Transport for NetworkTransport {
                 self.deliver_to(members, Peer(packet.dest.0), packet.payload);
             }
             Some(Arrival::Delivered { packet, .. }) => {
-                let (node, message) = (Peer(packet.dest.0), packet.payload);
+                let node = Peer(packet.dest.0);
+                let message = packet.payload;
                 let state = self.state(node);
                 if !state.is_up() {
                     drop_copy(members, message);
@@ -266,14 +301,24 @@ impl NetworkTransport {
                 wipe,
             } => {
                 self.update_audience(members, index, &nodes);
-                let wipe = wipe == Some(true);
-                for node in peers(nodes) {
+                let kill = Kill {
+                    forever,
+                    wipe: wipe == Some(true),
+                };
+                for node in peers(&nodes) {
                     match fault {
-                        _ if fault.takes_down() => self.kill(members, node, forever, wipe),
+                        _ if fault.takes_down() => self.kill(members, node, kill),
                         ProcessFault::Pause => self.state(node).pauses += 1,
                         // A restart does not affect a node that is already down.
                         ProcessFault::Restart if self.state(node).is_up() => {
-                            self.kill(members, node, false, wipe);
+                            self.kill(
+                                members,
+                                node,
+                                Kill {
+                                    forever: false,
+                                    ..kill
+                                },
+                            );
                             self.end_kill(members, node);
                         }
                         // Other faults have no effect in the lab.
@@ -290,7 +335,7 @@ impl NetworkTransport {
             let Members {
                 shared, counters, ..
             } = members;
-            for node in peers(nodes.to_vec()) {
+            for node in peers(nodes) {
                 counters.remove_from_audience(node, shared.known.rumors(node));
             }
         }
@@ -304,16 +349,10 @@ impl NetworkTransport {
             }
             Action::Process { forever: true, .. } => {}
             Action::Process { nodes, fault, .. } => {
-                for node in peers(nodes) {
+                for node in peers(&nodes) {
                     match fault {
                         _ if fault.takes_down() => self.end_kill(members, node),
-                        ProcessFault::Pause => {
-                            let state = self.state(node);
-                            state.pauses -= 1;
-                            if state.is_up() && state.pauses == 0 {
-                                self.resume(members, node);
-                            }
-                        }
+                        ProcessFault::Pause => self.end_pause(members, node),
                         // Other faults have no effect in the lab.
                         _ => {}
                     }
@@ -322,8 +361,8 @@ impl NetworkTransport {
         }
     }
 
-    /// Kills a node, discarding its volatile state and deferred inputs, and its records if `wipe`.
-    fn kill(&mut self, members: &mut Members, node: Peer, forever: bool, wipe: bool) {
+    /// Kills a node, discarding its volatile state and deferred inputs.
+    fn kill(&mut self, members: &mut Members, node: Peer, Kill { forever, wipe }: Kill) {
         let state = self.state(node);
         let was_up = state.is_up();
         state.kills += 1;
@@ -331,6 +370,7 @@ impl NetworkTransport {
         if wipe {
             state.store.clear();
         }
+
         if was_up {
             state.incarnation += 1;
             state.overdue.clear();
@@ -341,12 +381,15 @@ impl NetworkTransport {
                 }
             }
         }
+
+        // A durable strategy recovers its rumors from its records when it restarts.
         if forever || wipe || !members.nodes.is_durable() {
             let Members {
                 shared, counters, ..
             } = members;
-            let known = shared.known.rumors(node);
-            known.for_each(|rumor| counters.record_forgotten(node, rumor));
+            for rumor in shared.known.rumors(node) {
+                counters.record_forgotten(node, rumor);
+            }
             shared.known.clear_node(node);
         }
     }
@@ -361,12 +404,22 @@ impl NetworkTransport {
         }
     }
 
+    /// Ends one of the pauses of a node, and resumes the node if it was the last.
+    fn end_pause(&mut self, members: &mut Members, node: Peer) {
+        let state = self.state(node);
+        state.pauses -= 1;
+        if state.is_up() && state.pauses == 0 {
+            self.resume(members, node);
+        }
+    }
+
     /// Resumes a paused node: fires its overdue timers, then handles its deferred inputs.
     fn resume(&mut self, members: &mut Members, node: Peer) {
         let state = self.state(node);
         let incarnation = state.incarnation;
         let overdue = std::mem::take(&mut state.overdue);
         let deferred = std::mem::take(&mut state.deferred);
+
         for tag in overdue {
             members.fire(MemberTimer {
                 node,
@@ -375,8 +428,9 @@ impl NetworkTransport {
             });
             self.send(members, node);
         }
-        for deferred in deferred {
-            match deferred {
+
+        for input in deferred {
+            match input {
                 DeferredInput::Message(message) => self.deliver_to(members, node, message),
                 DeferredInput::Broadcast(rumor) => {
                     members.broadcast(node, rumor);
@@ -387,6 +441,6 @@ impl NetworkTransport {
     }
 }
 
-fn peers(nodes: Vec<usize>) -> impl Iterator<Item = Peer> {
-    nodes.into_iter().map(|node| Peer(node as u32))
+fn peers(nodes: &[usize]) -> impl Iterator<Item = Peer> {
+    nodes.iter().map(|&node| Peer(node as u32))
 }

@@ -56,6 +56,22 @@ impl Rounds {
             arriving: Vec::new(),
         }
     }
+
+    /// Appends the recipients whose copy is not lost to `dests`, and returns their number.
+    fn enqueue_surviving(&mut self, recipients: &[Peer]) -> u32 {
+        let before = self.dests.len();
+        match self.loss {
+            None => self.dests.extend(recipients),
+            Some(loss) => {
+                for &recipient in recipients {
+                    if !loss.sample(&mut self.loss_rng) {
+                        self.dests.push_back(recipient);
+                    }
+                }
+            }
+        }
+        (self.dests.len() - before) as u32
+    }
 }
 
 impl Transport for Rounds {
@@ -74,21 +90,14 @@ impl Transport for Rounds {
     fn send(&mut self, members: &mut Members, from: Peer) {
         let due = members.shared.now + self.latency;
         let mut dests = members.shared.effects.dests.as_slice();
+
         for multicast in &members.shared.messages {
             members.counters.record_sent(members.shared.now, multicast);
             let (recipients, rest) = dests.split_at(multicast.count as usize);
             dests = rest;
-            let before = self.dests.len();
-            match self.loss {
-                None => self.dests.extend(recipients),
-                Some(loss) => {
-                    let kept = recipients
-                        .iter()
-                        .filter(|_| !loss.sample(&mut self.loss_rng));
-                    self.dests.extend(kept);
-                }
-            }
-            let (message, count) = (multicast.message, (self.dests.len() - before) as u32);
+
+            let count = self.enqueue_surviving(recipients);
+            let message = multicast.message;
             let lost = multicast.count - count;
             if lost > 0 {
                 members.counters.trial.traffic.dropped += u64::from(lost);
@@ -98,6 +107,8 @@ impl Transport for Rounds {
                 self.queue.push(due, Batch { message, count });
             }
         }
+
+        // Without faults, every node stays in its first incarnation.
         members.finish_effects(from, 0);
     }
 
@@ -109,10 +120,11 @@ impl Transport for Rounds {
         {
             arriving.clear();
             arriving.extend(self.dests.drain(..batch.count as usize));
+
             let mut remaining = arriving.as_slice();
             while !remaining.is_empty() && !members.counters.finished {
-                let sender;
-                (sender, remaining) = members.receive(remaining, batch.message);
+                let (sender, rest) = members.receive(remaining, batch.message);
+                remaining = rest;
                 if let Some(node) = sender {
                     self.send(members, node);
                 }

@@ -16,7 +16,7 @@ use super::*;
 use crate::cluster::{AnyTransport, Cluster};
 use crate::conditions::Conditions;
 use crate::typed::TypedNodes;
-use crate::{Adjacency, Broadcast, EndReason, Origin, Trial, TrialTraffic};
+use crate::{Adjacency, Broadcast, EndReason, Milestone, Origin, Trial, TrialTraffic};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -297,7 +297,7 @@ fn hold_delays_and_duplicate_redelivers() {
         "kind = \"hold\"\nbetween = [\"n2\", \"n3\"]\nat = \"0s\"\nfor = \"50ms\"",
     ));
     assert_eq!(reached(&trial), [5, 5]);
-    assert_eq!(trial.rumors[0].times[3], Some(60 * MS));
+    assert_eq!(trial.rumors[0].time_to(Milestone::P100), Some(60 * MS));
     let trial = flood(&fault(
         "kind = \"duplicate\"\nprobability = \"100%\"\nat = \"0s\"\nfor = \"50ms\"",
     ));
@@ -321,7 +321,7 @@ fn kill_loses_state_and_incoming_messages() {
         [times[0], None],
         "coverage that was lost again must not be reported"
     );
-    assert_eq!(trial.rumors[1].times[3], Some(40 * MS));
+    assert_eq!(trial.rumors[1].time_to(Milestone::P100), Some(40 * MS));
     assert!(!trial.reached_all());
 }
 
@@ -355,13 +355,16 @@ fn audience_excludes_permanently_stopped_nodes() {
         // The first rumor reached all five nodes at 40 ms. The second needs to reach only four.
         assert_eq!((reached(&trial), trial.audience), (vec![4, 4], 4), "{stop}");
         assert!(trial.reached_all(), "{stop}");
-        let times = trial.rumors.iter().map(|rumor| rumor.times[3]);
+        let times = trial
+            .rumors
+            .iter()
+            .map(|rumor| rumor.time_to(Milestone::P100));
         assert!(times.eq([40 * MS, 30 * MS].map(Some)), "{stop}: {trial:?}");
     }
     // Coverage becomes complete when the only node without the rumor leaves the audience.
     let early = fault("kind = \"kill\"\ntargets = \"n4\"\nat = \"35ms\"");
     let trial = flood(&early);
-    assert_eq!(trial.rumors[0].times[3], Some(30 * MS));
+    assert_eq!(trial.rumors[0].time_to(Milestone::P100), Some(30 * MS));
     let all = fault("kind = \"kill\"\ntargets = \"all\"\nat = \"50ms\"");
     let trial = flood(&all);
     assert_eq!(trial.audience, 0);
@@ -405,9 +408,15 @@ fn pause_defers_messages_timers_and_broadcasts() {
         fault("kind = \"pause\"\ntargets = [\"n0\", \"n2\"]\nat = \"15ms\"\nfor = \"200ms\"");
     let trial = flood(&pause);
     assert_eq!(reached(&trial), [5, 5]);
-    assert_eq!(trial.rumors[0].times[3], Some((215 + 20) * MS));
+    assert_eq!(
+        trial.rumors[0].time_to(Milestone::P100),
+        Some((215 + 20) * MS)
+    );
     // The client broadcast at 100 ms, and n0 accepted the rumor at 215 ms.
-    assert_eq!(trial.rumors[1].times[3], Some((115 + 40) * MS));
+    assert_eq!(
+        trial.rumors[1].time_to(Milestone::P100),
+        Some((115 + 40) * MS)
+    );
     let (_, log) = chatter::<false>(&pause);
     let node_events: Vec<_> = log.iter().filter(|entry| entry.1 == Peer(2)).collect();
     let resumed = Time::ZERO + 215 * MS;

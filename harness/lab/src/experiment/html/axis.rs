@@ -5,6 +5,12 @@ use std::ops::Range;
 /// Magnitudes outside this range are ignored, because computing ticks for them would overflow.
 const PLOTTABLE: Range<f64> = 1e-100..1e100;
 
+/// The ratio of the largest to the smallest value from which an axis is logarithmic.
+const LOGARITHMIC_RATIO: f64 = 50.0;
+
+/// A linear axis starts at zero if the smallest value is below this fraction of the largest.
+const NEAR_ZERO: f64 = 0.6;
+
 /// The range and scale of an axis.
 #[derive(Clone, Debug)]
 pub(crate) struct Axis {
@@ -23,12 +29,15 @@ impl Axis {
             .fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), value| {
                 (min.min(value), max.max(value))
             });
-        let logarithmic = min > 0.0 && max / min >= 50.0;
+
+        // Each range has a small margin, so that no marker is cut off at the edge.
+        let logarithmic = min > 0.0 && max / min >= LOGARITHMIC_RATIO;
         let range = if min > max {
+            // There are no plottable values.
             0.0..1.0
         } else if logarithmic {
             min / 1.1..max * 1.1
-        } else if min >= 0.0 && min < 0.6 * max {
+        } else if min >= 0.0 && min < NEAR_ZERO * max {
             0.0..max * 1.05
         } else {
             let margin = ((max - min) * 0.05).max(max.abs() * 0.01).max(1e-9);

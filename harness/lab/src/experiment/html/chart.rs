@@ -33,6 +33,14 @@ pub(crate) const FONT: (&str, u32) = ("sans-serif", 15);
 /// With more ticks, a logarithmic axis gets overlapping labels between the powers of ten.
 const MAX_TICKS: usize = 9;
 
+/// The width and height of a chart in pixels.
+const SIZE: (u32, u32) = (720, 360);
+
+// Lengths in pixels.
+const ERROR_BAR_WIDTH: u32 = 6;
+const DASH_LENGTH: i32 = 3;
+const DASH_GAP: i32 = 4;
+
 pub(crate) type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 pub(crate) type DrawResult = Result<(), DrawingAreaErrorKind<io::Error>>;
 
@@ -90,8 +98,12 @@ pub(crate) struct Point {
 impl Point {
     /// Creates a point without an interval.
     pub(super) fn new(x: f64, y: f64) -> Point {
-        let (low, high) = (y, y);
-        Point { x, y, low, high }
+        Point {
+            x,
+            y,
+            low: y,
+            high: y,
+        }
     }
 }
 
@@ -123,25 +135,28 @@ impl Series {
 impl Chart {
     pub(super) fn new(
         title: String,
-        [x_label, y_label]: [&str; 2],
+        x_label: &str,
+        y_label: &str,
         mut series: Vec<Series>,
     ) -> Chart {
         series.retain(|series| !series.points.is_empty());
-        let points = || series.iter().flat_map(|series| &series.points);
+        let points = series.iter().flat_map(|series| &series.points);
         Chart {
             title,
             x_label: x_label.to_owned(),
             y_label: y_label.to_owned(),
-            x: Axis::fit(points().map(|point| point.x)),
-            y: Axis::fit(points().map(|point| point.y)),
+            x: Axis::fit(points.clone().map(|point| point.x)),
+            y: Axis::fit(points.map(|point| point.y)),
             series,
         }
     }
 
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     pub(super) fn render(&self) -> Markup {
-        let (x, y) = (self.x.range.clone(), self.y.range.clone());
-        let svg = svg((720, 360), |canvas| {
+        let x = self.x.range.clone();
+        let y = self.y.range.clone();
+        // A logarithmic range has its own type, so each combination needs its own call.
+        let svg = svg(SIZE, |canvas| {
             match (self.x.logarithmic, self.y.logarithmic) {
                 (false, false) => self.draw(canvas, x, y),
                 (false, true) => self.draw(canvas, x, y.log_scale()),
@@ -149,14 +164,15 @@ impl Chart {
                 (true, true) => self.draw(canvas, x.log_scale(), y.log_scale()),
             }
         });
+
         html! {
             figure {
                 figcaption { (self.title) }
                 div role="img" aria-label=(self.title) { (svg) }
                 ul {
-                    @for (series, RGBColor(r, g, b)) in self.colored_series() {
+                    @for (series, RGBColor(red, green, blue)) in self.colored_series() {
                         @if series.kind == Kind::Measured {
-                            li style={ "--color:rgb(" (r) " " (g) " " (b) ")" } { (series.name) }
+                            li style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         } @else {
                             li.reference { (series.name) }
                         }
@@ -193,30 +209,43 @@ impl Chart {
             .bold_line_style(BLACK.mix(0.15))
             .light_line_style(TRANSPARENT)
             .draw()?;
+
         for (series, color) in self.colored_series() {
-            let points = series.points.iter();
-            let positions = points.map(|point| (self.x.clamp(point.x), self.y.clamp(point.y)));
+            let positions = series
+                .points
+                .iter()
+                .map(|point| (self.x.clamp(point.x), self.y.clamp(point.y)));
             let marker = match series.kind {
                 Kind::Measured => {
                     chart.draw_series(LineSeries::new(positions.clone(), color.stroke_width(2)))?;
-                    chart.draw_series(series.points.iter().map(|point| {
+                    let error_bars = series.points.iter().map(|point| {
                         let [low, y, high] =
                             [point.low, point.y, point.high].map(|y| self.y.clamp(y));
-                        ErrorBar::new_vertical(self.x.clamp(point.x), low, y, high, color, 6)
-                    }))?;
+                        ErrorBar::new_vertical(
+                            self.x.clamp(point.x),
+                            low,
+                            y,
+                            high,
+                            color,
+                            ERROR_BAR_WIDTH,
+                        )
+                    });
+                    chart.draw_series(error_bars)?;
                     color.filled()
                 }
                 Kind::Theory => {
-                    chart.draw_series(DashedLineSeries::new(
+                    let line = DashedLineSeries::new(
                         positions.clone(),
-                        3,
-                        4,
+                        DASH_LENGTH,
+                        DASH_GAP,
                         BLACK.into(),
-                    ))?;
+                    );
+                    chart.draw_series(line)?;
                     BLACK.into()
                 }
                 Kind::Expected => BLACK.into(),
             };
+
             // A ring is larger than a dot, so that both are visible where they coincide.
             let radius = if marker.filled { 3 } else { 5 };
             chart.draw_series(positions.map(|position| Circle::new(position, radius, marker)))?;

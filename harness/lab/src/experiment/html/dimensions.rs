@@ -2,69 +2,97 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::cell::{ROUND_MS, STRATEGY};
 use crate::result::CellResult;
 
 /// Cells grouped into series along the numeric condition with the most distinct values.
-pub(crate) struct Grouping<'a> {
+pub(super) struct Grouping<'a> {
     /// The name of the condition on the x axis.
-    pub name: &'a str,
-    /// A labeled series per combination of the other conditions, with `(x, cell)` sorted by `x`.
-    pub series: Vec<(String, Vec<(f64, &'a CellResult)>)>,
+    pub x_name: &'a str,
+    /// One group per combination of the other conditions.
+    pub groups: Vec<Group<'a>>,
+}
+
+/// Cells that differ only in the condition on the x axis.
+pub(super) struct Group<'a> {
+    /// The values of the other conditions that vary in the experiment.
+    pub label: String,
+    /// The cells with their x values, sorted by x.
+    pub cells: Vec<(f64, &'a CellResult)>,
+}
+
+/// The distinct values of each condition, by name.
+type ConditionValues<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
+
+/// Groups `cells` by their most varied numeric condition. Returns `None` if none varies.
+pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
+    let differing = differing_conditions(cells);
+    let x_name = most_varied_numeric(&differing)?;
+
+    let mut groups: Vec<Group> = Vec::new();
+    for cell in cells {
+        // A parameter of one strategy is not a condition of the others.
+        let Some(x) = cell.condition(x_name).and_then(parse_number) else {
+            continue;
+        };
+        let label = cell
+            .conditions
+            .iter()
+            .filter(|(name, _)| name != x_name && differing.contains_key(name.as_str()))
+            .map(|(name, value)| format!("{name} {value}"))
+            .collect::<Vec<_>>()
+            .join(", ");
+
+        match groups.iter_mut().find(|group| group.label == label) {
+            Some(group) => group.cells.push((x, cell)),
+            None => groups.push(Group {
+                label,
+                cells: vec![(x, cell)],
+            }),
+        }
+    }
+
+    for group in &mut groups {
+        group
+            .cells
+            .sort_by(|(left, _), (right, _)| left.total_cmp(right));
+    }
+    Some(Grouping { x_name, groups })
+}
+
+/// Returns the conditions that differ between cells of the same strategy, with their values.
+/// Includes the strategy itself if there are several.
+fn differing_conditions(cells: &[CellResult]) -> ConditionValues<'_> {
+    let mut seen: BTreeMap<(&str, Option<&str>), BTreeSet<&str>> = BTreeMap::new();
+    for cell in cells {
+        let strategy = cell.condition(STRATEGY);
+        for (name, value) in &cell.conditions {
+            let scope = if name == STRATEGY { None } else { strategy };
+            seen.entry((name, scope)).or_default().insert(value);
+        }
+    }
+
+    let mut differing = ConditionValues::new();
+    for ((name, _), values) in seen {
+        if values.len() > 1 {
+            differing.entry(name).or_default().extend(values);
+        }
+    }
+    differing
+}
+
+/// Returns the name of the numeric condition with the most distinct values.
+fn most_varied_numeric<'a>(conditions: &ConditionValues<'a>) -> Option<&'a str> {
+    conditions
+        .iter()
+        // The round length defaults to the latency, so it is not an independent dimension.
+        .filter(|(name, _)| **name != ROUND_MS)
+        .filter(|(_, values)| values.iter().all(|value| parse_number(value).is_some()))
+        .max_by_key(|(_, values)| values.len())
+        .map(|(name, _)| *name)
 }
 
 /// Parses the value of a condition. Unset limits are written `inf` and parse as infinity.
 fn parse_number(value: &str) -> Option<f64> {
     value.parse().ok().filter(|number: &f64| !number.is_nan())
-}
-
-/// Returns the conditions that differ between cells of the same strategy, with their values.
-/// Includes `strategy` if there are several strategies.
-fn differing_conditions(cells: &[CellResult]) -> BTreeMap<&str, BTreeSet<&str>> {
-    let mut seen: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
-    for cell in cells {
-        let strategy = cell
-            .conditions
-            .iter()
-            .find(|condition| condition.0 == "strategy");
-        let strategy = strategy.map_or("", |condition| &condition.1);
-        for (name, value) in &cell.conditions {
-            let group = if name == "strategy" { "" } else { strategy };
-            seen.entry((name, group)).or_default().insert(value);
-        }
-    }
-    let mut differing: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for ((name, _), values) in seen.into_iter().filter(|(_, values)| values.len() > 1) {
-        differing.entry(name).or_default().extend(values);
-    }
-    differing
-}
-
-/// Groups `cells` by their most varied numeric condition. Returns `None` if none varies.
-pub(crate) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
-    let differing = differing_conditions(cells);
-    // The round length defaults to the latency, so it is not an independent dimension.
-    let numeric = differing.iter().filter(|(name, values)| {
-        **name != "round-ms" && values.iter().all(|value| parse_number(value).is_some())
-    });
-    let (_, name) = numeric.map(|(name, values)| (values.len(), *name)).max()?;
-    let mut series: Vec<(String, Vec<(f64, &CellResult)>)> = Vec::new();
-    for cell in cells {
-        let x_condition = cell.conditions.iter().find(|condition| condition.0 == name);
-        let Some(x) = x_condition.and_then(|condition| parse_number(&condition.1)) else {
-            continue;
-        };
-        let others = cell.conditions.iter();
-        let others = others
-            .filter(|(other, _)| other != name && differing.contains_key(other.as_str()))
-            .map(|(other, value)| format!("{other} {value}"));
-        let label = others.collect::<Vec<_>>().join(", ");
-        match series.iter_mut().find(|existing| existing.0 == label) {
-            Some(existing) => existing.1.push((x, cell)),
-            None => series.push((label, vec![(x, cell)])),
-        }
-    }
-    for (_, cells) in &mut series {
-        cells.sort_by(|a, b| a.0.total_cmp(&b.0));
-    }
-    Some(Grouping { name, series })
 }

@@ -8,6 +8,9 @@ use plotters::prelude::*;
 use super::chart::{Canvas, DrawResult, FONT, PALETTE, svg};
 use crate::result::CellResult;
 
+/// The width and height of a histogram in pixels.
+const SIZE: (u32, u32) = (260, 130);
+
 /// The width of a bin, in percent of the nodes.
 const BIN_WIDTH: u8 = 5;
 const BINS: usize = (100 / BIN_WIDTH) as usize;
@@ -22,7 +25,7 @@ pub(super) fn histogram(cell: &CellResult) -> Markup {
         figure {
             figcaption { (name) }
             div role="img" aria-label={ "Trials by nodes reached: " (name) } {
-                (svg((260, 130), |canvas| draw(canvas, cell)))
+                (svg(SIZE, |canvas| draw(canvas, cell)))
             }
         }
     }
@@ -44,29 +47,38 @@ fn draw(canvas: &Canvas, cell: &CellResult) -> DrawResult {
         .x_label_area_size(24)
         .y_label_area_size(46)
         .build_cartesian_2d(0.0..100.0, 0.0..100.0)?;
-    let percent = |value: &f64| format!("{value:.0}%");
     chart
         .configure_mesh()
         .disable_mesh()
         .x_labels(3)
         .y_labels(3)
-        .x_label_formatter(&percent)
-        .y_label_formatter(&percent)
+        .x_label_formatter(&percent_label)
+        .y_label_formatter(&percent_label)
         .label_style(FONT)
         .draw()?;
+
     let width = f64::from(BIN_WIDTH);
-    let bins = (0u8..).zip(bins(cell)).filter(|&(_, trials)| trials > 0);
-    chart.draw_series(bins.map(|(bin, trials)| {
-        let left = f64::from(bin) * width;
-        let height = (100.0 * trials as f64 / cell.trials() as f64).max(MIN_HEIGHT);
-        Rectangle::new([(left, 0.0), (left + width, height)], PALETTE[0].filled())
-    }))?;
+    let bars = (0u8..)
+        .zip(bins(cell))
+        .filter(|&(_, trials)| trials > 0)
+        .map(|(bin, trials)| {
+            let left = f64::from(bin) * width;
+            let height = (100.0 * trials as f64 / cell.trials() as f64).max(MIN_HEIGHT);
+            Rectangle::new([(left, 0.0), (left + width, height)], PALETTE[0].filled())
+        });
+    chart.draw_series(bars)?;
     Ok(())
+}
+
+fn percent_label(value: &f64) -> String {
+    format!("{value:.0}%")
 }
 
 /// Formats the labels of a cell on one line.
 pub(super) fn labels(cell: &CellResult) -> String {
-    let labels = cell.labels.iter();
-    let labels = labels.map(|(name, value)| format!("{name} {value}"));
-    labels.collect::<Vec<_>>().join(", ")
+    cell.labels
+        .iter()
+        .map(|(name, value)| format!("{name} {value}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -11,18 +11,17 @@ mod histogram;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::COVERAGE_PERCENTS;
-use crate::estimate::ExpectedValue;
-use crate::interval::Confidence;
-use crate::measure::Metric;
-use crate::result::CellResult;
-use crate::threshold::Threshold;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::Experiment;
 use super::table::{self, Table};
+use crate::Milestone;
+use crate::interval::Confidence;
+use crate::measure::Metric;
+use crate::result::CellResult;
+use crate::threshold::Threshold;
 use chart::{Chart, Point, Series};
 use dimensions::{Grouping, group_cells};
 use histogram::{histogram, labels};
@@ -34,8 +33,8 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'unsafe-inl
 
 /// The metrics that are charted in addition to those with expected values.
 const DEFAULT_CHARTS: [Metric; 3] = [
-    Metric::Reached(3),
-    Metric::Rounds(3),
+    Metric::Reached(Milestone::P100),
+    Metric::Rounds(Milestone::P100),
     Metric::MessagesPerNode,
 ];
 
@@ -45,14 +44,17 @@ const MAX_SERIES: usize = chart::PALETTE.len();
 /// Renders the HTML report of an experiment.
 #[must_use]
 pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Threshold]) -> String {
-    let measured = |metric: &Metric| {
-        let estimate = |cell: &CellResult| cell.estimate(*metric, Confidence::P95);
-        cells.iter().any(|cell| estimate(cell).is_some())
-    };
-    let metrics: Vec<Metric> = Metric::all().filter(measured).collect();
+    let metrics: Vec<Metric> = Metric::all()
+        .filter(|&metric| table::measured_values(cells, metric).next().is_some())
+        .collect();
+    let any_partial_coverage = cells
+        .iter()
+        .any(|cell| cell.measurements.reaching(Milestone::P100).estimate() < Some(1.0));
+
     let mut charts = metric_charts(cells);
     charts.extend(coverage_chart(cells));
     charts.extend(threshold_charts(thresholds));
+
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
@@ -71,7 +73,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
                     (section("Expected values", &table::comparisons(cells)))
                     (section("Thresholds", &table::thresholds(thresholds)))
                     div.charts { @for chart in &charts { (chart.render()) } }
-                    @if cells.iter().any(|cell| cell.measurements.reaching(100).estimate() < Some(1.0)) {
+                    @if any_partial_coverage {
                         h2 { "Coverage distribution" }
                         p { "Trials by the percentage of nodes reached." }
                         div.charts.small { @for cell in cells { (histogram(cell)) } }
@@ -82,17 +84,15 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
             }
         }
     };
+
     // Control characters are invalid in HTML and XML, even when escaped.
-    let sanitize = |c: char| match c.is_control() && c != '\n' {
-        true => '\u{fffd}',
-        false => c,
-    };
-    markup.into_string().chars().map(sanitize).collect()
+    markup
+        .into_string()
+        .replace(|c: char| c.is_control() && c != '\n', "\u{fffd}")
 }
 
 /// Renders a table with a heading, or nothing if the table has no rows.
 fn section(title: &str, table: &Table) -> Markup {
-    let class = |column: usize| (column >= table.text_columns).then_some("number");
     html! {
         @if !table.rows.is_empty() {
             h2 { (title) }
@@ -100,13 +100,13 @@ fn section(title: &str, table: &Table) -> Markup {
                 table {
                     tr {
                         @for (column, header) in table.headers.iter().enumerate() {
-                            th class=[class(column)] { (header) }
+                            th class=[column_class(table, column)] { (header) }
                         }
                     }
                     @for row in &table.rows {
                         tr {
                             @for (column, cell) in row.iter().enumerate() {
-                                td class=[class(column)] { (cell) }
+                                td class=[column_class(table, column)] { (cell) }
                             }
                         }
                     }
@@ -114,6 +114,10 @@ fn section(title: &str, table: &Table) -> Markup {
             }
         }
     }
+}
+
+fn column_class(table: &Table, column: usize) -> Option<&'static str> {
+    (column >= table.text_columns).then_some("number")
 }
 
 fn definitions(metrics: &[Metric]) -> Markup {
@@ -131,112 +135,119 @@ fn definitions(metrics: &[Metric]) -> Markup {
 
 /// Charts each metric against the most varied condition, with a series per combination of the rest.
 fn metric_charts(cells: &[CellResult]) -> Vec<Chart> {
-    let Some(Grouping {
-        name,
-        series: groups,
-    }) = group_cells(cells)
-    else {
+    let Some(grouping) = group_cells(cells) else {
         return Vec::new();
     };
+
     let mut metrics = DEFAULT_CHARTS.to_vec();
     for metric in cells.iter().flat_map(|cell| cell.expect.keys()) {
         if !metrics.contains(metric) {
             metrics.push(*metric);
         }
     }
-    // Skip metrics that are never positive.
-    let is_positive = |metric: &Metric| {
-        let estimates = cells
-            .iter()
-            .map(|cell| cell.estimate(*metric, Confidence::P95));
-        estimates.flatten().any(|estimate| estimate.value > 0.0)
-    };
-    let chart = |metric: Metric| {
-        let mut series = Vec::new();
-        let mut expected_points = Vec::new();
-        for (label, cells) in groups.iter().take(MAX_SERIES) {
-            let points = cells.iter().filter_map(|(x, cell)| {
-                let estimate = cell.estimate(metric, Confidence::P95)?;
-                let interval = estimate.interval;
-                Some(Point {
-                    low: interval.low,
-                    high: interval.high,
-                    ..Point::new(*x, estimate.value)
-                })
-            });
-            series.push(Series::measured(label, points.collect()));
-            expected_points.extend(cells.iter().filter_map(|(x, cell)| {
-                let expected: ExpectedValue = cell.expect.get(&metric)?.parse().ok()?;
-                Some(Point::new(*x, expected.value()))
-            }));
+
+    metrics
+        .into_iter()
+        .filter(|&metric| table::measured_values(cells, metric).any(|value| value > 0.0))
+        .map(|metric| metric_chart(metric, &grouping))
+        .collect()
+}
+
+/// Charts the measured and expected values of one metric.
+fn metric_chart(metric: Metric, grouping: &Grouping) -> Chart {
+    let mut series = Vec::new();
+    let mut expected_points = Vec::new();
+    for group in grouping.groups.iter().take(MAX_SERIES) {
+        let mut points = Vec::new();
+        for &(x, cell) in &group.cells {
+            if let Some(estimate) = cell.estimate(metric, Confidence::P95) {
+                points.push(Point {
+                    x,
+                    y: estimate.value,
+                    low: estimate.interval.low,
+                    high: estimate.interval.high,
+                });
+            }
+            if let Some(expected) = cell.expect.get(&metric) {
+                expected_points.push(Point::new(x, expected.value()));
+            }
         }
-        series.push(Series::expected(expected_points));
-        Chart::new(metric.to_string(), [name, metric.description()], series)
-    };
-    metrics.into_iter().filter(is_positive).map(chart).collect()
+        series.push(Series::measured(&group.label, points));
+    }
+    series.push(Series::expected(expected_points));
+
+    Chart::new(
+        metric.to_string(),
+        grouping.x_name,
+        metric.description(),
+        series,
+    )
 }
 
 /// Charts the coverage of a rumor over time, with a series per cell.
 fn coverage_chart(cells: &[CellResult]) -> Option<Chart> {
-    let line = |cell: &CellResult| {
-        let first = 1.0 / f64::from(cell.scale.nodes);
-        let mut points = vec![Point::new(0.0, first)];
-        points.extend(
-            COVERAGE_PERCENTS
-                .iter()
-                .enumerate()
-                .filter_map(|(index, percent)| {
-                    let estimate = cell.estimate(Metric::Rounds(index), Confidence::P95)?;
-                    Some(Point::new(estimate.value, f64::from(*percent) / 100.0))
-                }),
-        );
-        Series::measured(&labels(cell), points)
-    };
-    let series: Vec<Series> = cells.iter().take(MAX_SERIES).map(line).collect();
-    let axes = ["rounds", "coverage, in trials that reached it"];
-    (!cells.is_empty()).then(|| Chart::new("Coverage over time".to_owned(), axes, series))
+    if cells.is_empty() {
+        return None;
+    }
+    Some(Chart::new(
+        "Coverage over time".to_owned(),
+        "rounds",
+        "coverage, in trials that reached it",
+        cells.iter().take(MAX_SERIES).map(coverage_series).collect(),
+    ))
 }
 
-/// Charts the measured and theoretical thresholds against the number of nodes.
+fn coverage_series(cell: &CellResult) -> Series {
+    // At time zero, only the origin has the rumor.
+    let mut points = vec![Point::new(0.0, 1.0 / f64::from(cell.scale.nodes))];
+    for milestone in Milestone::ALL {
+        if let Some(rounds) = cell.estimate(Metric::Rounds(milestone), Confidence::P95) {
+            let coverage = f64::from(milestone.percent()) / 100.0;
+            points.push(Point::new(rounds.value, coverage));
+        }
+    }
+    Series::measured(&labels(cell), points)
+}
+
+/// Returns one chart per parameter that was searched.
 fn threshold_charts(thresholds: &[Threshold]) -> Vec<Chart> {
-    let mut parameters: Vec<&str> = thresholds
+    let parameters: BTreeSet<&str> = thresholds
         .iter()
         .map(|threshold| threshold.parameter.as_str())
         .collect();
-    parameters.sort_unstable();
-    parameters.dedup();
-    let chart = |parameter: &str| {
-        let mut measured: BTreeMap<String, Vec<Point>> = BTreeMap::new();
-        let mut theory: BTreeMap<String, Vec<Point>> = BTreeMap::new();
-        for threshold in thresholds
-            .iter()
-            .filter(|threshold| threshold.parameter == parameter)
-        {
-            let name = format!("{}, P ≥ {}", threshold.strategy, threshold.target);
-            let nodes = f64::from(threshold.nodes);
-            if let [Some(low), Some(high)] = threshold.values() {
-                let middle = f64::midpoint(low, high);
-                measured.entry(name.clone()).or_default().push(Point {
-                    low,
-                    high,
-                    ..Point::new(nodes, middle)
-                });
-            }
-            if let Some(value) = threshold.theory {
-                let point = Point::new(nodes, value);
-                theory.entry(name).or_default().push(point);
-            }
+    parameters
+        .into_iter()
+        .map(|parameter| threshold_chart(parameter, thresholds))
+        .collect()
+}
+
+/// Charts the measured and theoretical thresholds of `parameter` against the number of nodes.
+fn threshold_chart(parameter: &str, thresholds: &[Threshold]) -> Chart {
+    let mut measured: BTreeMap<String, Vec<Point>> = BTreeMap::new();
+    let mut theory: BTreeMap<String, Vec<Point>> = BTreeMap::new();
+    for threshold in thresholds {
+        if threshold.parameter != parameter {
+            continue;
         }
-        let mut series: Vec<Series> = measured
-            .into_iter()
-            .map(|(name, points)| Series::measured(&name, points))
-            .collect();
-        series.extend(theory.into_values().map(Series::theory));
-        Chart::new(
-            format!("Smallest {parameter}"),
-            ["nodes", parameter],
-            series,
-        )
-    };
-    parameters.into_iter().map(chart).collect()
+        let name = format!("{}, P ≥ {}", threshold.strategy, threshold.target);
+        let x = f64::from(threshold.nodes);
+
+        if let [Some(low), Some(high)] = threshold.values() {
+            let y = f64::midpoint(low, high);
+            measured
+                .entry(name.clone())
+                .or_default()
+                .push(Point { x, y, low, high });
+        }
+        if let Some(value) = threshold.theory {
+            theory.entry(name).or_default().push(Point::new(x, value));
+        }
+    }
+
+    let series = measured
+        .into_iter()
+        .map(|(name, points)| Series::measured(&name, points))
+        .chain(theory.into_values().map(Series::theory))
+        .collect();
+    Chart::new(format!("Smallest {parameter}"), "nodes", parameter, series)
 }

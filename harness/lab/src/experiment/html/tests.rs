@@ -130,7 +130,7 @@ proptest! {
                 Point { high, ..Point::new(x, y) }
             };
             let series = vec![Series::measured("", points.iter().map(point).collect())];
-            let chart = Chart::new(String::new(), ["x", "y"], series).render().into_string();
+            let chart = Chart::new(String::new(), "x", "y", series).render().into_string();
             let document = Document::parse(&chart).expect("the chart is valid XML");
             let markers = document.descendants().filter(|node| node.has_tag_name("circle"));
             prop_assert!(markers.clone().count() >= points.len());

@@ -1,0 +1,203 @@
+//! Conversion of the blocks of an experiment file into cells and searches.
+
+use std::collections::BTreeSet;
+
+use swelkie_protocol::diagnostic::{Diagnostic, Spanned};
+use swelkie_protocol::units::parse_fraction;
+
+use super::file::{Block, SearchBlock, Values};
+use super::load::Loader;
+use super::matrix::{Labeler, combinations};
+use super::values::CellParser;
+use crate::cell::{Cell, Expectation};
+use crate::estimate::ExpectedValue;
+use crate::measure::Metric;
+use crate::threshold::{
+    Candidates, CandidatesError, Search, TARGET, default_trials, min_trials, placeholder,
+};
+
+/// Expands `[[cells]]` blocks into labeled cells.
+pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Cell>, Diagnostic> {
+    let defaults = loader.defaults();
+    let mut cells = Vec::new();
+    let mut cell_values = Vec::new();
+    let mut seen = BTreeSet::new();
+
+    for spanned in blocks {
+        let block = spanned.get_ref();
+        let combinations = combinations(&block.axes(defaults));
+        let count = combinations.len();
+        for (index, values) in combinations.into_iter().enumerate() {
+            let parser = CellParser::new(loader, spanned.span(), &values);
+            let mut cell = parser.cell()?;
+            cell.full = block.full || defaults.full;
+            cell.expect = expectations(loader, block, index, count)?;
+            parser.check(&cell)?;
+
+            // A strategy that does not use a variable gives the same cell for all its values.
+            if seen.insert((cell.key(), written_expectations(&cell))) {
+                cells.push(cell);
+                cell_values.push(values);
+            }
+        }
+    }
+
+    let labeler = Labeler::new(&cell_values);
+    for (cell, values) in cells.iter_mut().zip(&cell_values) {
+        cell.labels = labeler.labels(&cell.strategy, values);
+    }
+    Ok(cells)
+}
+
+/// Returns the expected values of `cell` in a form that can be ordered.
+fn written_expectations(cell: &Cell) -> Vec<(Metric, String)> {
+    cell.expect
+        .iter()
+        .map(|expectation| (expectation.metric, expectation.expected.to_string()))
+        .collect()
+}
+
+/// Expands `[[threshold]]` blocks into labeled searches.
+pub(super) fn searches(
+    loader: &Loader,
+    blocks: &[Spanned<SearchBlock>],
+) -> Result<Vec<Search>, Diagnostic> {
+    let defaults = loader.defaults();
+    let mut searches = Vec::new();
+    let mut search_values = Vec::new();
+
+    for spanned in blocks {
+        let block = spanned.get_ref();
+        // The placeholder is substituted by itself, so that the search can fill it in later.
+        let parameter_axis = Values::single(placeholder(&block.parameter));
+        let mut axes = block.conditions.axes(defaults);
+        axes.push((TARGET, &block.target));
+        axes.push((&block.parameter, &parameter_axis));
+
+        let combinations = combinations(&axes);
+        let count = combinations.len();
+        for (index, values) in combinations.into_iter().enumerate() {
+            let parser = CellParser::new(loader, spanned.span(), &values);
+            let mut search = parse_search(block, &parser)?;
+            search.cell.full = block.conditions.full || defaults.full;
+            if let Some(thresholds) = &block.expect {
+                search.expect = expected_value(loader, thresholds, index, count)?;
+            }
+            searches.push(search);
+            search_values.push(values);
+        }
+    }
+
+    let labeler = Labeler::new(&search_values);
+    for (search, values) in searches.iter_mut().zip(&search_values) {
+        search.cell.labels = labeler.labels(&search.cell.strategy, values);
+    }
+    Ok(searches)
+}
+
+/// Returns the expectations for combination `index` of the `count` that `block` has.
+fn expectations(
+    loader: &Loader,
+    block: &Block,
+    index: usize,
+    count: usize,
+) -> Result<Vec<Expectation>, Diagnostic> {
+    let by_metric = if block.expect.is_empty() {
+        &loader.defaults().expect
+    } else {
+        &block.expect
+    };
+
+    let mut expectations = Vec::new();
+    for (&metric, values) in by_metric {
+        if let Some(expected) = expected_value(loader, values, index, count)? {
+            expectations.push(Expectation { metric, expected });
+        }
+    }
+    Ok(expectations)
+}
+
+/// Returns the expected value for combination `index` of `count`, or `None` if it is `-`.
+fn expected_value(
+    loader: &Loader,
+    values: &Values,
+    index: usize,
+    count: usize,
+) -> Result<Option<ExpectedValue>, Diagnostic> {
+    let value = match values.as_slice() {
+        [value] => value,
+        list if list.len() == count => &list[index],
+        list => {
+            let message = format!("{} expected values for {count} combinations", list.len());
+            let error = loader.error(values.span(), message);
+            return Err(error.with_label("expected one value, or one per combination"));
+        }
+    };
+
+    if value.get_ref() == "-" {
+        return Ok(None);
+    }
+    match value.get_ref().parse::<ExpectedValue>() {
+        Ok(expected) => Ok(Some(expected)),
+        Err(error) => Err(loader.error(value.span(), error.to_string())),
+    }
+}
+
+/// Builds the search for one combination of a `[[threshold]]` block.
+fn parse_search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diagnostic> {
+    let cell = parser.cell()?;
+    let placeholder = placeholder(&block.parameter);
+    if !cell.strategy.contains(&placeholder) {
+        let message = format!("the strategy has no `{placeholder}` placeholder");
+        return Err(parser
+            .error("strategy", message)
+            .with_label("expected a strategy such as `sample:fanout={fanout}`"));
+    }
+
+    let target = parser
+        .get(TARGET)
+        .and_then(|text| parse_fraction(text, true).ok())
+        .filter(|&target| target > 0.0 && target < 1.0)
+        .ok_or_else(|| parser.invalid(TARGET, "a probability between 0 and 1, such as 0.99"))?;
+
+    let trials = block.trials.unwrap_or(default_trials(cell.nodes, target));
+    let minimum = min_trials(target);
+    if trials < minimum {
+        let message = format!("{trials} trials cannot establish a probability of {target}");
+        return Err(parser
+            .error(TARGET, message)
+            .with_help(format!("raise `trials` to at least {minimum}")));
+    }
+
+    let candidates = Candidates::new(
+        &cell.strategy,
+        &block.parameter,
+        cell.nodes,
+        block.resolution,
+    )
+    .map_err(|error| parser.error(offending_key(&error), error.to_string()))?;
+    let search = Search {
+        cell,
+        parameter: block.parameter.clone(),
+        candidates,
+        target,
+        trials,
+        expect: None,
+    };
+
+    // The limits of a parameter form a range, so checking the extremes covers all candidates.
+    parser.check(&search.candidate_cell(0))?;
+    parser.check(&search.candidate_cell(candidates.len() - 1))?;
+    Ok(search)
+}
+
+/// Returns the key of the value that causes `error`.
+fn offending_key(error: &CandidatesError) -> &'static str {
+    match error {
+        CandidatesError::TooFewNodes => "nodes",
+        CandidatesError::Strategy(_)
+        | CandidatesError::NoNumericParameters(_)
+        | CandidatesError::UnknownParameter { .. } => "strategy",
+        CandidatesError::ResolutionForCount(_) | CandidatesError::Resolution(_) => "resolution",
+    }
+}
